@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import gc
 import json
 import logging
 import os
@@ -34,6 +35,7 @@ API_PORT = 80
 THREADS = 32  # per listening address; a slow answer keeps one
 CONNECTIONS_MAX = 1000  # over all of them: one loop serves them all
 BACKLOG = 128
+TURN_S = 0.001  # of a thread: a renewal of the lease must not wait for long answers of EC2
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,6 +166,8 @@ def serve(paths: LabPaths, image_root: Path, debian: int, ready: Callable[[], No
         endpoint.write(paths)
         objects.wait_ready()
         log.info("lab %s is up, its API at %s", paths.name, endpoint.url)
+        gc.freeze()  # a search for garbage among moto's catalogues holds up every answer
+        sys.setswitchinterval(TURN_S)
         ready()
         servers.run()
     finally:

@@ -39,7 +39,7 @@ from moto.ec2.models.network_acls import NetworkAcl
 from moto.ec2.models.route_tables import Route
 from moto.ec2.models.subnets import Subnet
 
-from ec2_lab.api import moto_gateways, moto_tables
+from ec2_lab.api import moto_gateways, moto_speed, moto_tables
 
 ALIVE = ("running", "stopping", "shutting-down")
 
@@ -90,6 +90,7 @@ def apply() -> None:
     _stacks_know_when_nothing_changes()
     _change_sets_are_updates()
     _look_up_once()
+    moto_speed.apply(_amend)
     moto_tables.apply()
     moto_gateways.apply(_amend)
     _acls_are_found_by_id()
