@@ -72,15 +72,18 @@ class Engine:
 
     # --- after each changing call, under the lock ---
 
-    def follow(self, call: Call) -> list[Future[Any]]:
-        """Begin whatever the call asks for. Returns the work its answer should wait for, lock released."""
+    def follow(self, call: Call, stops_s: float = 0.0) -> list[Future[Any]]:
+        """Begin whatever the call asks for. Returns the work its answer should wait for, lock released.
+
+        `stops_s`: an instance that it stops stays `stopping` at least so long.
+        """
         moto_cleanup.after(call, self.backend)
         hard = call.flag("Force") or call.flag("SkipOsShutdown")
         if call.action == "StopInstances" and hard:
             self._hurry(call.listed("InstanceId"))
         for reservation in list(self.backend.reservations.values()):
             for instance in reservation.instances:
-                self._follow_instance(instance, hard)
+                self._follow_instance(instance, hard, stops_s)
         if call.action == "RebootInstances":
             for instance_id in call.listed("InstanceId"):
                 life = self.lives[instance_id]
@@ -104,7 +107,7 @@ class Engine:
             raise
         self.trouble = ""
 
-    def _follow_instance(self, instance: Any, hard: bool) -> None:
+    def _follow_instance(self, instance: Any, hard: bool, stops_s: float) -> None:
         life = self.lives.get(instance.id)
         if life is None:
             if instance.state == "terminated":
@@ -122,7 +125,7 @@ class Engine:
             self._start_job(life, partial(self._destroy, life))
         elif stated == "stopped" and was is Stage.RUNNING:
             life.move(Stage.STOPPING)
-            self._start_job(life, partial(self._power_off, life, hard))
+            self._start_job(life, partial(self._power_off, life, hard, stops_s))
         elif stated == "running" and was is Stage.STOPPED:
             life.move(Stage.PENDING)
             self._start_job(life, partial(self._power_on, life))
@@ -210,7 +213,7 @@ class Engine:
             life.instance._reason = "Server.InternalError"
         self._settle(life, Stage.STOPPED, unless=(Stage.SHUTTING_DOWN,))
 
-    def _power_off(self, life: Life, hard: bool) -> None:
+    def _power_off(self, life: Life, hard: bool, stops_s: float = 0.0) -> None:
         try:
             if hard:
                 self._cut_power(life)
@@ -218,7 +221,7 @@ class Engine:
                 self.machines.shut_down(life.instance_id, GRACEFUL_STOP_S)
             self.unplug(life)
         finally:
-            self._lag()
+            self._lag(stops_s)
             self._settle(life, Stage.STOPPED, unless=(Stage.SHUTTING_DOWN,))
 
     def _reboot(self, life: Life) -> None:
@@ -237,9 +240,9 @@ class Engine:
             self._settle(life, Stage.TERMINATED)
             life.worker.stop()
 
-    def _lag(self) -> None:
+    def _lag(self, at_least_s: float = 0.0) -> None:
         """The API learns later than we do that a machine is gone."""
-        threading.Event().wait(self.states_lag_s)
+        threading.Event().wait(max(self.states_lag_s, at_least_s))
 
     def _cut_power(self, life: Life) -> None:
         self.wires.silence(life.interface.eni_id)

@@ -65,6 +65,7 @@ each lab makes anew, is their `/etc/ssl/certs/ec2-lab-s3.pem`. Objects lie on di
 | `api throttle RATE` | RequestLimitExceeded above RATE calls a second | `api throttle 0` |
 | `api stale SECONDS` | EC2's Describe answers are that old | `api stale 0` |
 | `api late-routes SECONDS` | route changes are answered at once and made later | `api late-routes 0` |
+| `api slow-stops SECONDS` | an instance that a host stops stays `stopping` that long | `api slow-stops 0` |
 | `api lost-answers on` | calls take effect, the connection just closes | `api lost-answers off` |
 | `s3 down` | S3's address alone is out of reach | `s3 up` |
 | `s3 slow SECONDS` | every answer of S3 takes that much longer | `s3 slow 0` |

@@ -238,7 +238,7 @@ class ApiFrontend:
         answer = self._ask_moto(environ)
         if not answer.succeeded:
             return answer, []
-        waits = self.engine.follow(call)
+        waits = self.engine.follow(call, self.faults.hits(faults.SLOW_STOPS, call))
         if call.action == "RunInstances" and (token := call.params.get("ClientToken")):
             self._tokens[token] = (_fingerprint(call), answer)
         return answer, waits

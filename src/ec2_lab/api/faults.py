@@ -12,6 +12,8 @@ Simulated:
 - [documented (text), assumed (only routes)] CreateRoute and ReplaceRoute are answered before they are in
   force <EC2 API: eventual consistency>
 - [documented (it happens)] a call takes effect and its answer is lost <EC2 API: ensuring idempotency>
+- [documented (it happens), assumed (its length)] an instance stays `stopping` for long <EC2 user guide:
+  instance lifecycle>
 - [not simulated] eventually consistent reads of DynamoDB: every read is consistent
 """
 
@@ -27,12 +29,13 @@ from ec2_lab.api.calls import Call
 from ec2_lab.api.throttle import Bucket
 from ec2_lab.errors import LabError
 
-SLOW, THROTTLE, STALE, LATE_ROUTES, LOST_ANSWERS = KINDS = (
+SLOW, THROTTLE, STALE, LATE_ROUTES, LOST_ANSWERS, SLOW_STOPS = KINDS = (
     "slow",
     "throttle",
     "stale",
     "late-routes",
     "lost-answers",
+    "slow-stops",
 )
 ROUTE_CHANGES = ("CreateRoute", "ReplaceRoute")
 

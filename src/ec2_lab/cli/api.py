@@ -11,6 +11,7 @@ _MEASURED = {  # the keys are api.faults.KINDS
     "throttle": ("rate", "Refuse what is more than RATE calls a second."),
     "stale": ("seconds", "Let EC2's Describe answers be SECONDS old."),
     "late-routes": ("seconds", "Answer route changes at once and do them SECONDS later."),
+    "slow-stops": ("seconds", "Let an instance that a host stops stay `stopping` for SECONDS."),
 }
 
 

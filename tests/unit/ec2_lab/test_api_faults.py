@@ -160,6 +160,18 @@ def test_what_ec2_refuses_is_refused_at_once_also_when_routes_are_late(lab: Lab,
     assert "Invalid" in refused.value.response["Error"]["Code"]
 
 
+def test_a_slow_stop_is_shown_as_done_only_after_its_time(lab: Lab, inside: Any) -> None:
+    instance_id, _ = lab.run("db1")
+    lab.until_state(instance_id, "running")
+    lab.api.region.api_fault("slow-stops", 2.0)
+    began = time.monotonic()
+
+    inside.stop_instances(InstanceIds=[instance_id], Force=True)
+
+    lab.until_state(instance_id, "stopped")
+    assert time.monotonic() - began >= 2.0
+
+
 def test_a_lost_answer_has_taken_effect(lab: Lab, inside: Any, ends: tuple[str, str]) -> None:
     first, second = ends
     with socket.create_server(("127.0.0.1", 0)) as listening:
