@@ -5,13 +5,16 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
+from dataclasses import replace
 
 from rehearsal.cluster import Cluster
 from rehearsal.lab import Lab
 from rehearsal.phases import read_phases
-from rehearsal.steps import ASYNC_WINDOW_S, StepResult, TestRun, reign, result, wait_for_another
+from rehearsal.steps import ASYNC_WINDOW_S, StepResult, TestRun, power_loss, reign, result, wait_for_another
 from rehearsal.waiting import wait_for, wait_until
 
+SLOW_STOP_S = 40
+ORPHANS_S = 0.2  # backends of a killed postmaster may answer for a moment
 DISK_FULL = "disk-full"
 POSTGRES_UNIT = "primacy-postgresql.service"
 AGENT_CGROUP = "/sys/fs/cgroup$(systemctl show -P ControlGroup failover-agent.service)/cgroup.freeze"
@@ -26,12 +29,20 @@ def postmaster_killed(run: TestRun) -> StepResult:
     say(f"killing the postmaster of {victim}")
     kill = f"pid=$(systemctl show -P MainPID {POSTGRES_UNIT}); date +%s.%N; kill -KILL $pid"
     fault_at = float(cluster.lab.execute(victim, "sh", "-c", kill))
+    # Journals are read only afterwards: that takes a core from the takeover.
+    wait_for("a write after it", lambda: run.recorder.acked_since(fault_at + ORPHANS_S), timeout_s=90)
     opened_at = wait_for(
         "a primary that opens its gate", lambda: _opened(run, fault_at), timeout_s=90, every_s=1
     )
     wait_for("a write after that", lambda: run.recorder.acked_since(opened_at), timeout_s=60)
     cluster.wait_until_whole(run.nodes)
     return result("postmaster_killed", run, fault_at, fault_at, time.time() - fault_at, may_lose_since=None)
+
+
+def slow_fence(run: TestRun) -> StepResult:
+    """A power loss, after which EC2 takes its time to stop the machine. Only who fences waits for that."""
+    with api_fault(run.cluster.lab, "slow-stops", str(SLOW_STOP_S), undo="slow-stops 0"):
+        return replace(power_loss(run), name="slow_fence")
 
 
 def cut_off(run: TestRun) -> StepResult:

@@ -40,7 +40,7 @@ class Recorder:
         first = first_id()
         streams = [("writer", "service=writer", INTERVAL_S, first, CONNECT_S)]
         for number, (node, address) in enumerate(sorted(nodes.items()), start=1):
-            dsn = f"service=writer host={address}"
+            dsn = f"service=writer host={address} target_session_attrs=any"
             streams.append((node, dsn, DIRECT_INTERVAL_S, first + number * IDS_PER_STREAM, CONNECT_S))
         if pooled:
             first += (len(nodes) + 1) * IDS_PER_STREAM

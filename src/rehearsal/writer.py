@@ -47,10 +47,19 @@ async def stream(via: str, dsn: str, interval_s: float, first_id: int, connect_s
             while True:
                 tick = time.monotonic()
                 next_id += 1
-                await write(connection, via, next_id)
+                try:
+                    await write(connection, via, next_id)
+                except psycopg.errors.ReadOnlySqlTransaction:
+                    await until_promoted(connection, interval_s)
                 await asyncio.sleep(max(0.0, interval_s - (time.monotonic() - tick)))
         except (psycopg.Error, OSError):
             close(connection)
+
+
+async def until_promoted(connection: Connection, interval_s: float) -> None:
+    """A client of a standby stays. Logins without end would take a core from the hosts that are measured."""
+    while await (await connection.execute("select 1 where pg_is_in_recovery()")).fetchall():
+        await asyncio.sleep(interval_s)
 
 
 async def connect(dsn: str) -> Connection:
