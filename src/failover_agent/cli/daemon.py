@@ -19,6 +19,7 @@ from failover_agent.cli.version import own_version
 from failover_agent.errors import AgentError
 from failover_agent.wiring import Wired, open_doors, wire
 
+gc.freeze()  # nor later, when that would hold up a takeover
 gc.enable()
 
 

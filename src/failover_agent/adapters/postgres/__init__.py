@@ -76,6 +76,7 @@ class LocalPostgres:
     ) -> int:
         timeline = self._control.promote(timeout_s, deadline, above, unarchived)
         self._observer.forget()
+        self._synchronous.forget()
         return timeline
 
     def beginning(self) -> Beginning | Unknown:

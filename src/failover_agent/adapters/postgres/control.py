@@ -42,6 +42,11 @@ IMMEDIATE_S = 1.0  # of an immediate shutdown, before the cgroup is killed
 COMMAND_TIMEOUT_S = 5.0
 CHECKPOINT_TIMEOUT_S = 600.0
 POLL_S = 0.01
+# Timeline and size of a segment, as `on_disk.ControlFile` has them, without a program to start.
+_CONTROL = """
+SELECT greatest(timeline_id, min_recovery_end_timeline), bytes_per_wal_segment
+  FROM pg_control_checkpoint(), pg_control_recovery(), pg_control_init()
+"""
 
 
 Guard = Callable[[str], AbstractContextManager[None]]
@@ -184,10 +189,11 @@ class ServerControl:
         def steps(ask: Ask) -> int:
             self._refuse_held_replay(ask)
             self._confirm_nobody_is_waited_for(ask)
-            control = on_disk.read_control(self._plan)
-            timelines.pass_over(self._plan, control.timeline, above)
+            control = ask(_CONTROL)
+            assert control is not None, "there is one control file"
+            timelines.pass_over(self._plan, control[0], above)
             # Before the promotion: its first checkpoint may recycle what counts as archived.
-            size, offered = control.segment_bytes, list[str]()
+            size, offered = control[1], list[str]()
             if unarchived:
                 offered = archive_status.offer(self._plan, unarchived, size)
             crash_point("offered-before-promote")

@@ -92,9 +92,13 @@ class Synchronous:
         proved = self._noted() == str(since)
         return SyncSeen(shown, written, flushed, proved, int(count), max(0.0, longest_s))
 
+    def forget(self) -> None:
+        """After a promotion: clients wait for the next look, and only a fresh connection counts for it."""
+        self._shown = ("", "")
+
     def _look(self) -> tuple[Any, ...]:
         """A kept connection may only repeat what a fresh one has shown (S3)."""
-        row = self._sql.again("look", _LOOK, COMMAND_TIMEOUT_S)
+        row = self._sql.again("look", _LOOK, COMMAND_TIMEOUT_S) if any(self._shown) else None
         if row is None or (row[0], row[2]) != self._shown:
             row = self._sql.together("look", lambda ask: ask(_LOOK), COMMAND_TIMEOUT_S, commits=False)
         if row is None:
