@@ -14,7 +14,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from failover_agent.core.fencing import Fencing
+from failover_agent.core.fencing import Fencing, Membership
+from failover_agent.core.model import ServerState, Unknown
 from failover_agent.core.pacemaker import FOLLOWED_S, NEVER
 from failover_agent.runtime.pacemaker.orders import DONE, Answer
 from tests.sim.history import Ack
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
 SHARE = 0.12  # of the runs
 CHANGES = 0.4  # of these: the stack is changed meanwhile
 ALONE = 0.4  # of those in mode async: a standby boots that was off while the lost primary wrote on
+RESTARTS = 0.1  # of the promotions: PostgreSQL dies there while the order is on its way
 FENCING = Fencing("stop-instance", "wait", 20.0, "automatic")
 TOKEN_S = 1.0  # a silent node is lost after this
 LOOK_S = 0.2
@@ -49,6 +51,7 @@ class SimPacemaker:
     def __init__(self, world: World, dice: random.Random) -> None:
         self._world = world
         self._dice = dice
+        self._restarts = world.dice_for("restarts before a promotion")
         item = world.item()
         self.maintenance = item is None or item.stack != "pacemaker"
         self.fences = False  # a fence is under way
@@ -191,9 +194,20 @@ class SimPacemaker:
         if old is not None:
             self._demote(old)
         self._promoted = best.name
-        self._ask(best, "promote", within_s=2.0)
+        self._promote(best)
 
     # Its orders
+
+    def _promote(self, host: Host) -> None:
+        world = self._world
+        if host.postgres.state is ServerState.STANDBY and self._restarts.random() < RESTARTS:
+            host.postgres.crash()
+            world.scheduler.sleep(LOOK_S)
+        agent = host.life.agent if host.life is not None else None
+        obeys = agent is not None and agent.context.pacemaker.decides()
+        done = self._ask(host, "promote", within_s=2.0)
+        if obeys and not self.maintenance and done not in (None, DONE):
+            world.mistake(host, "D6", "it fails an order to promote, and Pacemaker would stop it for that")
 
     def _demote(self, host: Host) -> None:
         done = self._ask(host, "demote", within_s=37.0)
@@ -207,6 +221,8 @@ class SimPacemaker:
         done = self._ask(host, "stop", within_s=37.0)
         if (done is None or done.code != 0) and host.up:
             host.postgres.crash()
+        if done is None and host.up and host.postgres.state in (ServerState.PRIMARY, ServerState.STANDBY):
+            self._world.mistake(host, "D7", "PostgreSQL runs on, and Pacemaker takes it for stopped")
 
     def _ask(self, host: Host, what: str, node: str = "", within_s: float = 1.0) -> Answer | None:
         """None: its agent does not answer."""
@@ -248,6 +264,12 @@ class SimPacemakerTools:
     def hands_off(self, off: bool) -> None:
         self._host.busy(0.005, 0.05)
         self._pacemaker.maintenance = off
+
+    def standing(self, node: str) -> Membership | Unknown:
+        return Unknown(f"nobody vouches for {node} in the simulation")
+
+    def confirm_off(self, node: str) -> None:
+        raise AssertionError(f"nobody vouches for {node} in the simulation")
 
 
 class Stacks:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from failover_agent.core.fencing import Membership
+from failover_agent.core.model import Unknown
 from failover_agent.errors import PacemakerSilent
 
 
@@ -13,6 +15,7 @@ class HeardPacemaker:
         self.maintenance = False
         self.moved_to = ""  # by a switchover
         self.runs = True
+        self.away: dict[str, Membership] = {}  # all others are members
 
     def offer(self, score: int, node: str = "") -> None:
         self._answer()
@@ -24,6 +27,13 @@ class HeardPacemaker:
     def hands_off(self, off: bool) -> None:
         self._answer()
         self.maintenance = off
+
+    def standing(self, node: str) -> Membership | Unknown:
+        return self.away.get(node, "member") if self.runs else Unknown("down")
+
+    def confirm_off(self, node: str) -> None:
+        self._answer()
+        self.away[node] = "off"
 
     def _answer(self) -> None:
         if not self.runs:

@@ -253,7 +253,7 @@ def unfence(path: Path, node: str, yes: bool, as_json: bool) -> None:
 @click.pass_obj
 @report_errors
 def confirm_fenced(path: Path, node: str, yes: bool, as_json: bool) -> None:
-    """Promote this node, which waits until NODE is fenced: you know that NODE is off or reaches nobody.
+    """Let a failover go on that waits until NODE is fenced: you know that NODE is off or reaches nobody.
 
     Nothing checks your word. Only the old node's own gate is left to keep it from writing.
     """

@@ -19,6 +19,8 @@ from failover_agent.core.model import Holder, LeaseItem
 Method = Literal["none", "stop-instance", "isolate"]
 WhenUnanswered = Literal["promote", "wait"]
 Undo = Literal["person", "automatic"]
+# What Pacemaker takes a node for. A lost one has yet to be fenced; one that is off was, or left in order.
+Membership = Literal["member", "lost", "off"]
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Protocol
 
+from failover_agent.core.fencing import Membership
 from failover_agent.core.liveness import Readings
 from failover_agent.core.model import (
     Absent,
@@ -142,6 +143,12 @@ class Pacemaker(Protocol):
 
     def hands_off(self, off: bool) -> None:
         """Have it move, start and stop nothing in the whole cluster (maintenance mode). Raises AgentError."""
+
+    def standing(self, node: str) -> Membership | Unknown:
+        """What it takes another node for. Unknown also where this node has no quorum."""
+
+    def confirm_off(self, node: str) -> None:
+        """Pass on a person's word that a lost node runs no more. Raises AgentError."""
 
 
 class Pooler(Protocol):

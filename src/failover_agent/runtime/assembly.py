@@ -65,8 +65,8 @@ def build_context(
         keeper, ports.postgres, ports.clock, journal, settings.leave_after_s, settings.most_members
     )
     pacemaker = _pacemaker(ports, keeper, workers, journal, wake=waker.set)
-    fencer, unfencer = _fencing(
-        ports, settings, keeper, promotions, workers, journal, stranded=pacemaker.is_stranded
+    fencer, unfencer, pacemaker_fence = _fencing(
+        ports, settings, keeper, promotions, workers, journal, pacemaker=pacemaker, wake=waker.set
     )
     return AgentContext(
         ports=ports,
@@ -95,7 +95,7 @@ def build_context(
         relay=relay,
         way_out=_way_out(ports, settings, journal),
         pacemaker=pacemaker,
-        pacemaker_fence=_pacemaker_fence(ports, settings, pacemaker, journal),
+        pacemaker_fence=pacemaker_fence,
     )
 
 
@@ -122,6 +122,7 @@ def _pacemaker_fence(
         {member.name: member for member in settings.others},
         ports.fence,
         FenceNotes(ports.store, journal),
+        pacemaker=ports.pacemaker,
         decides=pacemaker.decides,
         clock=ports.clock,
         journal=journal,
@@ -210,8 +211,10 @@ def _fencing(
     workers: Workers,
     journal: Journal,
     *,
-    stranded: Callable[[], bool],
-) -> tuple[Fencer, Unfencer]:
+    pacemaker: Orders,
+    wake: Callable[[], None],
+) -> tuple[Fencer, Unfencer, FenceForPacemaker]:
+    for_pacemaker = _pacemaker_fence(ports, settings, pacemaker, journal)
     notes = FenceNotes(ports.store, journal)
     fencer = Fencer(
         settings.me.name,
@@ -222,6 +225,8 @@ def _fencing(
         clock=ports.clock,
         workers=workers,
         journal=journal,
+        is_vouched_for=for_pacemaker.is_vouched_for,
+        closed=wake,
     )
     unfencer = Unfencer(
         settings.fencing,
@@ -230,8 +235,8 @@ def _fencing(
         machines=frozenset(member.instance_id for member in (settings.me, *settings.others)),
         keeper=keeper,
         promoted=promotions.recorded,
-        stranded=stranded,
+        stranded=pacemaker.is_stranded,
         clock=ports.clock,
         journal=journal,
     )
-    return fencer, unfencer
+    return fencer, unfencer, for_pacemaker

@@ -1,10 +1,13 @@
-"""Promotion scores and maintenance mode, through attrd_updater and crm_attribute."""
+"""Promotion scores, maintenance mode and a person's word for a fence, through Pacemaker's programs."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
 from failover_agent.adapters.linux.programs import TookTooLong, run
+from failover_agent.adapters.pacemaker import inspect
+from failover_agent.core.fencing import Membership
+from failover_agent.core.model import Unknown
 from failover_agent.errors import PacemakerSilent
 
 RESOURCE = "postgresql"  # its id in the configuration that roles/pacemaker loads
@@ -25,6 +28,12 @@ class PacemakerTools:
         wanted = "true" if off else "false"
         change = ("crm_attribute", "--type", "crm_config", "--name", "maintenance-mode", "--update", wanted)
         self._run(f"maintenance mode {wanted}", change)
+
+    def standing(self, node: str) -> Membership | Unknown:
+        return inspect.standing(node)
+
+    def confirm_off(self, node: str) -> None:
+        self._run(f"the word that {node} is off", ("stonith_admin", "--confirm", node))
 
     def _run(self, about: str, argv: Sequence[str]) -> None:
         try:

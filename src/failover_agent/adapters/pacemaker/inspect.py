@@ -1,4 +1,4 @@
-"""What Pacemaker on this node shows of itself, for the doctor."""
+"""What Pacemaker on this node shows of itself and of the others."""
 
 from __future__ import annotations
 
@@ -7,16 +7,18 @@ from collections.abc import Sequence
 
 from failover_agent.adapters.linux.programs import Finished, TookTooLong, run
 from failover_agent.core.diagnostics import PacemakerSeen
+from failover_agent.core.fencing import Membership
 from failover_agent.core.model import Unknown
 
 TIMEOUT_S = 15.0
 LEFT_BY_MOVES = "//rsc_location[starts-with(@id,'cli-')]"
+STATUS = ("crm_mon", "--one-shot", "--output-as", "xml")
 NOTHING_FOUND = 105  # cibadmin's exit status
 
 
 def look() -> PacemakerSeen | Unknown:
     """Unknown: there is none, or it does not run."""
-    shown = _run(("crm_mon", "--one-shot", "--output-as", "xml"))
+    shown = _run(STATUS)
     if isinstance(shown, Unknown):
         return shown
     left = _run(("cibadmin", "--query", "--xpath", LEFT_BY_MOVES), also=NOTHING_FOUND)
@@ -26,6 +28,32 @@ def look() -> PacemakerSeen | Unknown:
         return _read(shown.out, left.out if left.ok else "")
     except ET.ParseError as error:
         return Unknown(f"what it prints cannot be read: {error}")
+
+
+def standing(node: str) -> Membership | Unknown:
+    """See `ports.Pacemaker.standing`."""
+    shown = _run(STATUS)
+    return shown if isinstance(shown, Unknown) else standing_in(shown.out, node)
+
+
+def standing_in(status: str, node: str) -> Membership | Unknown:
+    """By crm_mon's XML."""
+    try:
+        tree = ET.fromstring(status)  # noqa: S314  # of root's own programs
+    except ET.ParseError as error:
+        return Unknown(f"what it prints cannot be read: {error}")
+    if tree.find("summary/current_dc[@with_quorum='true']") is None:
+        return Unknown("it has no quorum")
+    found = next((n for n in tree.iterfind("nodes/node") if n.get("name") == node), None)
+    if found is None:
+        return Unknown(f"it knows no node {node}")
+    if found.get("unclean") == "true":
+        return "lost"
+    if found.get("online") != "false" or found.get("pending") == "true":
+        return "member"
+    # Where it would not fence, it shows a lost node like one that is off.
+    fences = "summary/cluster_options[@stonith-enabled='true'][@maintenance-mode='false']"
+    return "off" if tree.find(fences) is not None else Unknown("it fences nobody at present")
 
 
 def _run(argv: Sequence[str], also: int = 0) -> Finished | Unknown:

@@ -14,8 +14,11 @@ class ConfirmFenced(Unfence):
         return f"take {order.text('name')} for fenced"
 
     def carry_out(self, asked: Asked) -> dict[str, object]:
-        answer = asked.context.fencer.confirm(asked.order.text("name"))
-        asked.context.wake()
+        context, name = asked.context, asked.order.text("name")
+        # While Pacemaker waits for the fence, it lets nobody take the lease.
+        by_pacemaker = context.pacemaker.decides() and not context.fencer.waits_for(context.keeper.mine())
+        answer = (context.pacemaker_fence if by_pacemaker else context.fencer).confirm(name)
+        context.wake()
         return answer
 
 

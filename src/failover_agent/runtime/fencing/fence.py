@@ -10,7 +10,7 @@ when nobody waits for it any more. It then stops a node that could have stayed u
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from failover_agent.core.fencing import Fences, Fencing, still_open, waited_for
@@ -26,6 +26,7 @@ from failover_agent.runtime.threads import Workers
 
 ASK_AGAIN_S = 10.0  # between two requests for one fence whose effect does not show
 A_PERSON = "a person's word"
+PACEMAKER = "Pacemaker's word"
 
 
 class NoFencing:
@@ -65,7 +66,12 @@ class Fencer:
         clock: Clock,
         workers: Workers,
         journal: Journal,
+        is_vouched_for: Callable[[str], bool],
+        closed: Callable[[], None],
     ) -> None:
+        """`is_vouched_for`: whether Pacemaker takes a node for off. `closed` hears of a fence's end."""
+        self._is_vouched_for = is_vouched_for
+        self._closed = closed
         self._me = me
         self._fencing = fencing
         self._fence = fence
@@ -117,6 +123,9 @@ class Fencer:
         if seen is True:
             self._journal.resolved(where)
             self._close(epoch, holder, self._fencing.method)
+        elif isinstance(seen, Unknown) and self._is_vouched_for(holder.name):
+            self._journal.resolved(where)
+            self._close(epoch, holder, PACEMAKER)
         elif isinstance(seen, Unknown):
             # Who may not look will not see it fenced either, however long it is waited for.
             self._leave_open(instance_id, seen.why, refused=isinstance(seen.cause, RightMissing))
@@ -174,6 +183,7 @@ class Fencer:
         self._keeper.fenced(epoch, holder.instance_id)
         self._journal.event("fenced", node=holder.name, instance=holder.instance_id, by=how)
         self._journal.phase("fenced", epoch)
+        self._closed()
         old = self._notes.of(holder.name, holder.instance_id)
         kept = old.before if isinstance(old, FenceNote) else ()
         if not isinstance(old, Unknown):  # what undoes it must not be written over unread

@@ -10,15 +10,17 @@ import threading
 from collections.abc import Callable, Mapping
 
 from failover_agent.core.model import Member, Unknown
-from failover_agent.errors import AgentError
+from failover_agent.errors import AgentError, FenceRefused
 from failover_agent.killpoints import crash_point
-from failover_agent.ports import Clock, Fence
+from failover_agent.ports import Clock, Fence, Pacemaker
+from failover_agent.runtime.fencing.fence import A_PERSON
 from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceNote, FenceNotes
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.pacemaker.orders import DONE, FAILED, Answer
 
 IT_RUNS = Answer(2)
 LOOK_S = 0.2
+SILENT_LOOK_S = 1.0  # while EC2 does not answer
 ASK_AGAIN_S = 10.0
 FENCE_S = 840.0  # EC2 may take minutes for a stop; below `stonith-timeout`
 METHOD = "stop-instance"
@@ -32,6 +34,7 @@ class FenceForPacemaker:
         fence: Fence,
         notes: FenceNotes,
         *,
+        pacemaker: Pacemaker,
         decides: Callable[[], bool],
         clock: Clock,
         journal: Journal,
@@ -40,6 +43,7 @@ class FenceForPacemaker:
         self._others = others
         self._fence = fence
         self._notes = notes
+        self._pacemaker = pacemaker
         self._decides = decides  # whether Pacemaker still does
         self._clock = clock
         self._journal = journal
@@ -75,6 +79,10 @@ class FenceForPacemaker:
                 self._journal.event("fenced", node=name, instance=member.instance_id, by="Pacemaker")
                 return DONE
             if isinstance(off, Unknown):
+                if self.is_vouched_for(
+                    name
+                ):  # else it would be stopped when EC2 is back, whatever it is by then
+                    return DONE
                 why = off.why
             elif self._clock.now() >= asked_at + ASK_AGAIN_S:
                 asked_at = self._clock.now()
@@ -83,8 +91,28 @@ class FenceForPacemaker:
                 except AgentError as error:
                     return Answer(FAILED, str(error.args[0]))
                 why = answer.why if answer else "asked for, not seen to be done yet"
-            self._clock.wait(threading.Event(), LOOK_S)
+            self._clock.wait(threading.Event(), SILENT_LOOK_S if isinstance(off, Unknown) else LOOK_S)
         return Answer(FAILED, why if self._decides() else "the agents decide by now")
+
+    def is_vouched_for(self, name: str) -> bool:
+        """Whether Pacemaker has ceased to wait for the node: it saw the fence, or has a person's word."""
+        return self._decides() and self._pacemaker.standing(name) == "off"
+
+    def confirm(self, name: str) -> dict[str, object]:
+        """A person says that a node which Pacemaker has lost runs no more. Raises AgentError."""
+        standing = self._pacemaker.standing(name)
+        if standing not in ("lost", "off"):
+            why = standing.why if isinstance(standing, Unknown) else "it hears that node"
+            raise FenceRefused.about(
+                f"fence of {name}",
+                value=f"Pacemaker here: {why}",
+                expected="a Pacemaker with quorum that has lost the node",
+                hint="`crm_mon -1` shows a lost node as UNCLEAN. Nothing was changed.",
+            )
+        if standing == "lost":
+            self._pacemaker.confirm_off(name)
+            self._journal.event("fenced", node=name, by=A_PERSON)
+        return {"ok": True, "node": name}
 
     def _done(self, member: Member, *, asked: bool) -> None:
         """Noted where it was asked for: a machine that a person stopped is not started again."""

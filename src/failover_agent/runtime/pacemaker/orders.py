@@ -2,7 +2,7 @@
 
 An order is noted before anything is done for it: a next life of the agent goes on with it, a boot forgets it.
 `start` and `promote` say what is wanted from now on. *Started* means that the agent keeps a standby here,
-*promoted* that this node has leave to take the lease: whatever that takes, and however long (D1).
+*promoted* that this node has leave to take the lease: whatever that takes, and however long (D1, D6).
 """
 
 from __future__ import annotations
@@ -14,7 +14,8 @@ from dataclasses import replace
 from typing import Literal, NamedTuple
 
 from failover_agent.core import pacemaker as core
-from failover_agent.core.model import Role, Server, ServerState, Told
+from failover_agent.core.fencing import Membership
+from failover_agent.core.model import Role, Server, ServerState, Told, Unknown
 from failover_agent.core.pausing import failover_is_paused
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, PacemakerUnable
@@ -51,6 +52,11 @@ class NoPacemaker:
     def offer(self, score: int, node: str = "") -> None: ...
 
     def hands_off(self, off: bool) -> None: ...
+
+    def standing(self, node: str) -> Membership | Unknown:
+        return Unknown(f"no Pacemaker knows {node}")
+
+    def confirm_off(self, node: str) -> None: ...
 
 
 class Orders:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import pytest
-from tests.support.orders import let_decide, place
+from tests.support.orders import give, let_decide, place
 from tests.support.quorum import nothing_is_lost, three
 from tests.support.safety import overlapping_gates
 from tests.support.world import Died, World
 
+from failover_agent.core.fencing import Fencing
 from failover_agent.core.model import Mode, ServerState
 from failover_agent.core.pacemaker import HOLDS, NEVER, OFFERED
 from failover_agent.runtime.pacemaker.orders import DONE, NOT_RUNNING, PROMOTED
@@ -85,6 +86,17 @@ def test_a_switchover_offers_the_lease_and_pacemaker_sees_it_by_the_score() -> N
     assert served_by(world) == []
     assert ask(world, heir, "promote") == DONE
     assert served_by(world) == [heir]
+
+
+def test_a_promotion_waits_for_a_postgresql_that_has_yet_to_start() -> None:
+    """D6."""
+    world = under_pacemaker()
+    ask(world, "db1", "demote")
+    ask(world, "db2", "stop")
+    ask(world, "db2", "start")
+    assert world.postgres("db2").state is ServerState.STOPPED
+    assert ask(world, "db2", "promote") == DONE
+    assert served_by(world) == ["db2"]
 
 
 def test_stopped_nodes_run_nothing_until_they_are_started() -> None:
@@ -181,6 +193,43 @@ def test_it_has_a_lost_node_fenced_and_the_new_primary_lets_that_back() -> None:
     assert ask(world, "db3", "fence-status", "db2")[0] == 2
     assert ask(world, "db3", "fence-off", "db3")[0] == 1
     assert "db9" in ask(world, "db3", "fence-off", "db9")[1]
+
+
+def lost_while_ec2_is_away() -> World:
+    """db1 was primary. Pacemaker waits for its fence."""
+    world = World(
+        "db1", "db2", "db3", mode="quorum", fencing=Fencing("stop-instance", "wait", 20.0, "automatic")
+    )
+    assert world.bring_up() == "db1"
+    world.run(3)
+    let_decide(world, "pacemaker")
+    world.cloud.silent = True
+    world.power_off("db1")
+    world.nodes["db2"].pacemaker.away = world.nodes["db3"].pacemaker.away = {"db1": "lost"}
+    world.run(20)
+    return world
+
+
+@pytest.mark.parametrize(("typed_on", "serving"), [("db2", ["db2"]), ("db3", ["db2"]), (None, [])])
+def test_while_ec2_is_away_one_word_of_a_person_on_any_node_ends_the_wait(typed_on, serving) -> None:
+    world = lost_while_ec2_is_away()
+    if typed_on:
+        assert give(world.nodes[typed_on].agent, "confirm-fenced", name="db1")["ok"]
+    ask(world, "db2", "promote")
+    assert served_by(world) == serving
+
+
+def test_no_word_is_taken_for_a_node_that_pacemaker_hears() -> None:
+    world = lost_while_ec2_is_away()
+    assert give(world.nodes["db2"].agent, "confirm-fenced", name="db3")["error"] == "FenceRefused"
+    assert world.nodes["db2"].pacemaker.away == {"db1": "lost"}
+
+
+def test_a_fence_that_a_person_vouched_for_does_not_wait_for_ec2_to_come_back() -> None:
+    world = lost_while_ec2_is_away()
+    give(world.nodes["db2"].agent, "confirm-fenced", name="db1")
+    assert ask(world, "db3", "fence-off", "db1") == DONE
+    assert world.cloud.asked == []
 
 
 # Deaths
