@@ -195,7 +195,11 @@ def clean() -> None:
     type=click.Choice(["pgpool", "pgbouncer"]),
     help="Show beside each outage that of a client who writes through this pooler.",
 )
-@click.option("--cost", is_flag=True, help="What agents cost nodes and bill while all is well.")
+@click.option("--cost", is_flag=True, help="What agents cost nodes, clients and bill while all is well.")
+@click.option(
+    "--rewinds", is_flag=True, help="How soon an old primary is back, with 5, 1 and 0.1 GB of data."
+)
+@click.option("--backups", is_flag=True, help="A backup of 2 GB, and each way to bring it back.")
 @click.option(
     "--still",
     type=click.FloatRange(0, min_open=True),
@@ -216,6 +220,8 @@ def measure(
     calm: bool,
     pooler: str | None,
     cost: bool,
+    rewinds: bool,
+    backups: bool,
     still: float,
     keep: bool,
     json_file: Path | None,
@@ -228,6 +234,12 @@ def measure(
 
     if unknown := sorted(set(only) - set(KINDS)):
         raise click.BadParameter(f"no {', '.join(unknown)}; there are {', '.join(KINDS)}")
+    if (rewinds or backups) and (nodes < 3 or mode not in (None, "quorum")):
+        raise click.UsageError("--rewinds and --backups need two standbys: type --nodes 3 --mode quorum")
+    if backups and (stack == "pacemaker" or len(profiles) > 1):
+        raise click.UsageError(
+            "--backups changes its cluster for good: type --stack agents --profile balanced"
+        )
     names = (*only, *(DISTURBANCES if calm else ()))
     asked = Request(
         runs,
@@ -241,6 +253,8 @@ def measure(
         cost,
         pooler or "",
         stack,
+        rewinds,
+        backups,
     )
     sys.exit(0 if perform(asked, json_file, page) else 1)
 

@@ -16,6 +16,7 @@ from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for
 
 ORDER_S = 180.0  # for how long an order is given again
+CHANGE_S = 900.0
 ROOT = Path(__file__).resolve().parents[2]
 AGENT_SOCKET = "/run/failover-agent/control.sock"
 Say = Callable[[str], None]
@@ -66,7 +67,7 @@ class Cluster:
         """Run a playbook of ours to its end, with further `words` of ansible-playbook; returns the totals
         of its recap by word.
 
-        Every task's name goes to `say`, everything to `log`.
+        Every task's name goes to `say`, everything to `log`. Where `say` raises, the playbook ends there.
         """
         command = [
             "ansible-playbook",
@@ -87,10 +88,15 @@ class Cluster:
                 text=True,
             )
             assert process.stdout is not None, "opened as a pipe"
-            for line in process.stdout:
-                kept.write(line)
-                if line.startswith(("TASK [", "PLAY [")):
-                    say(line.split("[", 1)[1].rsplit("]", 1)[0])
+            try:
+                for line in process.stdout:
+                    kept.write(line)
+                    if line.startswith(("TASK [", "PLAY [")):
+                        say(line.split("[", 1)[1].rsplit("]", 1)[0])
+            except Exception:
+                process.terminate()  # it ends its workers, too
+                process.wait()
+                raise
         if process.wait():
             raise BuildFailed(
                 f"playbooks/{playbook} failed:\n{_last_failure(log)}",
@@ -187,6 +193,24 @@ class Cluster:
         """What the server on `node` answers its superuser; empty when it does not."""
         words = ("psql", "-h", "/run/postgresql", "-d", database, "-XAtqc", statement)
         return self.as_superuser(node, *words, check=False).strip()
+
+    def change(self, statement: str) -> None:
+        """On the primary, in the database `postgres`. Raises BuildFailed."""
+        self.as_superuser(
+            self.primary(), "psql", "-h", "/run/postgresql", "-Xqc", statement, timeout_s=CHANGE_S
+        )
+
+    def settle(self) -> None:
+        """Until every node has all that was written on its disk, so that nothing earlier is measured."""
+        self.change("checkpoint")
+        primary = self.primary()
+        replayed = "select bool_and(replay_lsn = pg_current_wal_lsn()) from pg_stat_replication"
+        wait_for("standbys to replay", lambda: self.ask(primary, replayed) == "t", CHANGE_S)
+        for node in self.nodes().keys() - {primary}:
+            self.as_superuser(node, "psql", "-h", "/run/postgresql", "-Xqc", "checkpoint", timeout_s=CHANGE_S)
+
+    def journal(self, node: str, since: float, unit: str = "failover-agent") -> str:
+        return self.lab.execute(node, "journalctl", "-u", unit, "-o", "cat", f"--since=@{since:.3f}")
 
     def as_superuser(self, node: str, *words: str, check: bool = True, timeout_s: float = 30) -> str:
         """A client program on `node`, whose sessions a standby takes whatever the databases' defaults are."""

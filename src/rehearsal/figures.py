@@ -5,12 +5,13 @@ from __future__ import annotations
 import os
 import statistics
 import time
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 
-from rehearsal import cost
+from rehearsal import cost, series
 from rehearsal.cost import Cost
 from rehearsal.disturbances import GAP_ALLOWED_S, DisturbanceResult
+from rehearsal.series import Reading
 from rehearsal.steps import StepResult
 
 HEAD = ("step", "runs", "outage, s", "old primary streams again after, s", "lost", "double", "late")
@@ -36,6 +37,15 @@ PROMISED_S: dict[tuple[str, str], dict[str, float]] = {
     ("quorum", "fast"): {**FAST, **HUNG, "power_loss": 2.0},
     ("quorum", "balanced"): {**HUNG, "power_loss": 3.0},
 }
+PROMISED_UNDER_PACEMAKER_S: dict[tuple[str, str], dict[str, float]] = {
+    ("quorum", "fast"): {
+        **HUNG,
+        "power_loss": 5.0,
+        "cut_off": 6.0,
+        "postmaster_killed": 1.5,
+        "switchover": 1.0,
+    }
+}
 REPMGR_SWITCHOVER_S = 0.33
 
 
@@ -50,6 +60,9 @@ class Measured:
     calm: tuple[DisturbanceResult, ...] = ()
     cost: Cost | None = None
     stack: str = "pgpool"
+    readings: Mapping[str, tuple[Reading, ...]] = field(
+        default_factory=dict
+    )  # by the flag that asks for them
 
     @property
     def good(self) -> bool:
@@ -103,6 +116,12 @@ def disturbance_rows(results: Sequence[DisturbanceResult]) -> list[tuple[str, ..
     return found
 
 
+def reading_rows(measured: Measured) -> list[tuple[str, ...]]:
+    """One row per thing that was measured, in the words of `series.HEAD`."""
+    found = series.by_what(reading for some in measured.readings.values() for reading in some)
+    return [(what, str(len(values)), spread(values, 1)) for what, values in found.items()]
+
+
 def spread(values: Sequence[float], digits: int) -> str:
     """Median (minimum-maximum)."""
     median = f"{statistics.median(values):.{digits}f}"
@@ -127,7 +146,8 @@ def missed(measured: Sequence[Measured]) -> list[str]:
     """Promises that this measurement does not keep."""
     said = []
     for one in measured:
-        for name, limit_s in PROMISED_S.get((one.mode, one.profile), {}).items():
+        promised = PROMISED_UNDER_PACEMAKER_S if one.stack == "pacemaker" else PROMISED_S
+        for name, limit_s in promised.get((one.mode, one.profile), {}).items():
             outages = [step.outage_s for step in one.steps if step.name == name]
             if outages and (median := statistics.median(outages)) > limit_s:
                 said.append(
@@ -164,6 +184,8 @@ def as_part(measured: Sequence[Measured], command: str, nodes: int) -> str:
             lines += [*_table(DISTURBANCE_HEAD, disturbance_rows(one.calm)), ""]
         if one.cost:
             lines += [*_table(cost.HEAD, cost.rows(one.cost)), "", *cost.sentences(one.cost), ""]
+        if one.readings:
+            lines += [*_table(series.HEAD, reading_rows(one)), ""]
     if any(one.calm for one in measured):
         lines += [
             "Two controls ran beside the client: round trips to the primary's host past the gate, and a",
@@ -179,10 +201,12 @@ def title(measured: Sequence[Measured], nodes: int) -> str:
     one = measured[0]
     names = dict.fromkeys([step.name for step in one.steps] + [result.name for result in one.calm])
     names |= {"cost": None} if one.cost else {}
+    names |= dict.fromkeys(one.readings)
     words = ", ".join(names).replace("_", " ")
     words += " with a pooler" if len(head(one.steps)) > len(HEAD) else ""
+    words = words.capitalize()
     words += " under Pacemaker" if one.stack == "pacemaker" else ""
-    return f"{words.capitalize()}: {nodes} nodes, mode `{one.mode}`"
+    return f"{words}: {nodes} nodes, mode `{one.mode}`"
 
 
 def _table(head: Sequence[str], body: Sequence[Sequence[str]]) -> list[str]:

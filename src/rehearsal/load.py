@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -15,7 +16,8 @@ LOCKERS = 30
 HOGS = 4
 SCALE = 5
 CONNECTIONS = CLIENTS + LOCKERS + 70  # what max_connections must be: ours, the server's own, people's
-PREPARE_S = 180
+PREPARE_S = 900
+STEADY_CLIENTS, WARM_S, COUNT_S = 4, 3, 10
 
 # Everybody who moves money waits for whoever has the lock.
 STORM = "begin;\nlock table pgbench_branches in access exclusive mode;\nselect pg_sleep(0.005);\ncommit;\n"
@@ -24,12 +26,21 @@ ANALYSTS = 8
 HOG = "for n in $(seq {count}); do timeout {seconds:.0f} sh -c 'while :; do :; done' & done; wait"
 
 
-def prepare(cluster: Cluster) -> None:
+def prepare(cluster: Cluster, scale: int = SCALE) -> None:
     """The tables of pgbench, made once."""
-    words = ("pgbench", "-i", "-q", "-s", str(SCALE), "service=writer")
-    made = "select to_regclass('pgbench_accounts') is not null"
-    if cluster.lab.execute(cluster.app, "psql", "-XAtqc", made, "service=writer").strip() != "t":
+    words = ("pgbench", "-i", "-q", "-s", str(scale), "service=writer")
+    made = "select count(*) from pgbench_branches"
+    if cluster.lab.execute(cluster.app, "psql", "-XAtqc", made, "service=writer", check=False).strip() != str(
+        scale
+    ):
         cluster.lab.execute(cluster.app, *words, timeout_s=PREPARE_S)
+
+
+def per_second(cluster: Cluster, seconds: int = COUNT_S) -> float:
+    """Transactions of a few clients that never rest; `prepare` was called before."""
+    words = ("pgbench", "-n", "-T", str(seconds), "-c", str(STEADY_CLIENTS), "service=writer")
+    said = cluster.lab.execute(cluster.app, *words, timeout_s=seconds + 120)
+    return float(re.findall(r"^tps = ([\d.]+)", said, re.MULTILINE)[-1])
 
 
 @contextmanager

@@ -12,16 +12,25 @@ from pathlib import Path
 from rich.console import Console
 from rich.table import Table
 
-from rehearsal import cost, figures, load, page
+from rehearsal import backups, cost, figures, load, overhead, page, rewinds, series
 from rehearsal.cluster import Cluster, ClusterSpec
-from rehearsal.demo import build, refuse_if_running
+from rehearsal.demo import KEPT, build, refuse_if_running
 from rehearsal.disturbances import DISTURBANCES, DisturbanceResult, disturb
-from rehearsal.faults import agent_stopped, cut_off, disk_full, host_paused, postmaster_killed, storage_hung
+from rehearsal.faults import (
+    agent_stopped,
+    cut_off,
+    disk_full,
+    host_paused,
+    postmaster_killed,
+    slow_fence,
+    storage_hung,
+)
 from rehearsal.figures import Measured
 from rehearsal.lab import Lab
 from rehearsal.performance import read_versions
 from rehearsal.recorder import Recorder
 from rehearsal.sealing import replay_blocked
+from rehearsal.series import Reading
 from rehearsal.steps import StepResult, TestRun, power_loss, switchover
 from rehearsal.story import Story
 from rehearsal.waiting import wait_until
@@ -42,10 +51,12 @@ STEPS: dict[str, Perform] = {
     "storage_hung": storage_hung,
     "disk_full": disk_full,
     "replay_blocked": replay_blocked,
+    "slow_fence": slow_fence,
 }
 LONG = ("agent_stopped", "host_paused")
 DEFAULT = tuple(STEPS)[:6]
 KINDS = (*STEPS, *DISTURBANCES)
+SERIES = {"cost": overhead.measure, "rewinds": rewinds.measure, "backups": backups.measure}
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +74,14 @@ class Request:
     cost: bool = False  # what the cluster costs while nobody disturbs it, too
     pooler: str = ""  # beside the client at the writer's address, another comes through this one
     stack: str = "pgpool"
+    rewinds: bool = False
+    backups: bool = False
+
+    @property
+    def series(self) -> tuple[str, ...]:
+        """Those of SERIES that were asked for."""
+        wanted = {"cost": self.cost, "rewinds": self.rewinds, "backups": self.backups}
+        return tuple(name for name in SERIES if wanted[name])
 
     def command(self) -> str:
         words = [f"./run measure --runs {self.runs} --nodes {self.nodes}"]
@@ -72,7 +91,7 @@ class Request:
         words += [f"--still {self.still_s:g}"] if self.still_s != STILL_S else []
         words += ["--calm"] if self.only == tuple(DISTURBANCES) else [f"--only {name}" for name in self.only]
         words += [f"--pooler {self.pooler}"] if self.pooler else []
-        words += ["--cost"] if self.cost else []
+        words += [f"--{name}" for name in self.series]
         return " ".join([*words, "--page docs/benchmarks.md"])
 
     def runs_of(self, name: str) -> int:
@@ -112,7 +131,8 @@ def _measure(cluster: Cluster, asked: Request, profile: str) -> Measured:
     )
     build(cluster, spec, story)  # of a cluster that stands, only what differs
     spent = cost.measure(cluster, spec.nodes) if asked.cost else None
-    done = list(repeat(cluster, spec, asked, story)) if asked.only or not asked.cost else []
+    done = list(repeat(cluster, spec, asked, story)) if asked.only or not asked.series else []
+    readings = {name: tuple(read(cluster, spec, name, asked.runs, story)) for name in asked.series}
     return Measured(
         profile,
         tuple(one for one in done if isinstance(one, StepResult)),
@@ -121,7 +141,20 @@ def _measure(cluster: Cluster, asked: Request, profile: str) -> Measured:
         tuple(one for one in done if isinstance(one, DisturbanceResult)),
         spent,
         asked.stack,
+        readings,
     )
+
+
+def read(cluster: Cluster, spec: ClusterSpec, name: str, runs: int, story: Story) -> Iterator[Reading]:
+    """One of SERIES."""
+    if name == "backups":
+        story.say("filling the database, then switching backups on")
+        backups.fill(cluster)
+        log = KEPT / f"{cluster.lab.name}-backup.log"
+        cluster.play("backup.yml", spec, lambda _: None, log, "-e", json.dumps(backups.SETTINGS))
+    for reading in SERIES[name](cluster, spec.nodes, runs):
+        story.say(f"{reading.what}: {reading.value:.1f}")
+        yield reading
 
 
 def repeat(
@@ -156,6 +189,7 @@ def show(console: Console, measured: Measured) -> None:
         (figures.head(measured.steps), figures.rows(measured.steps)),
         (figures.DISTURBANCE_HEAD, figures.disturbance_rows(measured.calm)),
         (cost.HEAD, cost.rows(measured.cost) if measured.cost else []),
+        (series.HEAD, figures.reading_rows(measured)),
     ):
         if rows:
             table = Table(*head, title=titled)

@@ -10,13 +10,13 @@ import random
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from rehearsal.cluster import ROOT, Cluster, ClusterSpec
+from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.copies import Copy, said
 from rehearsal.faults import cut_off, postmaster_killed
 from rehearsal.history import Ack
 from rehearsal.steps import StepResult, TestRun, power_loss
@@ -24,7 +24,7 @@ from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_safe
 from tests.lab.own_lab import fresh_lab, written_to
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.timeout(3 * 3600)]
 
 SPEC = ClusterSpec(3, mode="quorum")
 BACKED_UP = ("-e", "primacy_backup=true")
@@ -40,18 +40,6 @@ LOSSES: tuple[tuple[Callable[[TestRun], StepResult], bool], ...] = (
 )
 AWAY_BEFORE_S = 60  # so that WAL waits when the primary is lost
 RESTORES = 20
-PROGRAM = ROOT / "roles" / "restore" / "files" / "restore_data.py"
-# Reads a restored copy, which PostgreSQL serves to this shell alone, and removes it.
-READ = """
-set -e
-cd "$1/data.restoring"
-server="-c config_file=$PWD/server.conf -c hba_file=$PWD/hba.conf -c ident_file=$PWD/ident.conf"
-server="$server -c unix_socket_directories=$PWD -c listen_addresses= -c archive_mode=off"
-"$2/pg_ctl" -D "$1/data" -w -l "$PWD/read.log" -o "$server" start >&2
-psql -h "$PWD" -d app -XAtqF ' ' -c 'select via, id from rehearsal'
-"$2/pg_ctl" -D "$1/data" -w -m immediate stop >&2
-rm -rf "$1"/*
-"""
 
 
 def test_a_restore_to_any_second_has_exactly_what_was_committed_by_then(tmp_path: Path) -> None:
@@ -84,6 +72,7 @@ def test_a_restore_to_any_second_has_exactly_what_was_committed_by_then(tmp_path
             for moment, rows in zip(moments, found, strict=True)
             if (difference := differs(acks, rows, moment))
         }
+        print(f"{len(acks)} rows were confirmed; the copies have {[len(rows) for rows in found]}")
         assert wrong == {}
 
 
@@ -126,22 +115,10 @@ def failoverctl(cluster: Cluster, *words: str) -> dict[str, Any]:
 
 def restored(cluster: Cluster, node: str, moment: float) -> set[tuple[str, int]]:
     """The rows of a copy as it was then, made beside the data of a standby."""
-    version = cluster.ask(node, "select current_setting('server_version_num')::int / 10000")
-    place, bin_dir = f"/srv/postgresql/copy-{moment:.0f}", f"/usr/lib/postgresql/{version}/bin"
-    target = ("--type=time", f"--target={said(moment)}", "--target-action=promote")
-    wish = {
-        "bin_dir": bin_dir,
-        "data_dir": f"{place}/data",
-        "config": "/etc/pgbackrest.conf",
-        "cluster": "primacy",
-        "options": [f"--pg1-path={place}/data", *target],
-    }
-    start = 'printf %s "$2" > "$1/request.json" && python3 -c "$3" "$1/request.json"'
-    asked = (place, json.dumps(wish), PROGRAM.read_text())
-    cluster.lab.execute(node, "install", "-d", "-o", "postgres", place)
-    cluster.as_superuser(node, "sh", "-c", start, "restore", *asked, timeout_s=BACKUP_S)
-    rows = cluster.as_superuser(node, "sh", "-c", READ, "read", place, bin_dir, timeout_s=BACKUP_S)
-    return {(via, int(number)) for via, number in map(str.split, rows.splitlines())}
+    copy = Copy(cluster, node, moment)
+    copy.restore()
+    rows = copy.read_and_remove("app", "select via, id from rehearsal")
+    return {(via, int(number)) for via, number in map(str.split, rows)}
 
 
 def differs(acks: list[Ack], rows: set[tuple[str, int]], moment: float) -> str:
@@ -150,7 +127,3 @@ def differs(acks: list[Ack], rows: set[tuple[str, int]], moment: float) -> str:
     later = {(ack.via, ack.id) for ack in acks if ack.sent > moment}
     missing, early = by_then - rows, rows & later
     return f"{len(missing)} missing, {len(early)} of later" if missing or early else ""
-
-
-def said(moment: float) -> str:
-    return datetime.fromtimestamp(moment, UTC).isoformat(" ")
