@@ -3,6 +3,7 @@
 #   corosync.service, pacemaker.service      held back from upgrades, which would restart them
 #   /etc/corosync/corosync.conf, authkey
 #   ocf:primacy:postgresql, ocf:primacy:vpc_route, stonith:fence_primacy
+#                                            they ask the agent; a stop works without it (D7)
 #   corosync-qdevice.service                 with two nodes: it asks for the third vote (quorum.yml)
 #   Pacemaker's configuration, as far as it is ours
 #

@@ -1,0 +1,154 @@
+"""`change_stack.yml` dies after each step that changes who may decide, both ways (D5; 25 minutes).
+
+Clients write all the while, and the cluster is backed up.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from rehearsal.cluster import ROOT, Cluster, ClusterSpec
+from rehearsal.copies import RESTORE_S, Copy
+from rehearsal.errors import BuildFailed
+from rehearsal.steps import TestRun, give_power_back, power_loss
+from rehearsal.waiting import wait_for
+from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
+from tests.lab.own_lab import fresh_lab, written_to
+
+from .looks import SOON_S, serving, shown, wait_until_agreed
+
+pytestmark = pytest.mark.long
+
+AGENTS = ClusterSpec(3, "agents", "quorum", "patient")
+PACEMAKER = replace(AGENTS, stack="pacemaker")
+BACKED_UP = ("-e", "primacy_backup=true")
+# Tasks of the role `pacemaker`. The playbook is killed when one of them is to begin.
+THERE = ("Wait until all nodes that run know each other", "Was such a change begun?")
+BACK = (
+    "Have Pacemaker keep its hands off everything",
+    "Who decides?",
+    "End Pacemaker, then Corosync",
+    "Forget on the controller that Pacemaker decided",
+)
+DECIDE = (ROOT / "roles/pacemaker/files/decide.sh").read_text()
+DECIDE_STEPS = (
+    "property primacy-changes-stack --update true",
+    "property maintenance-mode --update true",
+    "failoverctl stack pacemaker",
+    "crm_resource --refresh --resource postgresql-clone",
+    "property maintenance-mode --delete",
+)
+
+
+class Killed(Exception):
+    pass
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    with fresh_lab("stacks") as lab:
+        made = Cluster(lab)
+        made.play("site.yml", AGENTS, print, tmp_path_factory.mktemp("logs") / "site.log", *BACKED_UP)
+        lab.execute(made.primary(), "systemctl", "start", "failover-backup", timeout_s=RESTORE_S)
+        yield made
+
+
+@pytest.fixture
+def run(cluster: Cluster) -> Iterator[TestRun]:
+    with written_to(cluster, AGENTS) as run:
+        yield run
+        assert_one_writer(run.recorder)
+        assert_all_there(run.recorder)
+
+
+def test_with_a_node_off_it_is_refused(cluster: Cluster, tmp_path: Path) -> None:
+    node = cluster.heir()
+    cluster.lab.fault("crash", node)
+    try:
+        with pytest.raises(BuildFailed, match=node):
+            cluster.play("change_stack.yml", PACEMAKER, print, tmp_path / "off.log", *BACKED_UP)
+    finally:
+        give_power_back(cluster.lab, node)
+
+    assert cluster.wait_until_whole(AGENTS.nodes)["stack"] == "agents"
+
+
+def test_on_the_way_to_pacemaker_the_primary_serves_on(run: TestRun, tmp_path: Path) -> None:
+    cluster = run.cluster
+    before = cluster.wait_until_whole(AGENTS.nodes)
+    for task in THERE:
+        kill_at(task, cluster, PACEMAKER, tmp_path)
+        assert_one_authority_at_most(run, before["epoch"])
+    for step in DECIDE_STEPS:
+        cluster.lab.execute("db1", "sh", "-c", DECIDE[: DECIDE.index(step)] + step, timeout_s=SOON_S)
+        assert_one_authority_at_most(run, before["epoch"])
+
+    cluster.play("change_stack.yml", PACEMAKER, print, tmp_path / "there.log", *BACKED_UP)
+
+    assert assert_one_authority_at_most(run, before["epoch"]) == "pacemaker"
+    assert_safe(power_loss(run))
+    assert wait_until_agreed(cluster) != before["holder"]
+
+
+def test_on_the_way_back_the_primary_serves_on(run: TestRun, tmp_path: Path) -> None:
+    cluster = run.cluster
+    before = cluster.wait_until_whole(AGENTS.nodes)
+    assert before["stack"] == "pacemaker", "the test before this one leaves it so"
+    for task in BACK:
+        kill_at(task, cluster, AGENTS, tmp_path)
+        assert_one_authority_at_most(run, before["epoch"])
+
+    cluster.play("change_stack.yml", AGENTS, print, tmp_path / "back.log", *BACKED_UP)
+
+    assert assert_one_authority_at_most(run, before["epoch"]) == "agents"
+    assert_safe(power_loss(run))
+
+
+def test_the_first_backup_leads_through_all_that_and_a_change_of_settings(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    """A server that replays must have as many connections as the one that wrote."""
+    cluster.play("hosts.yml", replace(AGENTS, max_connections=333), print, tmp_path / "more.log", *BACKED_UP)
+    for _ in range(2):  # the old primary restarts each time
+        cluster.wait_until_whole(AGENTS.nodes)
+        cluster.switch_over("db2" if cluster.primary() == "db1" else "db1")
+    primary = cluster.wait_until_whole(AGENTS.nodes)["holder"]
+    assert cluster.ask(primary, "show max_connections") == "333"
+    cluster.change("create table last as select 'row'")
+    copy, count = Copy(cluster, cluster.heir(), time.time()), "select count(*) from rehearsal"
+    cluster.change("drop table last")
+    cluster.as_superuser(primary, "pgbackrest", "--stanza=primacy", "check", timeout_s=RESTORE_S)
+
+    copy.restore()
+
+    assert copy.read_and_remove("app", count) == [cluster.ask(primary, count, "app")]
+    told = json.loads(cluster.lab.execute(primary, "failoverctl", "backup", "status", "--json"))
+    assert (told["gaps"], told["backups"]) == ([], 1)
+
+
+def kill_at(task: str, cluster: Cluster, spec: ClusterSpec, logs: Path) -> None:
+    def hear(heading: str) -> None:
+        if heading == f"pacemaker : {task}":
+            raise Killed
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("ANSIBLE_DISPLAY_SKIPPED_HOSTS", "true")  # else a task is named when it has ended
+        with pytest.raises(Killed):
+            cluster.play("change_stack.yml", spec, hear, logs / "killed.log", *BACKED_UP)
+
+
+def assert_one_authority_at_most(run: TestRun, epoch: int) -> str:
+    """And the same primary serves. Who decides, by the lease."""
+    now, status = time.time(), run.cluster.wait_until_whole(AGENTS.nodes)
+    wait_for("a write", lambda: run.recorder.acked_since(now), SOON_S)
+    assert (status["epoch"], serving(run.cluster)) == (epoch, [status["holder"]])
+    said = shown(run.cluster, status["holder"])
+    manages = "postgresql-clone" in said and "Resource management is DISABLED" not in said
+    assert status["stack"] == "pacemaker" or not manages
+    return str(status["stack"])

@@ -1,0 +1,12 @@
+from failover_agent.runtime.pacemaker.orders import Orders
+from tests.sim.mutants import Mutant
+
+MUTANT = Mutant(
+    rule="D6",
+    wrong="an order to promote fails where PostgreSQL has yet to start",
+    function=Orders.order,
+    text='    if verb == "promote":\n',
+    instead='    if verb == "promote":\n'
+    "        if seen.state() is not ServerState.STANDBY and seen.mine is None:\n"
+    "            return Answer(FAILED)\n",
+)
