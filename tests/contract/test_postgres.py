@@ -151,8 +151,13 @@ def rewind(db1: Node, db2: Node, began: Beginning) -> None:
     db1.sql("INSERT INTO t SELECT generate_series(5000, 5999)")
     db2.sql("INSERT INTO t VALUES (77)")
     db1.unit.kill(5)
+    db2.sql("SELECT pg_switch_wal()")  # as for an archive; nobody writes afterwards
     with entered(db1.namespace):
         told = db1.postgres.rewind("db2", quiet)
+    whole_from = lsn.show(on_disk.read_control(db1.plan).recovery_end)
+    assert db2.sql(f"SELECT pg_current_wal_insert_lsn() > '{whole_from}'") == [(True,)], (
+        "else it waits for WAL"
+    )
     kept = next((db1.plan.data_dir.parent / "diverged").iterdir())
     note = json.loads((kept / "diverged.json").read_text())
     assert note["rewound_against"] == "db2"

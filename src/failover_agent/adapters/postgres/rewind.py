@@ -7,6 +7,7 @@ durable → pg_rewind → standby.signal → the mark goes. Interrupted after th
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import re
@@ -16,6 +17,7 @@ from pathlib import Path
 
 import psycopg
 
+from failover_agent.adapters.bounded import Bounded, GaveUp
 from failover_agent.adapters.linux import files, programs
 from failover_agent.adapters.postgres import archive_status, diverged, on_disk, session, settings, tablespaces
 from failover_agent.adapters.postgres.initdb_and_clone import utc_name
@@ -56,7 +58,24 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
     crash_point("overwritten-before-unmark")
     settings.put_standby_signal(plan)
     forget_rewind(plan)
+    _have_a_record_written(plan, upstream)
     return {"kept": str(kept), **note}
+
+
+def _have_a_record_written(plan: PostgresPlan, upstream: str) -> None:
+    """The copy is consistent only where the source's next record begins. Any later commit does it, too.
+
+    → an idle primary had just ended a segment for the archive. That place lay behind the next one's header,
+    and the rewound node waited three minutes for somebody to write.
+    """
+    source = session.elsewhere(plan, upstream, REWINDER, f"rewind-{plan.node}", "postgres")
+
+    def commit() -> None:
+        with psycopg.connect(source, connect_timeout=SOURCE_TIMEOUT_S, autocommit=True) as connection:
+            connection.execute("SET synchronous_commit = off; SELECT pg_current_xact_id()")
+
+    with contextlib.suppress(psycopg.Error, GaveUp):
+        Bounded("rewound", most=1).call(commit, SOURCE_TIMEOUT_S)
 
 
 def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[Path, dict[str, object]]:
