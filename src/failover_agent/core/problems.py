@@ -64,7 +64,7 @@ def _of_nobody(s: Snapshot) -> tuple[AgentError, ...]:
     if s.now < expires_at(s.lease) + NOBODY_AFTER_S or other_facts.serving_holder(s):
         return ()
     decision = decide(s)
-    if decision.rule not in ("campaign", "not-me"):
+    if decision.rule not in ("campaign", "not-me", "not-promoted"):
         return ()
     return (
         NoPrimary.about(

@@ -11,6 +11,7 @@ from tests.support.world import Died, World
 from failover_agent.core.fencing import Fencing
 from failover_agent.core.model import Mode, ServerState
 from failover_agent.core.pacemaker import HOLDS, NEVER, OFFERED
+from failover_agent.errors import NoPrimary
 from failover_agent.runtime.pacemaker.orders import DONE, NOT_RUNNING, PROMOTED
 
 
@@ -160,6 +161,8 @@ def test_two_nodes_a_standby_that_was_off_meanwhile_waits_for_the_other() -> Non
     world.run(60)
     scores = world.nodes["db2"].pacemaker.scores
     assert scores[-1] == NEVER
+    [problem] = [e for e in world.nodes["db2"].agent.problems() if isinstance(e, NoPrimary)]
+    assert "db1" in problem.value
     world.power_on("db1")
     world.run_until(lambda: scores[-1] != NEVER or world.nodes["db1"].pacemaker.scores[-1] > 0)
 
