@@ -221,8 +221,6 @@ class SimPacemaker:
         done = self._ask(host, "stop", within_s=37.0)
         if (done is None or done.code != 0) and host.up:
             host.postgres.crash()
-        if done is None and host.up and host.postgres.state in (ServerState.PRIMARY, ServerState.STANDBY):
-            self._world.mistake(host, "D7", "PostgreSQL runs on, and Pacemaker takes it for stopped")
 
     def _ask(self, host: Host, what: str, node: str = "", within_s: float = 1.0) -> Answer | None:
         """None: its agent does not answer."""
