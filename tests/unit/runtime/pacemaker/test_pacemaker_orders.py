@@ -214,7 +214,9 @@ def lost_while_ec2_is_away() -> World:
 
 
 @pytest.mark.parametrize(("typed_on", "serving"), [("db2", ["db2"]), ("db3", ["db2"]), (None, [])])
-def test_while_ec2_is_away_one_word_of_a_person_on_any_node_ends_the_wait(typed_on, serving) -> None:
+def test_while_ec2_is_away_one_word_of_a_person_on_any_node_ends_the_wait(
+    typed_on: str | None, serving: list[str]
+) -> None:
     world = lost_while_ec2_is_away()
     if typed_on:
         assert give(world.nodes[typed_on].agent, "confirm-fenced", name="db1")["ok"]
