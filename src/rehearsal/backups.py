@@ -81,6 +81,7 @@ def _beside_clients(cluster: Cluster) -> Iterator[Reading]:
 
 def _make_a_mistake(cluster: Cluster) -> float:
     """After much WAL. The second before it; the archive has all."""
+    cluster.change("update mark set what = 'kept'")
     cluster.change(WAL)
     moment = math.ceil(time.time())
     wait_until(moment + 0.1)
