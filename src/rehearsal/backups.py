@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from rehearsal import load
-from rehearsal.cluster import Cluster
+from rehearsal.cluster import CHANGE_S, Cluster
 from rehearsal.copies import RESTORE_S, Copy, said
 from rehearsal.errors import RehearsalError
 from rehearsal.faults import POSTGRES_UNIT
@@ -34,7 +34,7 @@ MARK = "select what from mark"
 
 def fill(cluster: Cluster) -> None:
     """Before backups and the delay are switched on."""
-    load.prepare(cluster, SCALE)
+    load.prepare(cluster, SCALE, CHANGE_S)
     cluster.change("create table if not exists mark as select 'kept' as what")
     if cluster.primary() == LATE:
         cluster.switch_over(cluster.heir())

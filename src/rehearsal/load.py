@@ -16,7 +16,7 @@ LOCKERS = 30
 HOGS = 4
 SCALE = 5
 CONNECTIONS = CLIENTS + LOCKERS + 70  # what max_connections must be: ours, the server's own, people's
-PREPARE_S = 900
+PREPARE_S = 180
 STEADY_CLIENTS, WARM_S, COUNT_S = 4, 3, 10
 
 # Everybody who moves money waits for whoever has the lock.
@@ -26,14 +26,13 @@ ANALYSTS = 8
 HOG = "for n in $(seq {count}); do timeout {seconds:.0f} sh -c 'while :; do :; done' & done; wait"
 
 
-def prepare(cluster: Cluster, scale: int = SCALE) -> None:
+def prepare(cluster: Cluster, scale: int = SCALE, timeout_s: float = PREPARE_S) -> None:
     """The tables of pgbench, made once."""
     words = ("pgbench", "-i", "-q", "-s", str(scale), "service=writer")
     made = "select count(*) from pgbench_branches"
-    if cluster.lab.execute(cluster.app, "psql", "-XAtqc", made, "service=writer", check=False).strip() != str(
-        scale
-    ):
-        cluster.lab.execute(cluster.app, *words, timeout_s=PREPARE_S)
+    found = cluster.lab.execute(cluster.app, "psql", "-XAtqc", made, "service=writer", check=False)
+    if found.strip() != str(scale):
+        cluster.lab.execute(cluster.app, *words, timeout_s=timeout_s)
 
 
 def per_second(cluster: Cluster, seconds: int = COUNT_S) -> float:

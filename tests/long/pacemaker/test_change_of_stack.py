@@ -1,4 +1,4 @@
-"""`change_stack.yml` dies after each step that changes who may decide, both ways (D5; 25 minutes).
+"""`change_stack.yml` dies after each step that changes who may decide, both ways (D5).
 
 Clients write all the while, and the cluster is backed up.
 """

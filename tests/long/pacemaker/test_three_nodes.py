@@ -1,4 +1,4 @@
-"""Faults, and an operator who knows only Pacemaker, on three nodes under it (20 minutes)."""
+"""Faults, and an operator who knows only Pacemaker, on three nodes under it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Two nodes and a third vote: quorum alone does not say who has the data (D4; 10 minutes)."""
+"""Two nodes and a third vote: quorum alone does not say who has the data (D4)."""
 
 from __future__ import annotations
 

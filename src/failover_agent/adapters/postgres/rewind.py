@@ -68,7 +68,7 @@ def _have_a_record_written(plan: PostgresPlan, upstream: str) -> None:
     → an idle primary had just ended a segment for the archive. That place lay behind the next one's header,
     and the rewound node waited three minutes for somebody to write.
     """
-    source = session.elsewhere(plan, upstream, REWINDER, f"rewind-{plan.node}", "postgres")
+    source = _source(plan, upstream)
 
     def commit() -> None:
         with psycopg.connect(source, connect_timeout=SOURCE_TIMEOUT_S, autocommit=True) as connection:
@@ -76,6 +76,10 @@ def _have_a_record_written(plan: PostgresPlan, upstream: str) -> None:
 
     with contextlib.suppress(psycopg.Error, GaveUp):
         Bounded("rewound", most=1).call(commit, SOURCE_TIMEOUT_S)
+
+
+def _source(plan: PostgresPlan, upstream: str) -> str:
+    return session.elsewhere(plan, upstream, REWINDER, f"rewind-{plan.node}", "postgres")
 
 
 def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[Path, dict[str, object]]:
@@ -104,7 +108,7 @@ def _recover(plan: PostgresPlan) -> None:
 
 
 def _pg_rewind(plan: PostgresPlan, upstream: str, progress: Progress, *more: str) -> None:
-    source = session.elsewhere(plan, upstream, REWINDER, f"rewind-{plan.node}", "postgres")
+    source = _source(plan, upstream)
     argv = (
         plan.program("pg_rewind"),
         f"--target-pgdata={plan.data_dir}",
@@ -180,7 +184,7 @@ def _sync(path: Path) -> None:
 
 def _fork(plan: PostgresPlan, upstream: str, timeline: int) -> int:
     """Where `upstream` left our timeline; 0 (keep everything) when its history does not say."""
-    source = session.elsewhere(plan, upstream, REWINDER, f"rewind-{plan.node}", "postgres")
+    source = _source(plan, upstream)
     try:
         # root reads the passfile as well as PostgreSQL's user does
         with psycopg.connect(source, connect_timeout=SOURCE_TIMEOUT_S, autocommit=True) as connection:

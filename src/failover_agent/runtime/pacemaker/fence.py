@@ -79,10 +79,8 @@ class FenceForPacemaker:
                 self._journal.event("fenced", node=name, instance=member.instance_id, by="Pacemaker")
                 return DONE
             if isinstance(off, Unknown):
-                if self.is_vouched_for(
-                    name
-                ):  # else it would be stopped when EC2 is back, whatever it is by then
-                    return DONE
+                if self.is_vouched_for(name):
+                    return DONE  # else it would be stopped when EC2 is back, whatever it is by then
                 why = off.why
             elif self._clock.now() >= asked_at + ASK_AGAIN_S:
                 asked_at = self._clock.now()
