@@ -10,7 +10,7 @@ from pathlib import Path
 SOURCE = str(Path(__file__).resolve().parents[2] / "src")
 sys.path.insert(0, SOURCE)
 try:
-    from failover_agent.backup.schedule import parse_window
+    from failover_agent.backup.window import parse_window
 finally:
     sys.path.remove(SOURCE)
 

@@ -48,9 +48,9 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
         moment = _make_a_mistake(cluster)
         yield from _on_an_empty_node(cluster, moment)
         yield _go_back(cluster, nodes, "way back by the late standby", moment)
-        yield from _beside_clients(cluster)  # only the node that went back knows that a backup is due
         cluster.switch_over(cluster.heir())
         cluster.wait_until_whole(nodes)
+        yield from _beside_clients(cluster)
         yield _go_back(cluster, nodes, "way back in place", _make_a_mistake(cluster), "--from-backup")
     _on_all(cluster, "start", "failover-backup.timer")
 

@@ -228,7 +228,7 @@ def is_whole(status: Status, nodes: int) -> bool:
 
     → three volumes hung one after the other; both standbys stood back, as who gave a lease up does for 30 s.
     """
-    states = sorted(member["state"] for member in status["members"])
+    states = sorted(member["state"].replace("delayed", "streaming") for member in status["members"])
     led = [
         e for e in status["endpoints"] if e.get("leads_to", "primary") == "primary"
     ]  # a42a8e5 tells no other

@@ -93,8 +93,18 @@ def ask(agent: str, path: str) -> tuple[str, dict[str, object]]:
         return f"the agent does not answer on {agent} ({error}); see `systemctl status failover-agent`", {}
 
 
-def run(command: str, why_stop: Callable[[], str]) -> int | str:
-    """The command's exit status, or why it was killed. Whoever ends us ends it, too."""
+def let_work(process: subprocess.Popen[bytes]) -> None:
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        process.wait(RECHECK_S)
+
+
+def run(
+    command: str, why_stop: Callable[[], str], meanwhile: Callable[[subprocess.Popen[bytes]], None] = let_work
+) -> int | str:
+    """The command's exit status, or why it was killed. Whoever ends us ends it, too.
+
+    `meanwhile` passes the time between two questions, RECHECK_S at most.
+    """
     process = subprocess.Popen(("/bin/sh", "-c", command), process_group=0)
 
     def end(_number: int, _frame: FrameType | None) -> None:
@@ -104,14 +114,12 @@ def run(command: str, why_stop: Callable[[], str]) -> int | str:
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT):
         signal.signal(number, end)
     while True:
-        try:
-            status = process.wait(RECHECK_S)
-        except subprocess.TimeoutExpired:
-            if why := why_stop():
-                _kill(process)
-                return why
-        else:
+        meanwhile(process)
+        if (status := process.poll()) is not None:
             return min(status, _MOST) if status >= 0 else REFUSED
+        if why := why_stop():
+            _kill(process)
+            return why
 
 
 def _kill(process: subprocess.Popen[bytes]) -> None:

@@ -107,10 +107,10 @@ def take_turn(known: Settings) -> int:
 
 def _make_what_is_due(known: Settings, permission: Permission, record: Record) -> None:
     """Raises NotAllowed and BackupFailed."""
-    making = Making(known, permission)
+    making = Making(known, permission, paced=True)
     seen, checked = _look(known, record)
     began = time.time()
-    due = schedule.due(began, seen.backups, seen.line, seen.holes(), known.hours(), permission.went_back_at)
+    due = seen.due(began, known.hours(), permission.went_back_at)
     if max(due.at, record.read().rests_until) > began:
         if due.at > began and schedule.is_to_be_read(began, seen.backups, checked.read, known.hours()):
             _read_all(known, making, due.at)

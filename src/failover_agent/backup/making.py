@@ -17,6 +17,7 @@ from pathlib import Path
 from failover_agent.adapters import archive
 from failover_agent.adapters.linux import programs
 from failover_agent.adapters.linux.systemd import looks
+from failover_agent.backup.pacing import Pace
 from failover_agent.backup.repository import QUIET, Repository
 from failover_agent.backup.schedule import CURED_BY_A_FULL_ONE
 from failover_agent.backup.settings import Settings
@@ -76,7 +77,9 @@ class Permission:
 
 
 class Making:
-    def __init__(self, settings: Settings, permission: Permission) -> None:
+    def __init__(self, settings: Settings, permission: Permission, *, paced: bool = False) -> None:
+        """`paced`: nobody waits for it, so clients come first."""
+        self._meanwhile = Pace(Path(settings.postgres_cgroup)).one_round if paced else archive.let_work
         self._settings, self._permission = settings, permission
         self._repository = Repository(settings)
         os.environ["PGOPTIONS"] = SESSION
@@ -112,7 +115,7 @@ class Making:
         def why_stop() -> str:
             return self._permission.why_stop() or (BACKUP_IS_DUE if time.time() >= until else "")
 
-        status = archive.run(command, why_stop)
+        status = archive.run(command, why_stop, self._meanwhile)
         if status == BACKUP_IS_DUE:
             return None
         self._refuse_an_end("verify", status)
@@ -124,7 +127,7 @@ class Making:
         _judge(command, self._run(command))
 
     def _run(self, command: str, *options: str) -> int:
-        status = archive.run(self._command(command, *options), self._permission.why_stop)
+        status = archive.run(self._command(command, *options), self._permission.why_stop, self._meanwhile)
         return self._refuse_an_end(command, status)
 
     def _command(self, command: str, *options: str, levels: Sequence[str] = QUIET) -> str:

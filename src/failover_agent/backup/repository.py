@@ -10,14 +10,14 @@ from typing import Any
 
 from failover_agent.adapters.linux import programs
 from failover_agent.adapters.linux.programs import Finished
-from failover_agent.backup import checks, holes
+from failover_agent.backup import checks, holes, schedule
 from failover_agent.backup.checks import Check, Checks
 from failover_agent.backup.holes import USUAL_SEGMENT, Backup, Hole, Restorable
 from failover_agent.backup.settings import Settings
+from failover_agent.backup.window import Window
 from failover_agent.core import lsn
 from failover_agent.core.archive import Line
-from failover_agent.core.history import parse_history
-from failover_agent.core.model import Fork
+from failover_agent.core.history import gone_back_from, parse_history
 from failover_agent.errors import BackupFailed
 
 ASK_S = 120.0
@@ -46,6 +46,13 @@ class Seen:
     archived: Mapping[str, float] = field(default_factory=dict)  # its segments, with when each arrived
     segment_bytes: int = USUAL_SEGMENT
     wal_stored: int = 0  # what these take in the repository
+    gone_back_from: int = 0  # the timeline that the last way back left
+
+    def due(self, now: float, window: Window, went_back_at: float = 0.0) -> schedule.Due:
+        """The node that went back knows it at once, by `went_back_at`. All others read it in the archive."""
+        if self.gone_back_from >= max((b.timeline for b in self.backups if b.kind == "full"), default=1):
+            went_back_at = now
+        return schedule.due(now, self.backups, self.line, self.holes(), window, went_back_at)
 
     def holes(self) -> list[Hole]:
         if self.line is None or not self.first:
@@ -80,8 +87,9 @@ class Repository:
         place = f"archive/{self._settings.stanza}/{archives[0]}"
         top = self._listed(place)
         folders = sorted(name for name in top if _FOLDER.fullmatch(name))
+        newest, history = self._newest_history(place, top)
         line = self._line_of(place, timeline) if timeline else None
-        line = line or holes.newest_line(folders, self._newest_history(place, top))
+        line = line or holes.newest_line(folders, {newest: parse_history(history)})
         ends = min if whole else max
         usable = [b.first_wal for b in backups if line and holes.is_on(line, b)]
         first = ends(usable, key=lambda name: name[8:], default="")
@@ -91,7 +99,16 @@ class Repository:
         if timeline and line:
             mine = {line.timeline, *(past for past, _ in line.ends)}
             archived = {name: at for name, at in archived.items() if int(name[:8], 16) in mine}
-        return Seen(True, backups, line, first, archived, holes.segment_bytes(backups), stored)
+        return Seen(
+            True,
+            backups,
+            line,
+            first,
+            archived,
+            holes.segment_bytes(backups),
+            stored,
+            gone_back_from(history),
+        )
 
     def checks(self) -> Checks:
         """Raises BackupFailed."""
@@ -128,14 +145,14 @@ class Repository:
         forks = parse_history(self._ask("repo-get", f"{place}/{timeline:08X}.history"))
         return Line(timeline, tuple((fork.timeline, fork.lsn) for fork in forks))
 
-    def _newest_history(self, place: str, names: Iterable[str]) -> dict[int, Sequence[Fork]]:
+    def _newest_history(self, place: str, names: Iterable[str]) -> tuple[int, str]:
         """Of the highest timeline that has a parent; above it there may be numbers that were passed over."""
         for name in sorted(names, reverse=True):
-            if (found := _HISTORY.fullmatch(name)) and (
-                forks := parse_history(self._ask("repo-get", f"{place}/{name}"))
+            if (found := _HISTORY.fullmatch(name)) and parse_history(
+                text := self._ask("repo-get", f"{place}/{name}")
             ):
-                return {int(found[1], 16): forks}
-        return {}
+                return int(found[1], 16), text
+        return 0, ""
 
     def _archived(self, place: str, folders: Sequence[str]) -> dict[str, File]:
         if len(folders) > FEW_FOLDERS:

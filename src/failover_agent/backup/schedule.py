@@ -6,22 +6,19 @@ A full one at once where nothing else makes the present restorable.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from failover_agent.backup.checks import Check
 from failover_agent.backup.holes import Backup, Hole, is_closed_by, is_on
+from failover_agent.backup.window import DAY_S, Window
 from failover_agent.core.archive import Line
 
-DAY_S = 86400
 FULL_EVERY_S = 7 * DAY_S
 CHANGES_EVERY_S = 6 * 3600
 READ_EVERY_S = 7 * DAY_S
 READ_AGAIN_S = DAY_S  # after something was wrong
-SHORTEST_WINDOW_S = 1800
 REST_S, LONGEST_REST_S = 300, 3600  # after a backup that failed
-_WINDOW = re.compile(r"([01]\d|2[0-3]):([0-5]\d)-([01]\d|2[0-3]):([0-5]\d)")
 
 # Errors of pgBackRest (build/error/error.yaml) that are about an earlier backup: one of the changes reads it,
 # a full one does not. Such as 42, an empty block map (pgbackrest #2842), which stays until the next full one.
@@ -30,39 +27,10 @@ CURED_BY_A_FULL_ONE = frozenset({25, 26, 28, 29, 41, 42, 51, 55, 75, 95, 99, 106
 
 
 @dataclass(frozen=True, slots=True)
-class Window:
-    """A time of day, UTC, in which backups begin."""
-
-    opens_s: int = 0  # since midnight
-    lasts_s: int = DAY_S
-
-    def next_in(self, moment: float) -> float:
-        """This moment if it lies in the window; else when that opens."""
-        since_open = (moment - self.opens_s) % DAY_S
-        return moment if since_open < self.lasts_s else moment + DAY_S - since_open
-
-
-@dataclass(frozen=True, slots=True)
 class Due:
     kind: str  # full or incr
     at: float
     why: str
-
-
-def parse_window(text: str) -> Window:
-    """Such as 02:00-04:00; empty: the whole day. Raises ValueError."""
-    if not text:
-        return Window()
-    found = _WINDOW.fullmatch(text)
-    if not found:
-        raise ValueError(f"{text!r} is no window such as 02:00-04:00")
-    opens, closes = (int(found[i]) * 3600 + int(found[i + 1]) * 60 for i in (1, 3))
-    lasts = (closes - opens) % DAY_S
-    if lasts < SHORTEST_WINDOW_S:
-        raise ValueError(
-            f"{text!r} lasts {lasts // 60} minutes, at least {SHORTEST_WINDOW_S // 60} are needed"
-        )
-    return Window(opens, lasts)
 
 
 def due(

@@ -6,7 +6,7 @@ import json
 from dataclasses import dataclass, fields
 from pathlib import Path
 
-from failover_agent.backup.schedule import Window, parse_window
+from failover_agent.backup.window import Window, parse_window
 from failover_agent.errors import BackupsOff, ConfigRefused
 
 PATH = Path("/etc/primacy/backup.json")
@@ -23,6 +23,7 @@ class Settings:
     postgres_socket: str = "/run/postgresql"
     postgres_port: int = 5432
     user: str = "postgres"
+    postgres_cgroup: str = "/sys/fs/cgroup/system.slice/primacy-postgresql.service"
 
     def hours(self) -> Window:
         return parse_window(self.window)

@@ -47,7 +47,7 @@ def backup() -> None:
 @report_errors
 def status(_path: Path, usd_per_gib: float, as_json: bool) -> None:
     """Show from when to when any moment can be restored, with the gaps, the cost, and what is due next."""
-    from failover_agent.backup import schedule, settings
+    from failover_agent.backup import settings
     from failover_agent.backup.repository import Repository
 
     known = settings.load()
@@ -55,7 +55,7 @@ def status(_path: Path, usd_per_gib: float, as_json: bool) -> None:
     seen, checked, now = repository.look(whole=True), repository.checks(), time.time()
     found = seen.restorable()
     last = max(seen.backups, key=lambda b: b.ended, default=None)
-    due = schedule.due(now, seen.backups, seen.line, seen.holes(), known.hours())
+    due = seen.due(now, known.hours())
     told = {
         "earliest": _iso(found.earliest),
         "latest": _iso(found.latest),

@@ -7,7 +7,8 @@ import pytest
 from failover_agent.backup.going_back import LateStandby, late_standby, moment, show, way_back
 from failover_agent.backup.holes import Backup
 from failover_agent.backup.repository import Seen
-from failover_agent.backup.schedule import Window, due
+from failover_agent.backup.schedule import due
+from failover_agent.backup.window import Window
 from failover_agent.core.archive import Line
 from failover_agent.errors import RestoreRefused
 

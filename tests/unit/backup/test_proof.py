@@ -12,7 +12,8 @@ from failover_agent.backup.ledger import Row, parse
 from failover_agent.backup.making import faults_in
 from failover_agent.backup.proof import choose, differences, refuse_what_cannot_be_compared, span
 from failover_agent.backup.repository import Seen
-from failover_agent.backup.schedule import DAY_S, Window, is_to_be_read, parse_window
+from failover_agent.backup.schedule import is_to_be_read
+from failover_agent.backup.window import DAY_S, Window, parse_window
 from failover_agent.core.archive import Line
 from failover_agent.errors import ProofRefused
 

@@ -7,16 +7,8 @@ from itertools import pairwise
 import pytest
 
 from failover_agent.backup.holes import Backup, Hole, name_of
-from failover_agent.backup.schedule import (
-    CHANGES_EVERY_S,
-    DAY_S,
-    FULL_EVERY_S,
-    LONGEST_REST_S,
-    Window,
-    due,
-    parse_window,
-    rest_s,
-)
+from failover_agent.backup.schedule import CHANGES_EVERY_S, FULL_EVERY_S, LONGEST_REST_S, due, rest_s
+from failover_agent.backup.window import DAY_S, Window, parse_window
 from failover_agent.core.archive import Line
 
 HOUR = 3600.0

@@ -22,7 +22,9 @@ from failover_agent.backup.making import Making, NotAllowed, Permission
 from failover_agent.backup.record import Record
 from failover_agent.backup.repository import Seen
 from failover_agent.backup.settings import Settings
+from failover_agent.backup.window import Window
 from failover_agent.core.archive import Line
+from failover_agent.core.history import gone_back_from
 from failover_agent.errors import LedgerFailed
 
 
@@ -143,3 +145,22 @@ def test_a_standby_notes_nothing(referee: Referee, settings: Settings, tmp_path:
     referee.why = ""
     with pytest.raises(LedgerFailed):
         note(nowhere)
+
+
+@pytest.mark.parametrize(
+    ("reason", "backed_up_on", "kind"),
+    [
+        ("before 2026-12-24 16:40:00.5+00\n", 1, "full"),
+        ("before 2026-12-24 16:40:00.5+00\n", 2, "incr"),
+        ("no recovery target specified", 1, "incr"),
+    ],
+)
+def test_a_later_primary_knows_that_a_way_back_calls_for_a_full_backup(
+    reason: str, backed_up_on: int, kind: str
+) -> None:
+    history = f"1\t0/5000000\t{reason}\n\n2\t0/9000000\tno recovery target specified\n"
+    wal = name_of(backed_up_on, 2)
+    made = Backup("b", "full", 100, 200, wal, wal, 2 << 24, (2 << 24) + 9, 1, 1)
+    seen = Seen(True, (made,), Line(3, ((1, 5 << 24), (2, 9 << 24))), gone_back_from=gone_back_from(history))
+
+    assert seen.due(300, Window()).kind == kind
