@@ -12,6 +12,7 @@ import re
 import sys
 
 from ansible.plugins import connection
+from ansible_collections.primacy.primacy.plugins.plugin_utils.before_forks import prepare
 from ansible_collections.primacy.primacy.plugins.plugin_utils.forks import forked
 from ansible_collections.primacy.primacy.plugins.plugin_utils.stand_in import ansibles_own
 
@@ -20,6 +21,7 @@ OURS = re.compile(rb"\nmodule_fqn='(ansible\.modules\.\w+)',\n")
 
 own = ansibles_own(connection, "local")
 DOCUMENTATION = own.DOCUMENTATION  # the options are the same
+prepare()  # a playbook loads its connections before its first task
 
 
 class Connection(own.Connection):  # type: ignore[misc]  # ansible-core has no types

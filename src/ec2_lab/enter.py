@@ -48,9 +48,7 @@ def run_in(paths: LabPaths, host: str, argv: Sequence[str]) -> int:
     program may have threads; the forked child only makes system calls before it executes `argv`.
     """
     cgroup, init = _running(paths, host)
-    own_folder = cgroup.path / CGROUP
-    own_folder.mkdir(exist_ok=True)
-    procs = os.open(own_folder / "cgroup.procs", os.O_WRONLY | os.O_CLOEXEC)
+    procs = os.open(_procs_of(cgroup), os.O_WRONLY | os.O_CLOEXEC)
     inside, outside = os.pidfd_open(init), os.pidfd_open(os.getpid())
     try:
         # A pid namespace is entered by children only; ours is put back at once.
@@ -65,6 +63,28 @@ def run_in(paths: LabPaths, host: str, argv: Sequence[str]) -> int:
         for fd in (procs, inside, outside):
             os.close(fd)
     return _wait(child)
+
+
+def command_in(paths: LabPaths, host: str, argv: Sequence[str]) -> list[str]:
+    """A command that does what `run_in` does, without the start of a Python. It passes no signal on.
+
+    Raises LabError, OSError.
+    """
+    cgroup, init = _running(paths, host)
+    kinds = {"mount": "mnt", "uts": "uts", "ipc": "ipc", "net": "net", "cgroup": "cgroup"}
+    return [
+        *("env", "-i", *(f"{name}={value}" for name, value in _environment().items())),
+        *("nsenter", f"--pid=/proc/{init}/ns/pid"),
+        *("sh", "-c", 'echo 0 >"$0" && exec "$@"', str(_procs_of(cgroup))),
+        *("nsenter", *(f"--{kind}=/proc/{init}/ns/{file}" for kind, file in kinds.items())),
+        *("env", "--chdir=/root", "--unset=PWD", *argv),
+    ]
+
+
+def _procs_of(cgroup: HostCgroup) -> Path:
+    """A process that writes 0 into this file belongs to the host."""
+    (cgroup.path / CGROUP).mkdir(exist_ok=True)
+    return cgroup.path / CGROUP / "cgroup.procs"
 
 
 def unix_stream(paths: LabPaths, host: str, path: str, timeout_s: float) -> socket.socket:

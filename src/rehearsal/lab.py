@@ -28,9 +28,12 @@ class Lab:
 
     def call(self, *words: str, timeout_s: float = 120, check: bool = True) -> str:
         """Standard output of one command; raises BuildFailed with its words when it fails."""
+        return self._run(self.command(*words), words, timeout_s, check)
+
+    def _run(self, command: list[str], words: tuple[str, ...], timeout_s: float, check: bool) -> str:
         try:
             done = subprocess.run(
-                self.command(*words),
+                command,
                 capture_output=True,
                 text=True,
                 timeout=timeout_s,
@@ -88,7 +91,13 @@ class Lab:
         return next(h["id"] for h in self.hosts() if h["name"] == host)
 
     def execute(self, host: str, *argv: str, timeout_s: float = 30, check: bool = True) -> str:
-        return self.call("exec", host, "--", *argv, timeout_s=timeout_s, check=check)
+        """As `ec2-lab exec`, whose start would cost whoever polls half a core."""
+        words = ("exec", host, "--", *argv)
+        try:
+            command = enter.command_in(LabPaths(self.name), host, argv)
+        except (LabError, OSError):
+            command = self.command(*words)  # it says why
+        return self._run(command, words, timeout_s, check)
 
     def fault(self, verb: str, *words: str) -> None:
         """`fault("crash", "db1")`, or with the API's own words: `fault("api", "slow", "2")`."""

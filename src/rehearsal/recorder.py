@@ -34,17 +34,19 @@ class Recorder:
     Use as a context manager; `acks()` may be called at any time.
     """
 
-    def __init__(self, lab: Lab, app: str, nodes: dict[str, str], pooled: bool = False) -> None:
+    def __init__(
+        self, lab: Lab, app: str, nodes: dict[str, str], pooled: bool = False, every_s: float = INTERVAL_S
+    ) -> None:
         """`nodes` maps node names to addresses; app is the host the clients run on. `pooled`: another
         client comes through the pooler."""
         first = first_id()
-        streams = [("writer", "service=writer", INTERVAL_S, first, CONNECT_S)]
+        streams = [("writer", "service=writer", every_s, first, CONNECT_S)]
         for number, (node, address) in enumerate(sorted(nodes.items()), start=1):
             dsn = f"service=writer host={address} target_session_attrs=any"
             streams.append((node, dsn, DIRECT_INTERVAL_S, first + number * IDS_PER_STREAM, CONNECT_S))
         if pooled:
             first += (len(nodes) + 1) * IDS_PER_STREAM
-            streams.append((POOL, "service=pool", INTERVAL_S, first, POOLED_CONNECT_S))
+            streams.append((POOL, "service=pool", every_s, first, POOLED_CONNECT_S))
         self.pooled = pooled
         self._lab, self._app = lab, app
         self._acks = Acks()

@@ -14,6 +14,9 @@ from rehearsal.lab import Lab
 from rehearsal.recorder import Recorder
 from rehearsal.steps import TestRun
 
+# The pace of a measurement takes a fifth of two cores, and several clusters of tests share them.
+WRITE_EVERY_S = 0.03
+
 
 @contextmanager
 def fresh_lab(name: str, postgres: int = 0) -> Iterator[Lab]:
@@ -34,7 +37,7 @@ def fresh_lab(name: str, postgres: int = 0) -> Iterator[Lab]:
 def written_to(cluster: Cluster, spec: ClusterSpec) -> Iterator[TestRun]:
     """The cluster, whole, with clients writing."""
     cluster.wait_until_whole(spec.nodes)
-    with Recorder(cluster.lab, cluster.app, cluster.nodes()) as recorder:
+    with Recorder(cluster.lab, cluster.app, cluster.nodes(), every_s=WRITE_EVERY_S) as recorder:
         yield TestRun(cluster, recorder, spec.nodes, print, spec.profile, cluster.mode())
 
 

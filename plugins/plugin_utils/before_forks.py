@@ -1,0 +1,39 @@
+"""What Ansible's first process does once, so that the fork of each task need not."""
+
+from __future__ import annotations
+
+import contextlib
+import gc
+import os
+from pathlib import Path
+
+from ansible import constants
+from ansible.plugins.loader import action_loader, filter_loader, lookup_loader, test_loader
+
+COLLECT_AFTER = 200_000  # new objects; Python's own 700 make it search a parsed file hundreds of times
+ACTIONS = ("ansible.legacy.normal", "ansible.legacy.command")
+LOOKUPS = ("ansible.builtin.env", "ansible.builtin.file", "ansible.builtin.template")
+
+
+def prepare() -> None:
+    """Changes no result of any task."""
+    gc.set_threshold(COLLECT_AFTER)
+    # A collection writes to every object that it looks at, so a fork would copy all of its parent's memory.
+    os.register_at_fork(after_in_child=gc.freeze)
+    for action in ACTIONS:
+        action_loader.get(action, class_only=True)
+    for lookup in LOOKUPS:
+        lookup_loader.get(lookup, class_only=True)
+    filter_loader.get("bool")  # one loads all that Ansible brings
+    test_loader.get("changed")
+    if shared := os.environ.get("PRIMACY_PACKED_MODULES"):
+        _share_packed_modules(Path(shared))
+
+
+def _share_packed_modules(folder: Path) -> None:
+    """Ansible packs each module once per playbook, and `./run test` plays hundreds.
+
+    It knows them by name alone, so the folder must not outlive a change of a module.
+    """
+    with contextlib.suppress(FileExistsError):
+        Path(constants.DEFAULT_LOCAL_TMP, "ansiballz_cache").symlink_to(folder)
