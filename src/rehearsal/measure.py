@@ -13,7 +13,7 @@ from rich.console import Console
 from rich.table import Table
 
 from rehearsal import backups, cost, figures, load, overhead, page, rewinds, series
-from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.cluster import ORDER_S, Cluster, ClusterSpec
 from rehearsal.demo import KEPT, build, refuse_if_running
 from rehearsal.disturbances import DISTURBANCES, DisturbanceResult, disturb
 from rehearsal.faults import (
@@ -165,7 +165,9 @@ def repeat(
         run = TestRun(cluster, recorder, spec.nodes, story.say, spec.profile, cluster.mode(), asked.still_s)
         for name in asked.only or DEFAULT:
             for number in range(asked.runs_of(name)):
-                cluster.wait_until_whole(spec.nodes)
+                primary = cluster.wait_until_whole(spec.nodes)["holder"]
+                if spec.stack == "pacemaker":  # it still starts things on a node that has just come back
+                    cluster.lab.execute(primary, "crm_resource", "--wait", timeout_s=ORDER_S)
                 # One fault at a time: who has just come back votes for nobody for one ttl (P1), and a second
                 # fault within that time would be answered as late as that.
                 wait_until(time.time() + run.ttl_s)

@@ -32,12 +32,14 @@ SHARE = 0.12  # of the runs
 CHANGES = 0.4  # of these: the stack is changed meanwhile
 ALONE = 0.4  # of those in mode async: a standby boots that was off while the lost primary wrote on
 RESTARTS = 0.1  # of the promotions: PostgreSQL dies there while the order is on its way
+IMPATIENT = 0.15  # of the runs: operations time out soon, and an agent hangs for longer
 FENCING = Fencing("stop-instance", "wait", 20.0, "automatic")
 TOKEN_S = 1.0  # a silent node is lost after this
 LOOK_S = 0.2
 PLAN_S = 0.6  # from a plan to its last order; begun anew when a score changes
 ASK_EVERY_S = 3.0  # monitors
 SILENT_S = 17.0  # a monitor fails when the agent has not answered for so long
+STOP_S = 37.0
 STICKINESS = 10
 AWAY_S = FOLLOWED_S + 1.0  # for longer no standby counts as one that followed
 
@@ -54,6 +56,9 @@ class SimPacemaker:
         self._restarts = world.dice_for("restarts before a promotion")
         item = world.item()
         self.maintenance = item is None or item.stack != "pacemaker"
+        # As a team may set them. With our own timeouts no fault of a run lasts until a stop goes unanswered.
+        self.impatient = world.dice_for("timeouts of operations").random() < IMPATIENT
+        self.silent_s, self.stop_s = (2.0, 3.0) if self.impatient else (SILENT_S, STOP_S)
         self.fences = False  # a fence is under way
         self._last: Ack | None = None
         self._misses: dict[str, float] = {}  # by standby: since when
@@ -179,7 +184,7 @@ class SimPacemaker:
             if found.code == 0 and self._promoted == host.name:
                 self._promoted = ""
                 self._ask(host, "demote")
-        elif now > self._answered_at.setdefault(host.name, now) + SILENT_S:
+        elif now > self._answered_at.setdefault(host.name, now) + self.silent_s:
             self._stop(host)
 
     def _promote_the_best(self, members: list[Host]) -> None:
@@ -210,7 +215,7 @@ class SimPacemaker:
             world.mistake(host, "D6", "it fails an order to promote, and Pacemaker would stop it for that")
 
     def _demote(self, host: Host) -> None:
-        done = self._ask(host, "demote", within_s=37.0)
+        done = self._ask(host, "demote", within_s=STOP_S)
         if done is None or done.code != 0:
             host.postgres.crash()
 
@@ -218,9 +223,17 @@ class SimPacemaker:
         self._started.pop(host.name, None)
         if self._promoted == host.name:
             self._promoted = ""
-        done = self._ask(host, "stop", within_s=37.0)
-        if (done is None or done.code != 0) and host.up:
+        if not self._resource_agent_stops(host):
+            self._world.mistake(
+                host, "D7", "it fails an order to stop, and Pacemaker would fence it for that"
+            )
+
+    def _resource_agent_stops(self, host: Host) -> bool:
+        """What roles/pacemaker/files/postgresql does, and whether it tells a success."""
+        done = self._ask(host, "stop", within_s=self.stop_s)
+        if done != DONE and host.up:
             host.postgres.crash()
+        return True
 
     def _ask(self, host: Host, what: str, node: str = "", within_s: float = 1.0) -> Answer | None:
         """None: its agent does not answer."""
@@ -283,6 +296,9 @@ class Stacks:
         world, dice = self._world, self._dice
         if world.pacemaker is None:
             return
+        if world.pacemaker.impatient:
+            hangs = partial(self._faults.strike_by_name, "agent-stopped", self._faults.victim(), 12.0)
+            world.scheduler.after(2.5, hangs)
         item = world.item()
         if item is not None and item.mode == "async" and dice.random() < ALONE:
             world.scheduler.after(dice.uniform(2.5, 4.0), self._boots_alone)

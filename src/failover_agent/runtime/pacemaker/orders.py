@@ -29,6 +29,7 @@ Verb = Literal["start", "stop", "promote", "demote", "monitor"]
 
 NOTE = "pacemaker"  # key in run_dir
 SAY_AGAIN_S = 20.0  # Pacemaker forgets scores when it restarts, which moves nothing (D2)
+HAND_OVER_S = 1.0  # from an offer of the lease until its heir serves
 BEGINS_S = 10.0  # an agent that has just started has looked around by then
 LOOK_S = 0.02  # between two looks whether an order is carried out
 MOVE_S = 10.0  # it decides within a second or two
@@ -83,6 +84,7 @@ class Orders:
         self._lock = threading.Lock()
         self._said: tuple[int, float] | None = None  # the score, and when
         self._saying = False
+        self._offered: tuple[int, float] | None = None  # the last epoch that ended in an offer, and when
         self._seen: Snapshot | None = None
         self.told, self.followed = self._recall()
 
@@ -115,7 +117,8 @@ class Orders:
             if follows is not None and follows != self.followed:
                 self.followed = follows
                 self._try_to_note()
-            self._offer(core.score(seen))
+            if not self._keeps_still(seen):
+                self._offer(core.score(seen))
         elif self.told is not None and seen.item() is not None:
             # From before the agents took over: it must not count when Pacemaker does again.
             self.told, self.followed = None, 0
@@ -159,6 +162,16 @@ class Orders:
 
     def is_stranded(self) -> bool:
         return self._seen is not None and core.is_stranded(self._seen)
+
+    def _keeps_still(self, seen: Snapshot) -> bool:
+        """While the lease is handed over, only the heir's score counts. Each other costs a new plan (D3)."""
+        item = seen.item()
+        if item is not None and item.offered_to:
+            if self._offered is None or self._offered[0] != item.epoch:
+                self._offered = (item.epoch, seen.now)
+            if item.offered_to == seen.me.name and core.it_has_not_promoted_me(seen):
+                return False
+        return self._offered is not None and seen.now < self._offered[1] + HAND_OVER_S
 
     def _offer(self, score: int) -> None:
         """Beside the rounds: its program may take a while on a busy host."""

@@ -12,7 +12,7 @@ from failover_agent.core.fencing import Fencing
 from failover_agent.core.model import Mode, ServerState
 from failover_agent.core.pacemaker import HOLDS, NEVER, OFFERED
 from failover_agent.errors import NoPrimary
-from failover_agent.runtime.pacemaker.orders import DONE, NOT_RUNNING, PROMOTED
+from failover_agent.runtime.pacemaker.orders import DONE, HAND_OVER_S, NOT_RUNNING, PROMOTED
 
 
 def ask(world: World, name: str, what: str, node: str = "") -> tuple[int, str]:
@@ -87,6 +87,18 @@ def test_a_switchover_offers_the_lease_and_pacemaker_sees_it_by_the_score() -> N
     assert served_by(world) == []
     assert ask(world, heir, "promote") == DONE
     assert served_by(world) == [heir]
+
+
+def test_who_hands_over_tells_its_new_score_when_the_heir_has_had_its_time() -> None:
+    """D3."""
+    world = under_pacemaker()
+    old = world.nodes["db1"].pacemaker
+    world.postmaster_dies("db1")
+    world.run_until(lambda: world.lease().holder is None)
+    world.run(0.8 * HAND_OVER_S)
+    assert old.scores[-1] == HOLDS
+    world.run(HAND_OVER_S)
+    assert old.scores[-1] < HOLDS
 
 
 def test_a_promotion_waits_for_a_postgresql_that_has_yet_to_start() -> None:
