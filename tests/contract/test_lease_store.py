@@ -44,6 +44,7 @@ FULL = LeaseItem(
     unfenced=(Holder("db3", "i-3", "nonce-3"), Holder("db4", "i-4", "nonce-4")),
     paused="2026-11-29T14:52:29Z",
     suspect_after_s=2.5,
+    reserved_timeline=4,
 )
 
 
@@ -219,10 +220,14 @@ def test_an_older_agents_item_says_nothing_of_what_came_after_it(server: MotoSer
     store = DynamoLeaseStore(client, table=TABLE, cluster="primacy", request_timeout_s=30)
     store.write(FULL, only_if=Absent())
     item = client.get_item(TableName=TABLE, Key={"cluster": {"S": "primacy"}, "item": {"S": "lease"}})["Item"]
-    older = {name: value for name, value in item.items() if name not in ("paused", "suspect_after_s")}
+    older = {
+        name: value
+        for name, value in item.items()
+        if name not in ("paused", "suspect_after_s", "reserved_timeline")
+    }
     client.put_item(TableName=TABLE, Item=older)
 
-    assert store.read() == FULL.but(paused="", suspect_after_s=0.0)
+    assert store.read() == FULL.but(paused="", suspect_after_s=0.0, reserved_timeline=0)
 
 
 @pytest.mark.parametrize(

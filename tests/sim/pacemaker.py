@@ -32,7 +32,7 @@ SHARE = 0.12  # of the runs
 CHANGES = 0.4  # of these: the stack is changed meanwhile
 ALONE = 0.4  # of those in mode async: a standby boots that was off while the lost primary wrote on
 RESTARTS = 0.1  # of the promotions: PostgreSQL dies there while the order is on its way
-IMPATIENT = 0.15  # of the runs: operations time out soon, and an agent hangs for longer
+HANGS = 0.3  # of the others: an agent hangs until Pacemaker stops PostgreSQL there
 FENCING = Fencing("stop-instance", "wait", 20.0, "automatic")
 TOKEN_S = 1.0  # a silent node is lost after this
 LOOK_S = 0.2
@@ -56,9 +56,7 @@ class SimPacemaker:
         self._restarts = world.dice_for("restarts before a promotion")
         item = world.item()
         self.maintenance = item is None or item.stack != "pacemaker"
-        # As a team may set them. With our own timeouts no fault of a run lasts until a stop goes unanswered.
-        self.impatient = world.dice_for("timeouts of operations").random() < IMPATIENT
-        self.silent_s, self.stop_s = (2.0, 3.0) if self.impatient else (SILENT_S, STOP_S)
+        self.silent_s, self.stop_s = SILENT_S, STOP_S
         self.fences = False  # a fence is under way
         self._last: Ack | None = None
         self._misses: dict[str, float] = {}  # by standby: since when
@@ -296,15 +294,28 @@ class Stacks:
         world, dice = self._world, self._dice
         if world.pacemaker is None:
             return
-        if world.pacemaker.impatient:
-            hangs = partial(self._faults.strike_by_name, "agent-stopped", self._faults.victim(), 12.0)
-            world.scheduler.after(2.5, hangs)
         item = world.item()
         if item is not None and item.mode == "async" and dice.random() < ALONE:
             world.scheduler.after(dice.uniform(2.5, 4.0), self._boots_alone)
         elif item is None or item.stack == "agents" or dice.random() < CHANGES:
             at = dice.uniform(0.1, 0.8) * seconds
             world.scheduler.after(at, lambda: self._begin(2 * seconds))
+        elif world.dice_for("timeouts of operations").random() < HANGS:
+            hangs = partial(self._faults.strike_for, 12.0, "agent-hangs", self._faults.victim(), self._hangs)
+            world.scheduler.after(2.5, hangs)
+
+    def _hangs(self, host: Host, seconds: float) -> Callable[[], None]:
+        """For longer than Pacemaker waits. No fault of a run lasts a minute, so it waits less meanwhile."""
+        pacemaker, wake = self._world.pacemaker, self._faults.agent_stopped(host, seconds)
+        assert pacemaker is not None, "only runs with one have a story of it"
+        pacemaker.silent_s, pacemaker.stop_s = 2.0, 3.0
+
+        def undo() -> None:
+            pacemaker.silent_s, pacemaker.stop_s = SILENT_S, STOP_S
+            if wake is not None:
+                wake()
+
+        return undo
 
     def _boots_alone(self) -> None:
         """The standbys die, the primary writes on and dies, too, and they come back without it."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from failover_agent.core.fencing import unfenced_after_claim
-from failover_agent.core.model import Fork, Holder, LeaseItem, Mode, Server, Stack, SyncSet
+from failover_agent.core.model import Fork, Holder, LeaseItem, Mode, Server, ServerState, Stack, SyncSet
 
 FORKS_KEPT = 8  # a candidate further behind than so many timelines has too little WAL anyway
 
@@ -70,6 +70,8 @@ def claim(
     if old is None:
         first = _first(cluster, holder, token, ttl_s, server, agent, mode)
         return first.but(suspect_after_s=suspect_after_s)
+    if old.last_holder == holder.name and server.state is ServerState.STANDBY:  # saves its promotion a write
+        old = old.but(reserved_timeline=max(old.highest_timeline, server.timeline) + 1)
     return old.but(
         system_identifier=old.system_identifier or server.system_identifier,
         holder=holder,

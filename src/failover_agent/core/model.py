@@ -99,6 +99,11 @@ class LeaseItem:
     paused: str = ""  # since when (UTC) a person has failover paused (`pausing`); empty: it is not
     suspect_after_s: float = 0.0  # by which its holder keeps the gate open (F6); 0: an older agent's item
     stack: Stack = "agents"  # switched at run time, by the holder (D1)
+    reserved_timeline: int = 0  # a holder may have begun it, and standbys may have followed (N2)
+
+    @property
+    def highest_timeline(self) -> int:
+        return max(self.timeline, self.reserved_timeline)
 
     @property
     def last_holder(self) -> str:

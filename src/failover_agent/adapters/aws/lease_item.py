@@ -51,6 +51,7 @@ def to_attributes(item: LeaseItem) -> dict[str, dict[str, Any]]:
         "paused": {"S": item.paused},
         "suspect_after_s": _number(item.suspect_after_s),
         "stack": {"S": item.stack},
+        "reserved_timeline": _number(item.reserved_timeline),
     }
 
 
@@ -99,6 +100,7 @@ def _item(found: Attributes, version: int) -> LeaseItem:
         paused=_later_text(found, "paused"),
         suspect_after_s=float(found["suspect_after_s"]["N"]) if "suspect_after_s" in found else 0.0,
         stack=cast(Stack, _one_of(get_args(Stack), "stack", _later_text(found, "stack", "agents"))),
+        reserved_timeline=int(found["reserved_timeline"]["N"]) if "reserved_timeline" in found else 0,
     )
 
 

@@ -16,6 +16,7 @@ from failover_agent.runtime.actions.handover import recover_primary, switch_over
 from failover_agent.runtime.actions.restore import restore
 from failover_agent.runtime.actions.step_down import step_down
 from failover_agent.runtime.actions.storage_failure import leave_full_disk, leave_hung_storage
+from failover_agent.runtime.actions.timeline_numbers import TimelineNumbers
 from failover_agent.runtime.context import HALF_REWOUND, AgentContext
 from failover_agent.runtime.observe import Observer
 
@@ -29,6 +30,7 @@ class Executor:
         self._context = context
         self._observer = observer
         self._refused_rewinds = 0
+        self._numbers = TimelineNumbers(context.me, context.keeper)
         self._seen: s.Snapshot | None = None  # what the decision rests on
         self._hands: dict[type, Callable[[Any], object]] = {
             s.DropBeliefs: self._drop_beliefs,
@@ -73,6 +75,7 @@ class Executor:
     def _claim(self, action: s.Claim) -> None:
         if action.seen is not None:
             self._context.journal.phase("detected", action.seen.item.epoch)
+            self._numbers.claims(action.seen.item)
         if self._context.sealer.against():
             crash_point("sealed-before-claim")
         self._context.keeper.claim(action.seen)
@@ -93,6 +96,9 @@ class Executor:
             return  # served already: a PostgreSQL that hangs is still seen as the standby that it was
         context.fencer.ensure(mine)
         timeline = self._observer.timeline()
+        above = self._numbers.take(mine.item, timeline)
+        if above is None:
+            return
         self._observer.expect_primary()
         try:
             context.keeper.prepare(action.epoch)
@@ -101,7 +107,7 @@ class Executor:
             context.promotions.intend(action.epoch, timeline)
             crash_point("intended-before-promote")
             context.ports.postgres.promote(
-                PROMOTE_S, mine.valid_until, above=mine.item.timeline, unarchived=self._unarchived()
+                PROMOTE_S, mine.valid_until, above=above, unarchived=self._unarchived()
             )
         except AgentError as error:
             context.jobs.failed_starts += 1

@@ -7,6 +7,7 @@ settle.
 
 from __future__ import annotations
 
+from failover_agent.core.lease_writes import with_pause, with_stack
 from failover_agent.core.model import LeaseItem, Stack, Unknown, Version, WriteOutcome
 from failover_agent.runtime.lease.promises import Promises
 from failover_agent.runtime.lease.state import LeaseState, SyncSetChange
@@ -32,7 +33,7 @@ def write_pause(lease: LeaseState, epoch: int, since: str) -> bool:
         old = _settled(lease, epoch)
         if old is None or bool(old.paused) == bool(since):
             return False
-        lease.prepare_renewal(lease.clock.now(), paused=since)
+        lease.prepare_renewal(lease.clock.now(), change=lambda item: with_pause(item, since))
         lease.send()
         return lease.mine is not None and lease.mine.item.paused == since
 
@@ -42,9 +43,19 @@ def write_stack(lease: LeaseState, epoch: int, stack: Stack) -> bool:
     with lease.writing:
         if _settled(lease, epoch) is None:
             return False
-        lease.prepare_renewal(lease.clock.now(), stack=stack)
+        lease.prepare_renewal(lease.clock.now(), change=lambda item: with_stack(item, stack))
         lease.send()
         return lease.mine is not None and lease.mine.item.stack == stack
+
+
+def reserve_timeline(lease: LeaseState, epoch: int, number: int) -> bool:
+    """The one that this node is about to begin (N2)."""
+    with lease.writing:
+        if _settled(lease, epoch) is None:
+            return False
+        lease.prepare_renewal(lease.clock.now(), change=lambda item: item.but(reserved_timeline=number))
+        lease.send()
+        return lease.mine is not None and lease.mine.item.reserved_timeline == number
 
 
 def _settled(lease: LeaseState, epoch: int) -> LeaseItem | None:

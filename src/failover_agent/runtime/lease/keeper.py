@@ -248,6 +248,9 @@ class Keeper:
     def write_stack(self, epoch: int, stack: Stack) -> bool:
         return changes.write_stack(self._lease, epoch, stack)
 
+    def reserve_timeline(self, epoch: int, number: int) -> bool:
+        return changes.reserve_timeline(self._lease, epoch, number)
+
     def write_for_nobody(self, old: LeaseItem, new: LeaseItem) -> WriteOutcome:
         return changes.for_nobody(self._lease, self.promises, old, new)
 

@@ -27,7 +27,6 @@ from failover_agent.core.model import (
     Refused,
     Server,
     ServerState,
-    Stack,
     SyncSet,
     Timings,
     Unknown,
@@ -206,10 +205,9 @@ class LeaseState:
         self,
         now: float,
         promise: SyncSetChange | None = None,
-        paused: str | None = None,
-        stack: Stack | None = None,
+        change: Callable[[LeaseItem], LeaseItem] | None = None,
     ) -> None:
-        """None: as it was. `paused`: since when a person has failover paused from now on, empty: no more."""
+        """`change`: what else the item shall say from now on."""
         mine = self.mine
         if mine is None:
             return  # dropped since the caller looked: `send` then has nothing to send
@@ -222,10 +220,8 @@ class LeaseState:
                 mode=promise.mode,
                 schema_version=writes.schema_version(promise.mode, item.paused, item.stack),
             )
-        if paused is not None:
-            item = writes.with_pause(item, paused)
-        if stack is not None:
-            item = writes.with_stack(item, stack)
+        if change is not None:
+            item = change(item)
         members = item.sync.members if item.mode != "async" else ()
         item = item.but(
             suspect_after_s=may_be_missed_after_s(self.timings, members, self.pulses_answered, now)

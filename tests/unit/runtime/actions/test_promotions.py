@@ -113,3 +113,20 @@ def test_a_second_promotion_in_one_epoch_takes_the_place_of_the_first_in_the_his
     promotions.record(1)
 
     assert history(world)["history#1"] == ("db1", "2")
+
+
+@pytest.mark.parametrize("point", ["intended-before-promote", "promoted-before-publish"])
+def test_nobody_begins_a_timeline_again_to_which_the_last_holder_may_have_led_standbys(
+    world: World, point: str
+) -> None:
+    world.power_off("db2")
+    world.power_off("db1")
+    world.die_at(point, with_host=True, comes_back=False)
+    world.power_on("db1")
+    world.run_until(lambda: world.died == ["db1"])
+    assert (world.lease().timeline, world.lease().reserved_timeline) == (1, 2)
+
+    world.power_on("db2")
+    world.run_until(lambda: serving(world) == ["db2"])
+
+    assert world.postgres("db2").disk.timeline == 3
