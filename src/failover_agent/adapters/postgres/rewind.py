@@ -1,7 +1,7 @@
 """pg_rewind, made safe: proven possible first, marked while it overwrites, the diverged WAL kept.
 
-Order: crash recovery of the own data (nothing is lost by it) → a dry run (everything that can be
-refused is refused here, and may be tried again) → keep the WAL that only this node has → the mark,
+Order: crash recovery of the own data (nothing is lost by it) → a dry run until data flows (what
+is refused here may be tried again) → keep the WAL that only this node has → the mark,
 durable → pg_rewind → standby.signal → the mark goes. Interrupted after the mark: clone.
 """
 
@@ -12,7 +12,7 @@ import json
 import os
 import re
 import shutil
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 
 import psycopg
@@ -53,7 +53,7 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
             expected=error.expected,
         ) from error
     crash_point("marked-before-overwrite")
-    _pg_rewind(plan, upstream, progress)
+    _pg_rewind(plan, upstream, lambda _, percent: progress(f"rewind {percent} %"))
     archive_status.leave_to_source(plan)
     crash_point("overwritten-before-unmark")
     settings.put_standby_signal(plan)
@@ -91,8 +91,19 @@ def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[Pat
     progress("rewind: recovering")
     _recover(plan)
     progress("rewind: looking for the fork")
-    _pg_rewind(plan, upstream, progress, "--dry-run")
+    with contextlib.suppress(_Possible):
+        _pg_rewind(plan, upstream, _end_at_the_first_data, "--dry-run")
     return _keep_diverged(plan, upstream, progress)
+
+
+class _Possible(Exception):
+    """pg_rewind has made its plan, and the source sends what it asks for."""
+
+
+def _end_at_the_first_data(kilobytes: int, _percent: int) -> None:
+    """A dry run would fetch all that the real one fetches, and throw it away."""
+    if kilobytes:
+        raise _Possible
 
 
 def _recover(plan: PostgresPlan) -> None:
@@ -107,7 +118,7 @@ def _recover(plan: PostgresPlan) -> None:
         )
 
 
-def _pg_rewind(plan: PostgresPlan, upstream: str, progress: Progress, *more: str) -> None:
+def _pg_rewind(plan: PostgresPlan, upstream: str, copied: Callable[[int, int], None], *more: str) -> None:
     source = _source(plan, upstream)
     argv = (
         plan.program("pg_rewind"),
@@ -120,8 +131,8 @@ def _pg_rewind(plan: PostgresPlan, upstream: str, progress: Progress, *more: str
     )
 
     def tell(line: str) -> None:
-        if found := re.search(r"\((\d+)%\)", line):
-            progress(f"rewind {found.group(1)} %")
+        if found := re.search(r"(\d+)/\d+ kB \((\d+)%\)", line):
+            copied(int(found[1]), int(found[2]))
 
     try:
         done = programs.run(argv, timeout_s=REWIND_TIMEOUT_S, user=plan.user, on_line=tell)
