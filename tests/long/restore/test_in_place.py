@@ -37,12 +37,8 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield made
 
 
-def change(cluster: Cluster, statement: str) -> None:
-    cluster.as_superuser(cluster.primary(), "psql", "-h", "/run/postgresql", "-Xqc", statement)
-
-
 def write(cluster: Cluster, row: str) -> None:
-    change(cluster, f"insert into history values ('{row}')")  # noqa: S608  # words of ours
+    cluster.change(f"insert into history values ('{row}')")  # noqa: S608  # words of ours
 
 
 def rows(cluster: Cluster, node: str) -> list[str]:
@@ -64,7 +60,7 @@ def restore(cluster: Cluster, *words: str) -> dict[str, Any]:
 
 def test_back_with_all_nodes_and_forward_as_printed(cluster: Cluster) -> None:
     before = cluster.wait_until_whole(SPEC.nodes)
-    change(cluster, "create table history (what text)")
+    cluster.change("create table history (what text)")
     write(cluster, "1 kept")
     time.sleep(2)
     moment = cluster.ask(cluster.primary(), "select to_char(now(), 'YYYY-MM-DD HH24:MI:SS')")
@@ -104,8 +100,8 @@ def is_backed_up_since(cluster: Cluster, began: float) -> bool:
 def test_a_host_that_is_lost_meanwhile_goes_on_and_nobody_takes_its_place(cluster: Cluster) -> None:
     cluster.wait_until_whole(SPEC.nodes)
     primary = cluster.primary()
-    change(cluster, "create table if not exists history (what text)")
-    change(cluster, "truncate history")
+    cluster.change("create table if not exists history (what text)")
+    cluster.change("truncate history")
     write(cluster, "1 kept")
     time.sleep(2)
     moment = cluster.ask(primary, "select to_char(now(), 'YYYY-MM-DD HH24:MI:SS')")

@@ -1,0 +1,64 @@
+"""Somebody who copies commands from docs/backup.md, and puts in only his own names and moments."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+from rehearsal.cluster import ROOT, Cluster
+from rehearsal.copies import RESTORE_S
+
+PAGE = re.sub(r" \\\n +", " ", (ROOT / "docs/backup.md").read_text())
+PRINTED = set(re.findall(r"^ {4,}(?:(?:[\d*]+ +){5})?((?:failoverctl|ansible-playbook|cd) .*)", PAGE, re.M))
+MOMENT = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d")
+
+
+class Reader:
+    def __init__(self, cluster: Cluster, place: Path) -> None:
+        self.cluster, self.place = cluster, place
+        self.moment = ""
+        self.typed: set[str] = set()
+
+    def make_inventory(self, folder: str, name: str, nodes: int) -> None:
+        shutil.copytree(ROOT / "inventory/lab", self.place / folder)
+        self.edit(f"{folder}/aws_ec2.yml", "cluster", name)
+        for key, value in {"primacy_cluster": name, "primacy_node_count": str(nodes)}.items():
+            self.edit(f"{folder}/group_vars/all/cluster.yml", key, value)
+
+    def edit(self, file: str, key: str, value: str) -> None:
+        text, times = re.subn(f"{key}: .*", f"{key}: {value}", (self.place / file).read_text())
+        assert times == 1
+        (self.place / file).write_text(text)
+
+    def copy(self, end: str) -> str:
+        """The one printed command that ends so."""
+        (command,) = (printed for printed in PRINTED if printed.endswith(end))
+        self.typed.add(command)
+        return command
+
+    def on_the_primary(self, command: str) -> str:
+        """At a terminal, and he says yes. Raises BuildFailed."""
+        node, lab, command = self.cluster.primary(), self.cluster.lab, MOMENT.sub(self.moment, command)
+        lab.execute(node, "sh", "-c", 'echo y | script -qec "$0" shown >&2', command, timeout_s=RESTORE_S)
+        return lab.execute(node, "sed", "1d", "shown")
+
+    def on_the_controller(self, command: str) -> None:
+        """Raises CalledProcessError."""
+        secrets = self.place / ("secrets-new" if "/NEW" in command else "secrets")
+        own = {
+            "inventory/": f"{self.place}/",
+            "OLD": "primacy",
+            "/srv/primacy": str(ROOT),
+            " >": f" >{self.place}/",
+        }
+        for printed, his in own.items():
+            command = command.replace(printed, his)
+        subprocess.run(
+            ("sh", "-c", MOMENT.sub(self.moment, command)),
+            cwd=ROOT,
+            env={**self.cluster.lab.environment(), "PRIMACY_SECRETS_DIR": str(secrets)},
+            stdin=subprocess.DEVNULL,
+            check=True,
+        )

@@ -1,0 +1,186 @@
+"""Every command of docs/backup.md works as printed. Each test leaves what the next begins with."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import time
+from collections.abc import Iterator
+from functools import partial
+from typing import Any
+
+import pytest
+
+from rehearsal.aws import client
+from rehearsal.cluster import Cluster
+from rehearsal.copies import RESTORE_S
+from rehearsal.lab import Lab
+from rehearsal.waiting import wait_for, wait_until
+from tests.lab.own_lab import fresh_lab
+
+from .reader import PAGE, PRINTED, Reader
+from .test_in_place import has_rows, rows, write
+
+pytestmark = pytest.mark.long
+
+NODES = 3
+SITE = "ansible-playbook playbooks/site.yml -i inventory/NAME"
+KEPT, BOTH = ["1 kept"], ["1 kept", "2 thrown away"]
+# What a timer does each minute; moments are whole seconds.
+MINUTES = (
+    "for n in 1 2 3 4 5; do psql -h /run/postgresql -XAtqc 'select pg_current_xact_id()' >/dev/null;"
+    " failover-backup --ledger; sleep 2; done; psql -h /run/postgresql -XAtqc 'select pg_switch_wal()'"
+)
+
+
+@pytest.fixture(scope="module")
+def reader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
+    with fresh_lab("page") as lab:
+        made = Reader(Cluster(lab), tmp_path_factory.mktemp("inventory"))
+        made.make_inventory("NAME", "primacy", NODES)
+        made.on_the_controller(SITE)
+        yield made
+
+
+def test_switch_backups_on_and_look(reader: Reader) -> None:
+    reader.edit("NAME/group_vars/all/cluster.yml", "primacy_backup", "true")
+
+    reader.on_the_controller(reader.copy("/backup.yml -i inventory/NAME"))
+
+    last = back_up_what_is_due(reader.cluster)
+    reader.on_the_primary(reader.copy("backup status"))
+    assert last["label"] in reader.on_the_primary(reader.copy("backup list"))
+
+
+def test_a_whole_bucket_passes_the_proof(reader: Reader) -> None:
+    cluster = reader.cluster
+    cluster.as_superuser(cluster.primary(), "sh", "-c", MINUTES, timeout_s=RESTORE_S)
+    make_a_mistake(reader)
+    cluster.as_superuser(cluster.primary(), "sh", "-c", MINUTES, timeout_s=RESTORE_S)
+    (named,) = re.findall(r'`(-e "prove_backup_to=.*")`', PAGE)
+
+    for command in (reader.copy("2>&1"), f"{reader.copy('prove_backup.yml -i inventory/NAME')} {named}"):
+        reader.on_the_controller(command)
+
+        proved = told(cluster, "status")["proved"]
+        assert (proved["wrong"], proved["compared"] > 0) == ("", True)
+        assert machines(cluster.lab) == []
+
+
+def test_a_bucket_that_lost_wal_fails_it(reader: Reader) -> None:
+    cluster = reader.cluster
+    cluster.lab.execute(cluster.primary(), "systemctl", "stop", "failover-backup.timer")  # it would mend that
+    lost = lose_a_segment(cluster.lab)
+
+    with pytest.raises(subprocess.CalledProcessError):
+        reader.on_the_controller(reader.copy("prove_backup.yml -i inventory/NAME"))
+
+    assert lost in told(cluster, "status")["proved"]["wrong"]
+    assert machines(cluster.lab) == []
+
+
+def test_keep_a_snapshot(reader: Reader) -> None:
+    for verb, kept in (("create", ["before-upgrade"]), ("delete", [])):
+        reader.on_the_primary(reader.copy(f"{verb} before-upgrade"))
+        assert [snapshot["name"] for snapshot in told(reader.cluster, "list")["snapshots"]] == kept
+
+
+def test_go_back_in_place(reader: Reader) -> None:
+    make_a_mistake(reader)
+
+    reader.on_the_primary(reader.copy("--dry-run"))
+    assert_everywhere(reader.cluster, BOTH)
+    reader.on_the_primary(reader.copy(":00'"))
+    assert_everywhere(reader.cluster, KEPT)
+
+
+def test_go_back_by_a_late_standby_and_forward_again(reader: Reader) -> None:
+    cluster = reader.cluster
+    if cluster.primary() == "db3":
+        cluster.switch_over("db1")
+    (reader.place / "NAME/host_vars").mkdir(exist_ok=True)
+    (reader.place / "NAME/host_vars/db3.yml").write_text("postgresql_replay_delay_min: 60\n")
+    reader.on_the_controller(SITE)
+    back_up_what_is_due(cluster)
+    make_a_mistake(reader)
+
+    said = reader.on_the_primary(reader.copy(":00'"))
+
+    assert cluster.primary() == "db3"
+    assert_everywhere(cluster, KEPT)
+    reader.on_the_primary(re.findall(r"failoverctl restore .*", said)[-1])
+    assert_everywhere(cluster, BOTH)
+    cluster.heir()
+    reader.on_the_primary("failoverctl switchover")
+    wait_for(
+        "db3 to replay late", lambda: cluster.ask("db3", "show recovery_min_apply_delay") == "1h", RESTORE_S
+    )
+
+
+def test_a_new_cluster_begins_where_only_the_bucket_is_left(reader: Reader) -> None:
+    cluster = reader.cluster
+    assert back_up_what_is_due(cluster)["kind"] == "full"
+    make_a_mistake(reader)
+    reader.on_the_controller(SITE.replace("site", "teardown") + " -e teardown_confirm=primacy")
+    reader.make_inventory("NEW", "copy", 2)
+    command = reader.copy("+00'\"")
+
+    reader.on_the_controller(command)
+    assert cluster.lab.running("") == []
+    reader.on_the_controller(command.replace(" --tags plan", ""))
+
+    status = cluster.wait_until_whole(2)
+    assert (status["cluster"], status["epoch"]) == ("copy", 1)
+    assert rows(cluster, "db1") == rows(cluster, "db2") == KEPT
+
+
+def test_no_command_was_left_out(reader: Reader) -> None:
+    assert reader.typed == PRINTED
+
+
+def make_a_mistake(reader: Reader) -> None:
+    """The reader knows a second before it, and the archive has all."""
+    cluster = reader.cluster
+    cluster.change("create table if not exists history (what text); truncate history")
+    write(cluster, BOTH[0])
+    second = int(time.time()) + 2
+    reader.moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(second))
+    wait_until(second + 1)
+    write(cluster, BOTH[1])
+    cluster.as_superuser(cluster.primary(), "pgbackrest", "--stanza=primacy", "check", timeout_s=RESTORE_S)
+
+
+def assert_everywhere(cluster: Cluster, wanted: list[str]) -> None:
+    assert not cluster.wait_until_whole(NODES, RESTORE_S)["paused"]
+    for node in cluster.nodes():
+        wait_for(f"the rows on {node}", partial(has_rows, cluster, node, wanted), 180)
+
+
+def back_up_what_is_due(cluster: Cluster) -> Any:
+    """As the timer would. The last backup."""
+    cluster.lab.execute(cluster.primary(), "systemctl", "start", "failover-backup", timeout_s=RESTORE_S)
+    return told(cluster, "status")["last_backup"]
+
+
+def told(cluster: Cluster, what: str) -> Any:
+    words = ("failoverctl", "backup", what, "--json")
+    return json.loads(cluster.lab.execute(cluster.primary(), *words, check=False, timeout_s=RESTORE_S))
+
+
+def machines(lab: Lab) -> list[str]:
+    """Those of proofs that still cost money."""
+    ended = ("shutting-down", "terminated")
+    tagged = [{"Name": "tag-key", "Values": ["primacy:proof"]}]
+    found = client(lab).describe_instances(Filters=tagged)["Reservations"]
+    return [i["InstanceId"] for r in found for i in r["Instances"] if i["State"]["Name"] not in ended]
+
+
+def lose_a_segment(lab: Lab) -> str:
+    """One that has younger ones. Its name."""
+    s3 = client(lab, "s3")
+    (bucket,) = (b["Name"] for b in s3.list_buckets()["Buckets"] if b["Name"].startswith("primacy-"))
+    listed = s3.list_objects_v2(Bucket=bucket, Prefix="primacy/archive/primacy/")["Contents"]
+    segments = sorted(o["Key"] for o in listed if "-" in o["Key"].rsplit("/", 1)[1])
+    s3.delete_object(Bucket=bucket, Key=segments[-2])
+    return str(segments[-2].rsplit("/", 1)[1][:24])
