@@ -196,6 +196,8 @@ class SimPacemaker:
         old = next((h for h in members if h.name == self._promoted), None)
         if old is not None:
             self._demote(old)
+        if self._started.get(best.name) != best.boots:
+            return  # it has booted meanwhile: the plan is dropped
         self._promoted = best.name
         self._promote(best)
 

@@ -87,6 +87,11 @@ def hand_over(context: AgentContext, target: str) -> HandedOver:
             hint="This node is primary again. Run the command again when `failoverctl status` shows a"
             " small lag.",
         )
+    if context.keeper.bars(target):
+        raise PeerRefused(
+            f"cannot hand over to {target}: it has just left the sync set",
+            hint="This node is primary again. Run the command again in some seconds.",
+        )
     if not context.keeper.release(target):
         raise PeerRefused(
             f"the store did not confirm the release of epoch {mine.epoch} to {target}",
@@ -161,7 +166,7 @@ def recover_primary(
     context.unbind_vips()
     context.ports.postgres.kill()  # backends and walsenders outlive a postmaster
     heir = _heir(context) if context.jobs.failed_starts == 0 and not in_place else ""
-    if heir and context.keeper.release(heir):
+    if heir and not context.keeper.bars(heir) and context.keeper.release(heir):
         context.ports.peers.wake(heir)
         context.journal.event("handed-over", to=heir, because="PostgreSQL died and it has every commit")
         return

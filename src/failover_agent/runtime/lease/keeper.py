@@ -292,6 +292,9 @@ class Keeper:
         """Shut the gate and give the lease away; False when the store did not confirm it in time."""
         return release.release(self._lease, offered_to, data_lost=data_lost)
 
+    def bars(self, heir: str) -> bool:
+        return release.bars(self._lease, heir)
+
     def drop(self, why: str) -> None:
         """Shut the gate, then forget the lease."""
         self._lease.drop(why)

@@ -25,17 +25,32 @@ def release(lease: LeaseState, offered_to: str, *, data_lost: bool = False) -> b
     return released
 
 
+def bars(lease: LeaseState, heir: str) -> bool:
+    """Whether `heir` may not claim, once every write is settled (N4).
+
+    → an unanswered write had taken db2 out of the sync set. The lease was offered to db2, and lay idle.
+    """
+    with lease.writing:
+        _settle(lease)
+        mine = lease.valid()
+        return mine is not None and bool(mine.item.may_claim) and heir not in mine.item.may_claim
+
+
 def _forget_when_settled(lease: LeaseState) -> bool:
     """Find out which token stands, then forget the lease before anybody may be told that it is free.
 
     A next life must not go on with a lease whose release may have landed unanswered: it would
     serve beside the heir until the old deadline.
     """
+    _settle(lease)
+    return lease.forget_note()
+
+
+def _settle(lease: LeaseState) -> None:
     while lease.valid() is not None and lease.pending is not None:
         lease.send()
         if lease.pending is not None:
             _pause(lease)
-    return lease.forget_note()
 
 
 def _give(lease: LeaseState, offered_to: str, data_lost: bool) -> bool:

@@ -115,6 +115,7 @@ class WayOutWatch:
             wish = decide(self.seen)
             self._carry_out(wish)
             self._look_at = self._clock.now() + self._until_next_look_s(wish)
+            self._remember(self.seen.nats)  # last: after a disk that hung, what was seen is old (W1)
 
     def _try(self, now: float) -> bool | Unknown:
         before = self.seen.ways[self.seen.me]
@@ -150,7 +151,6 @@ class WayOutWatch:
             return
         self._journal.resolved(where)
         self.shown = found = with_the_gone(found, self._known)
-        self._remember(found.nats)
         self.seen = replace(
             before,
             now=now,

@@ -1,0 +1,10 @@
+from failover_agent.runtime.lease import release
+from tests.sim.mutants import Mutant
+
+MUTANT = Mutant(
+    rule="N4",
+    wrong="the lease is offered to a standby that an unanswered write has taken out of the sync set",
+    function=release.bars,
+    text="_settle(lease)",
+    instead="pass",
+)
