@@ -16,6 +16,7 @@ import pytest
 from rehearsal.cluster import ROOT, Cluster, ClusterSpec
 from rehearsal.copies import RESTORE_S, Copy
 from rehearsal.errors import BuildFailed
+from rehearsal.history import longest_gap
 from rehearsal.steps import TestRun, give_power_back, power_loss
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
@@ -92,6 +93,7 @@ def test_on_the_way_to_pacemaker_the_primary_serves_on(run: TestRun, tmp_path: P
     cluster.play("change_stack.yml", PACEMAKER, print, tmp_path / "there.log", *BACKED_UP)
 
     assert assert_one_authority_at_most(run, before["epoch"]) == "pacemaker"
+    tell_the_longest_pause(run)
     assert_safe(power_loss(run))
     assert wait_until_agreed(cluster) != before["holder"]
 
@@ -107,6 +109,7 @@ def test_on_the_way_back_the_primary_serves_on(run: TestRun, tmp_path: Path) -> 
     cluster.play("change_stack.yml", AGENTS, print, tmp_path / "back.log", *BACKED_UP)
 
     assert assert_one_authority_at_most(run, before["epoch"]) == "agents"
+    tell_the_longest_pause(run)
     assert_safe(power_loss(run))
 
 
@@ -130,6 +133,12 @@ def test_the_first_backup_leads_through_all_that_and_a_change_of_settings(
     assert copy.read_and_remove("app", count) == [cluster.ask(primary, count, "app")]
     told = json.loads(cluster.lab.execute(primary, "failoverctl", "backup", "status", "--json"))
     assert (told["gaps"], told["backups"]) == ([], 1)
+
+
+def tell_the_longest_pause(run: TestRun) -> None:
+    acks = run.recorder.acks()
+    gap = longest_gap(acks, "writer", acks[0].received, acks[-1].received)
+    print(f"longest pause of the writer: {gap.seconds if gap else None} s")
 
 
 def kill_at(task: str, cluster: Cluster, spec: ClusterSpec, logs: Path) -> None:
