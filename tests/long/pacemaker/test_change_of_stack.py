@@ -118,9 +118,10 @@ def test_the_first_backup_leads_through_all_that_and_a_change_of_settings(
 ) -> None:
     """A server that replays must have as many connections as the one that wrote."""
     cluster.play("hosts.yml", replace(AGENTS, max_connections=333), print, tmp_path / "more.log", *BACKED_UP)
-    for _ in range(2):  # the old primary restarts each time
+    first = cluster.primary()
+    for node in (*sorted(cluster.nodes().keys() - {first}), first):  # the old primary restarts each time
         cluster.wait_until_whole(AGENTS.nodes)
-        cluster.switch_over("db2" if cluster.primary() == "db1" else "db1")
+        cluster.switch_over(node)
     primary = cluster.wait_until_whole(AGENTS.nodes)["holder"]
     assert cluster.ask(primary, "show max_connections") == "333"
     cluster.change("create table last as select 'row'")

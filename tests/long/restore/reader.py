@@ -36,7 +36,7 @@ class Reader:
         """The one printed command that ends so."""
         (command,) = (printed for printed in PRINTED if printed.endswith(end))
         self.typed.add(command)
-        return command
+        return str(command)
 
     def on_the_primary(self, command: str) -> str:
         """At a terminal, and he says yes. Raises BuildFailed."""

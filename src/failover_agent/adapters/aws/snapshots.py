@@ -98,11 +98,11 @@ class Snapshots:
         return told
 
     def _names(self) -> Iterator[str]:
+        """A bucket with versions may still list a folder all of whose files are deleted."""
         root = self._place("")
         for page in self._pages(Prefix=root, Delimiter="/"):
-            yield from (
-                found["Prefix"].removeprefix(root).strip("/") for found in page.get("CommonPrefixes", ())
-            )
+            folders = (found["Prefix"] for found in page.get("CommonPrefixes", ()))
+            yield from (folder.removeprefix(root).strip("/") for folder in folders if any(self._keys(folder)))
 
     def _keys(self, prefix: str) -> Iterator[str]:
         for page in self._pages(Prefix=prefix):

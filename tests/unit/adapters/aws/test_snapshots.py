@@ -38,6 +38,7 @@ pg1-path=/srv/postgresql/17/main
 def s3(tmp_path_factory: pytest.TempPathFactory) -> Iterator[S3Lab]:
     with fresh_s3(tmp_path_factory.mktemp("s3")) as made:
         made.make_bucket(BUCKET)
+        made.controller().put_bucket_versioning(Bucket=BUCKET, VersioningConfiguration={"Status": "Enabled"})
         yield made
 
 
