@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from failover_agent.core.fencing import Fencing, Membership
 from failover_agent.core.model import ServerState, Unknown
 from failover_agent.core.pacemaker import FOLLOWED_S, NEVER
-from failover_agent.runtime.pacemaker.orders import DONE, Answer
+from failover_agent.runtime.pacemaker.orders import DONE, NOT_RUNNING, Answer
 from tests.sim.history import Ack
 from tests.sim.host import Host
 from tests.sim.sched import Actor
@@ -179,7 +179,9 @@ class SimPacemaker:
         found = self._ask(host, "monitor")
         if found is not None:
             self._answered_at[host.name] = now
-            if found.code == 0 and self._promoted == host.name:
+            if found == NOT_RUNNING:  # an order to stop has arrived late
+                self._stop(host)
+            elif found.code == 0 and self._promoted == host.name:
                 self._promoted = ""
                 self._ask(host, "demote")
         elif now > self._answered_at.setdefault(host.name, now) + self.silent_s:

@@ -16,10 +16,11 @@ from tests.sim.mutants import DoesNotFit, Mutant, caught, load, mutated, names
 from tests.sim.run import run_seed
 
 SEEDS = 300
+ONCE_WRONG = (1191, 4205, 5485, 5785, 6646, 7805)  # each showed a bug of the agent
 
 
 def test_seeds_show_no_anomaly() -> None:
-    found = {r.seed: r.anomalies for r in run_all(range(1, SEEDS + 1)) if r.anomalies}
+    found = {r.seed: r.anomalies for r in run_all((*range(1, SEEDS + 1), *ONCE_WRONG)) if r.anomalies}
     assert found == {}, f"again: ./run sim --seeds 1 --seed {min(found)}"
 
 

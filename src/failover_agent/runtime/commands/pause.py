@@ -47,13 +47,14 @@ class Pause(LeaseChange):
         return f"Once its lease has expired (at most {ttl_s:g} s), run `failoverctl resume` again here."
 
     def carry_out(self, asked: Asked) -> dict[str, object]:
-        """Returns what was there before. Pacemaker, where it decides, has its hands off all the while."""
-        pauses, context = _pauses(asked.order), asked.context
-        if pauses:
-            context.pacemaker.hands_off(True)
+        """Returns what was there before. Pacemaker, where it decides, has its hands off all the while.
+
+        The lease comes first.
+        → a pause failed and left Pacemaker in maintenance mode. No pause was shown, and nobody took over.
+        """
+        context = asked.context
         answer = self._write(asked) if context.keeper.mine() else self._for_nobody(asked)
-        if not pauses:
-            context.pacemaker.hands_off(False)
+        context.pacemaker.hands_off(_pauses(asked.order))
         return answer
 
     def _write(self, asked: Asked) -> dict[str, object]:
