@@ -28,7 +28,8 @@ HOG = "for n in $(seq {count}); do timeout {seconds:.0f} sh -c 'while :; do :; d
 
 def prepare(cluster: Cluster, scale: int = SCALE, timeout_s: float = PREPARE_S) -> None:
     """The tables of pgbench, made once."""
-    words = ("pgbench", "-i", "-q", "-s", str(scale), "service=writer")
+    steps = "dtgvp" if scale == SCALE else "dtGvp"  # the server makes large tables itself
+    words = ("pgbench", "-i", "-q", "-I", steps, "-s", str(scale), "service=writer")
     made = "select count(*) from pgbench_branches"
     found = cluster.lab.execute(cluster.app, "psql", "-XAtqc", made, "service=writer", check=False)
     if found.strip() != str(scale):
