@@ -155,7 +155,9 @@ class Orders:
         try:
             yield
         finally:
-            self.hands_off(True)
+            item = self._seen.item()
+            if item is None or item.paused:  # else somebody has resumed meanwhile
+                self.hands_off(True)
 
     def decides(self) -> bool:
         return self._seen is not None and core.pacemaker_decides(self._seen)
