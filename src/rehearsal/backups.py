@@ -29,6 +29,7 @@ WAL = """
 create table passing as select repeat(md5(n::text), 32) from generate_series(1, 225000) n;
 drop table passing
 """
+PAIRS = 3  # in each run: two counts differ by a tenth by themselves
 MARK = "select what from mark"
 
 
@@ -50,13 +51,15 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
         yield _go_back(cluster, nodes, "way back by the late standby", moment)
         cluster.switch_over(cluster.heir())
         cluster.wait_until_whole(nodes)
-        yield from _beside_clients(cluster)
+        for _ in range(PAIRS):
+            yield from _beside_clients(cluster)
+        _back_up(cluster)
         yield _go_back(cluster, nodes, "way back in place", _make_a_mistake(cluster), "--from-backup")
     _on_all(cluster, "start", "failover-backup.timer")
 
 
-def _back_up(cluster: Cluster, since: float | None = None) -> None:
-    primary, since = cluster.primary(), since or time.time()
+def _back_up(cluster: Cluster) -> None:
+    primary, since = cluster.primary(), time.time()
     cluster.lab.execute(primary, "systemctl", "start", UNIT, timeout_s=RESTORE_S)
     _expect("a full backup", "event=backup-made kind=full" in cluster.journal(primary, since, UNIT))
 
@@ -66,7 +69,7 @@ def _beside_clients(cluster: Cluster) -> Iterator[Reading]:
     primary = cluster.primary()
     load.per_second(cluster, load.WARM_S)
     cluster.change("checkpoint")
-    alone, began = load.per_second(cluster), time.time()
+    alone = load.per_second(cluster)
     cluster.lab.execute(primary, "systemctl", "start", "--no-block", UNIT)
 
     def copies() -> bool:
@@ -75,7 +78,7 @@ def _beside_clients(cluster: Cluster) -> Iterator[Reading]:
     wait_for("a backup that copies files", copies, RESTORE_S)
     beside = load.per_second(cluster)
     _expect("a backup that outlasts the clients", copies())
-    _back_up(cluster, began)
+    cluster.lab.execute(primary, "systemctl", "stop", UNIT)  # so it stays due
     yield from pair("a backup", alone, beside)
 
 
