@@ -20,7 +20,7 @@ def settled(alone: float, beside: float) -> float:
 
 
 @pytest.mark.parametrize("lost", [0.05, 0.2, 0.5, 1.0])
-def test_clients_lose_a_tenth_at_most_and_the_backup_goes_on(lost: float) -> None:
+def test_a_settled_pace_takes_a_tenth_of_the_servers_cpu_time_at_most(lost: float) -> None:
     assert 0 < settled(2, 2 * (1 - lost)) * lost <= 0.1
 
 
