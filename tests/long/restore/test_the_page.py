@@ -20,7 +20,7 @@ from rehearsal.waiting import wait_for, wait_until
 from tests.lab.own_lab import fresh_lab
 
 from .reader import PAGE, PRINTED, Reader
-from .test_in_place import has_rows, rows, write
+from .test_in_place import has_rows, restore, rows, write
 
 pytestmark = pytest.mark.long
 
@@ -64,11 +64,11 @@ def test_a_whole_bucket_passes_the_proof(reader: Reader) -> None:
         reader.on_the_controller(command)
 
         proved = told(cluster, "status")["proved"]
-        assert (proved["wrong"], proved["compared"] > 0) == ("", True)
+        assert (proved["wrong"], proved["compared"] > 1) == ("", True)
         assert machines(cluster.lab) == []
 
 
-def test_a_bucket_that_lost_wal_fails_it(reader: Reader) -> None:
+def test_a_bucket_that_lost_wal_fails_it(reader: Reader, capfd: pytest.CaptureFixture[str]) -> None:
     cluster = reader.cluster
     cluster.lab.execute(cluster.primary(), "systemctl", "stop", "failover-backup.timer")  # it would mend that
     lost = lose_a_segment(cluster.lab)
@@ -76,6 +76,7 @@ def test_a_bucket_that_lost_wal_fails_it(reader: Reader) -> None:
     with pytest.raises(subprocess.CalledProcessError):
         reader.on_the_controller(reader.copy("prove_backup.yml -i inventory/NAME"))
 
+    assert "ProofFailed" in capfd.readouterr().out
     assert lost in told(cluster, "status")["proved"]["wrong"]
     assert machines(cluster.lab) == []
 
@@ -105,6 +106,7 @@ def test_go_back_by_a_late_standby_and_forward_again(reader: Reader) -> None:
     back_up_what_is_due(cluster)
     make_a_mistake(reader)
 
+    assert restore(cluster, "--to", reader.moment, "--dry-run")["by"] == "db3"
     said = reader.on_the_primary(reader.copy(":00'"))
 
     assert cluster.primary() == "db3"
@@ -116,6 +118,10 @@ def test_go_back_by_a_late_standby_and_forward_again(reader: Reader) -> None:
     wait_for(
         "db3 to replay late", lambda: cluster.ask("db3", "show recovery_min_apply_delay") == "1h", RESTORE_S
     )
+    write(cluster, "3 late")
+    wait_until(time.time() + 2)  # the time is what is tried: any other standby has the row by then
+    assert "3 late" in rows(cluster, cluster.primary())
+    assert "3 late" not in rows(cluster, "db3")
 
 
 def test_a_new_cluster_begins_where_only_the_bucket_is_left(reader: Reader) -> None:
