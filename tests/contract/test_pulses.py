@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import socket
+import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -175,3 +178,29 @@ def test_a_stranger_a_changed_pulse_and_a_recorded_one_get_no_answer(members: Me
         assert answers(signed().replace(b" 7 ", b" 8 ")) == 0
         assert answers(signed(by="db3")) == 0
         assert answers(b"\xff" * packets.MOST_BYTES) == 0
+
+
+def test_pulses_have_real_time_priority_and_what_they_start_has_not(members: Members) -> None:
+    if subprocess.run(("chrt", "--rr", "1", "true"), capture_output=True).returncode:
+        pytest.skip("this kernel gives us no real-time priority")
+    policies: list[int] = []
+
+    def pulse() -> None:
+        child = subprocess.check_output((sys.executable, "-c", "import os; print(os.sched_getscheduler(0))"))
+        policies.extend((os.sched_getscheduler(0) & ~os.SCHED_RESET_ON_FORK, int(child)))
+
+    members.start("db1", pulse)
+    wait_until(lambda: bool(policies))
+
+    assert policies[:2] == [os.SCHED_RR, os.SCHED_OTHER]
+
+
+def test_pulses_flow_without_real_time_priority(members: Members, monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(*_: object) -> None:
+        raise PermissionError
+
+    monkeypatch.setattr(os, "sched_setscheduler", refuse)
+    members.start("db2")
+    members.start("db1", lambda: PULSE)
+
+    wait_until(lambda: members.heard_of("db2", 0))

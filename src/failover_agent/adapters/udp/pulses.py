@@ -80,6 +80,7 @@ class UdpPulses:
         self._stopped.set()
 
     def _run(self) -> None:
+        _come_before_other_programs()
         while not self._stopped.is_set():
             try:
                 with self._open() as self._here:
@@ -187,3 +188,12 @@ class UdpPulses:
         packet = packets.answer_packet(packets.key_of(self._secret, sent.by), sent, answer)
         with contextlib.suppress(OSError):
             here.sendto(packet, sender)
+
+
+def _come_before_other_programs() -> None:
+    """The lowest real-time priority, for this thread and for nothing that it starts.
+
+    Where the kernel refuses it, the thread keeps the agent's nice value: no rule rests on a timely pulse.
+    """
+    with contextlib.suppress(PermissionError):
+        os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(1))
