@@ -261,6 +261,8 @@ class LeaseState:
             self.journal.problem("the lease note", error)
             self.retry_at = self.clock.now() + RETRY_S
             return
+        if self.clock.now() >= self.deadline():
+            return  # the note took so long. It would give us no right, and keep others waiting (N7)
         outcome = self.store.write(pending.item, only_if=pending.only_if)
         if has_landed(outcome, pending.item):
             self._landed(pending)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 
+import pytest
 from tests.unit.runtime.lease.test_keeper import Setup
 
 from failover_agent.core.model import Absent, LeaseItem, Unknown, Version, WriteOutcome
@@ -128,3 +129,20 @@ def test_an_answer_that_comes_after_the_lease_was_dropped_does_not_bring_it_back
     assert keeper.mine() is None
     assert not keeper.unsettled()
     assert not keeper.alone()
+
+
+@pytest.mark.parametrize(("hangs_s", "is_sent"), [(1, True), (14, False)])
+def test_a_claim_is_not_sent_once_a_hung_disk_has_used_up_its_time(
+    hangs_s: float, is_sent: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    s = Setup(PROFILES["balanced"])
+
+    def hang(*_: object) -> None:
+        s.clock.time += hangs_s
+
+    monkeypatch.setattr(s.notes, "save", hang)
+    s.keeper.claim(None)
+    s.keeper.round()
+
+    assert isinstance(s.link.store.read(), LeaseItem) is is_sent
+    assert not s.keeper.claiming()
