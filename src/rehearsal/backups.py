@@ -30,6 +30,7 @@ create table passing as select repeat(md5(n::text), 32) from generate_series(1, 
 drop table passing
 """
 PAIRS = 3  # in each run: two counts differ by a tenth by themselves
+COUNT_S = 20
 MARK = "select what from mark"
 
 
@@ -69,14 +70,14 @@ def _beside_clients(cluster: Cluster) -> Iterator[Reading]:
     primary = cluster.primary()
     load.per_second(cluster, load.WARM_S)
     cluster.change("checkpoint")
-    alone = load.per_second(cluster)
+    alone = load.per_second(cluster, COUNT_S)
     cluster.lab.execute(primary, "systemctl", "start", "--no-block", UNIT)
 
     def copies() -> bool:
         return bool(cluster.lab.execute(primary, "pgrep", "-f", "backup:local", check=False))
 
     wait_for("a backup that copies files", copies, RESTORE_S)
-    beside = load.per_second(cluster)
+    beside = load.per_second(cluster, COUNT_S)
     _expect("a backup that outlasts the clients", copies())
     cluster.lab.execute(primary, "systemctl", "stop", UNIT)  # so it stays due
     yield from pair("a backup", alone, beside)

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from failover_agent.adapters import archive
 from failover_agent.adapters.linux import programs
-from failover_agent.adapters.linux.systemd import looks
+from failover_agent.adapters.linux.systemd import SystemdUnit, looks
 from failover_agent.backup.pacing import Pace
 from failover_agent.backup.repository import QUIET, Repository
 from failover_agent.backup.schedule import CURED_BY_A_FULL_ONE
@@ -78,8 +78,9 @@ class Permission:
 
 class Making:
     def __init__(self, settings: Settings, permission: Permission, *, paced: bool = False) -> None:
-        """`paced`: nobody waits for it, so clients come first."""
-        self._meanwhile = Pace(Path(settings.postgres_cgroup)).one_round if paced else archive.let_work
+        """`paced`: clients come first."""
+        pace = Pace(SystemdUnit(settings.postgres_unit).cpu_s)
+        self._meanwhile = pace.one_round if paced else archive.let_work
         self._settings, self._permission = settings, permission
         self._repository = Repository(settings)
         os.environ["PGOPTIONS"] = SESSION

@@ -11,9 +11,10 @@ import contextlib
 import os
 import signal
 import subprocess
+import sys
 import time
-from dataclasses import dataclass
-from pathlib import Path
+from collections.abc import Callable
+from dataclasses import dataclass, replace
 
 from failover_agent.adapters.archive import RECHECK_S
 
@@ -24,53 +25,61 @@ KEPT = 0.8  # the weight that earlier rounds keep with each new one
 
 
 @dataclass(frozen=True, slots=True)
-class Use:
-    """PostgreSQL's CPU time in some time."""
+class Rounds:
+    """What the last rounds have shown."""
 
-    cpu_s: float = 0.0
-    in_s: float = 0.0
+    share: float = LEAST  # of the next one, in which the backup works
+    alone: float = 0.0  # the cores that a busy PostgreSQL used while the backup rested; 0: it is idle
+    beside: float = 0.0  # and while it worked
+    was_still: bool = True  # in the last rest
 
-    def then(self, later: Use) -> Use:
-        return Use(KEPT * self.cpu_s + later.cpu_s, KEPT * self.in_s + later.in_s)
-
-    @property
-    def cores(self) -> float:
-        return self.cpu_s / self.in_s if self.in_s else 0.0
-
-
-def working_share(alone: Use, beside: Use, before: float) -> float:
-    """Of the next round. It falls at once and rises slowly, because one good round may be chance."""
-    if alone.cores < IDLE:
-        return MOST
-    lost = 1 - beside.cores / alone.cores
-    return max(LEAST, min(MOST, before / KEPT, MAY_COST / max(lost, MAY_COST)))
+    def after(self, alone: float, beside: float) -> Rounds:
+        """The share falls at once and rises slowly, because one good round may be chance."""
+        if alone < IDLE:  # once: it may have waited for the disk
+            return Rounds(MOST) if self.was_still else replace(self, was_still=True)
+        if not self.alone:  # clients have come. What the idle server did says nothing of them
+            return Rounds(LEAST, alone, min(alone, beside), was_still=False)
+        alone, beside = KEPT * self.alone + (1 - KEPT) * alone, KEPT * self.beside + (1 - KEPT) * beside
+        affordable = MAY_COST / max(1 - beside / alone, MAY_COST)
+        return Rounds(max(LEAST, min(MOST, self.share / KEPT, affordable)), alone, beside, was_still=False)
 
 
 class Pace:
-    def __init__(self, cgroup: Path) -> None:
-        """`cgroup`: PostgreSQL's. Where that cannot be read, the server counts as idle."""
-        self._stat = cgroup / "cpu.stat"
-        self._alone = self._beside = Use()
-        self._share = LEAST
+    def __init__(self, used_s: Callable[[], float | None]) -> None:
+        """`used_s`: PostgreSQL's CPU time so far. While that is not known, the backup does not rest."""
+        self._used_s = used_s
+        self._rounds = Rounds()
+        self._told = ""
 
     def one_round(self, leader: subprocess.Popen[bytes]) -> None:
         """Let the process group of `leader` rest, then work. It works when this returns."""
+        share = self._rounds.share
         try:
-            self._alone = self._alone.then(self._after(signal.SIGSTOP, leader, 1 - self._share))
+            alone = self._cores_after(signal.SIGSTOP, leader, 1 - share)
         finally:
-            self._beside = self._beside.then(self._after(signal.SIGCONT, leader, self._share))
-        self._share = working_share(self._alone, self._beside, self._share)
+            beside = self._cores_after(signal.SIGCONT, leader, share)
+        if alone is None or beside is None:
+            self._rounds = Rounds(share=1.0)
+            self._tell("full because=cpu-time-of-postgresql-unknown")
+        elif leader.returncode is None:  # else the round was cut short
+            self._rounds = self._rounds.after(alone, beside)
+            if self._rounds.share == share and share in (LEAST, MOST):
+                self._tell("full" if share == MOST else "slowest because=postgresql-is-busy")
 
-    def _after(self, number: signal.Signals, leader: subprocess.Popen[bytes], share: float) -> Use:
+    def _cores_after(
+        self, number: signal.Signals, leader: subprocess.Popen[bytes], share: float
+    ) -> float | None:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(leader.pid, number)
-        used_s, began = self._used_s(), time.monotonic()
+        before_s, began = self._used_s(), time.monotonic()
         with contextlib.suppress(subprocess.TimeoutExpired):
             leader.wait(share * RECHECK_S)
-        return Use(max(0.0, self._used_s() - used_s), time.monotonic() - began)
+        after_s = self._used_s()
+        if before_s is None or after_s is None:
+            return None
+        return max(0.0, after_s - before_s) / (time.monotonic() - began)
 
-    def _used_s(self) -> float:
-        try:
-            return int(dict(map(str.split, self._stat.read_text().splitlines()))["usage_usec"]) / 1e6
-        except OSError:
-            return 0.0
+    def _tell(self, pace: str) -> None:
+        if pace != self._told:
+            self._told = pace
+            print(f"event=backup-pace pace={pace}", file=sys.stderr)

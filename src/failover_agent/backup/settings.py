@@ -23,7 +23,7 @@ class Settings:
     postgres_socket: str = "/run/postgresql"
     postgres_port: int = 5432
     user: str = "postgres"
-    postgres_cgroup: str = "/sys/fs/cgroup/system.slice/primacy-postgresql.service"
+    postgres_unit: str = "primacy-postgresql.service"
 
     def hours(self) -> Window:
         return parse_window(self.window)

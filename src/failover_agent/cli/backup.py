@@ -167,10 +167,11 @@ def list_all(_path: Path, as_json: bool) -> None:
 
 @backup.command()
 @click.argument("name", required=False)
+@click.option("--hurry", is_flag=True, help="Work at full speed, even where that slows clients down.")
 @json_option
 @click.pass_obj
 @report_errors
-def create(path: Path, name: str | None, as_json: bool) -> None:
+def create(path: Path, name: str | None, hurry: bool, as_json: bool) -> None:
     """Back up now what changed; with NAME all, as a snapshot that you alone delete. On the primary."""
     from failover_agent.backup.making import Making, NotAllowed, Permission
     from failover_agent.backup.repository import Repository
@@ -181,7 +182,7 @@ def create(path: Path, name: str | None, as_json: bool) -> None:
         _refuse_taken(name, _snapshots(known))
     kind = ("full", "--archive-copy") if name else ("incr",)
     try:
-        Making(known, Permission(known.agent)).backup(*kind)
+        Making(known, Permission(known.agent), paced=not hurry).backup(*kind)
     except NotAllowed as why:
         raise _elsewhere(str(why), "", words) from why
     made = max(Repository(known).look(whole=False).backups, key=lambda b: b.ended)

@@ -8,34 +8,43 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters import archive
-from failover_agent.backup.pacing import LEAST, MOST, Pace, Use, working_share
+from failover_agent.backup.pacing import LEAST, MOST, Pace, Rounds
 from rehearsal.waiting import wait_for
 
 
-def settled(alone: float, beside: float) -> float:
-    share = LEAST
+def settled(alone: float, beside: float) -> Rounds:
+    rounds = Rounds()
     for _ in range(30):
-        share = working_share(Use(alone, 1), Use(beside, 1), share)
-    return share
+        rounds = rounds.after(alone, beside)
+    return rounds
 
 
 @pytest.mark.parametrize("lost", [0.05, 0.2, 0.5, 1.0])
 def test_a_settled_pace_takes_a_tenth_of_the_servers_cpu_time_at_most(lost: float) -> None:
-    assert 0 < settled(2, 2 * (1 - lost)) * lost <= 0.1
+    assert 0 < settled(2, 2 * (1 - lost)).share * lost <= 0.1
 
 
 @pytest.mark.parametrize(("alone", "beside"), [(0.02, 0.0), (8, 8), (8, 9)])
 def test_a_server_that_is_idle_or_has_room_holds_no_backup_up(alone: float, beside: float) -> None:
-    assert settled(alone, beside) == MOST
+    assert settled(alone, beside).share == MOST
 
 
 def test_one_bad_round_counts_at_once_and_one_good_round_does_not() -> None:
-    assert working_share(Use(2, 1), Use(1, 1), before=MOST) == LEAST
-    assert working_share(Use(2, 1), Use(2, 1), before=LEAST) < 2 * LEAST
+    assert settled(2, 2).after(2, 1).share < MOST / 2
+    assert settled(2, 1).after(2, 20).share < 2 * LEAST
+
+
+def test_clients_that_come_after_the_backups_own_checkpoint_slow_it_down_at_once() -> None:
+    assert Rounds().after(0, 0.59).after(0, 0.03).after(0.27, 0.43).share == LEAST
+
+
+def test_a_busy_server_counts_as_idle_after_two_still_rounds_and_not_after_one() -> None:
+    stalled = settled(2, 1).after(0, 0)
+
+    assert (stalled.share, stalled.after(0, 0).share) == (LEAST, MOST)
 
 
 def test_workers_rest_too_and_end_with_the_lease(tmp_path: Path) -> None:
-    (tmp_path / "cpu.stat").write_text("usage_usec 5\nuser_usec 3\n")
     worker = tmp_path / "worker"
 
     def is_in(states: str) -> bool:
@@ -47,11 +56,12 @@ def test_workers_rest_too_and_end_with_the_lease(tmp_path: Path) -> None:
     with ThreadPoolExecutor(1) as beside:
         rested = beside.submit(wait_for, "a worker that rests", lambda: is_in("T"), 60, 0.01)
         command = f"sleep 600 & echo $! >{worker}; wait"
-        why = archive.run(command, lambda: "lost" if rested.done() else "", Pace(tmp_path).one_round)
+        why = archive.run(command, lambda: "lost" if rested.done() else "", Pace(lambda: 5.0).one_round)
 
     assert (rested.result(), why) == (True, "lost")
     wait_for("the worker's end", lambda: not is_in("RST"), 60)
 
 
-def test_without_a_cgroup_a_backup_comes_to_its_end(tmp_path: Path) -> None:
-    assert archive.run("sleep 0.2; exit 3", lambda: "", Pace(tmp_path / "none").one_round) == 3
+def test_a_backup_that_cannot_watch_the_server_ends_and_says_so(capsys: pytest.CaptureFixture[str]) -> None:
+    assert archive.run("sleep 0.2; exit 3", lambda: "", Pace(lambda: None).one_round) == 3
+    assert "because=cpu-time-of-postgresql-unknown" in capsys.readouterr().err

@@ -109,6 +109,14 @@ class SystemdUnit:
                 found += [int(line) for line in listing.read_text().split()]
         return found
 
+    def cpu_s(self) -> float | None:
+        """The CPU time of its processes since it started; None where the kernel does not tell."""
+        if (cgroup := self._cgroup()) is not None:
+            with contextlib.suppress(OSError):
+                stat = dict(map(str.split, (cgroup / "cpu.stat").read_text().splitlines()))
+                return int(stat["usage_usec"]) / 1e6
+        return None
+
     def _listings(self) -> list[Path]:
         """Of the unit's cgroup and those below it; none where the unit has none."""
         scans = 0

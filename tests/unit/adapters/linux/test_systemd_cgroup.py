@@ -48,3 +48,13 @@ def test_a_cgroup_that_cannot_be_read_at_all_is_not_an_empty_one(
 def test_a_unit_without_a_cgroup_has_no_processes(monkeypatch: pytest.MonkeyPatch) -> None:
     assert systemd.SystemdUnit("some.service").processes() == []
     assert unit_of(None, monkeypatch).processes() == []
+
+
+def test_cpu_time_that_the_kernel_does_not_tell_is_not_zero(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    unit = unit_of(tmp_path, monkeypatch)
+    assert unit.cpu_s() is None
+
+    (tmp_path / "cpu.stat").write_text("usage_usec 2500000\nuser_usec 3\n")
+    assert unit.cpu_s() == 2.5
