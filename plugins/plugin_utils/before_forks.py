@@ -9,6 +9,7 @@ from pathlib import Path
 
 from ansible import constants
 from ansible.plugins.loader import action_loader, filter_loader, lookup_loader, test_loader
+from ansible_collections.primacy.primacy.plugins.plugin_utils.made_once import keep_in
 
 COLLECT_AFTER = 200_000  # new objects; Python's own 700 make it search a parsed file hundreds of times
 ACTIONS = ("ansible.legacy.normal", "ansible.legacy.command")
@@ -17,6 +18,8 @@ LOOKUPS = ("ansible.builtin.env", "ansible.builtin.file", "ansible.builtin.templ
 
 def prepare() -> None:
     """Changes no result of any task."""
+    shared = os.environ.get("PRIMACY_PACKED_MODULES")
+    keep_in(Path(shared or constants.DEFAULT_LOCAL_TMP))
     gc.set_threshold(COLLECT_AFTER)
     # A collection writes to every object that it looks at, so a fork would copy all of its parent's memory.
     os.register_at_fork(after_in_child=gc.freeze)
@@ -26,7 +29,8 @@ def prepare() -> None:
         lookup_loader.get(lookup, class_only=True)
     filter_loader.get("bool")  # one loads all that Ansible brings
     test_loader.get("changed")
-    if shared := os.environ.get("PRIMACY_PACKED_MODULES"):
+    filter_loader.get("primacy.primacy.pg_size")
+    if shared:
         _share_packed_modules(Path(shared))
 
 
