@@ -16,6 +16,7 @@ from failover_agent.core.model import (
     Unknown,
     ZoneLed,
 )
+from failover_agent.core.rejoin import Way, choose_way
 from failover_agent.core.slots import NOTHING_TOLD, lost_by_promotion
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.endpoints import Router
@@ -48,7 +49,7 @@ def cluster_status(
     epoch = max(r.epoch for r in reports.values() if isinstance(r, NodeReport))
     holders = [r.name for r in reports.values() if isinstance(r, NodeReport) and r.holds_lease]
     members = sorted((context.settings.me, *context.settings.others), key=lambda m: m.name)
-    end = _primary_end(reports)
+    followed = _primary_server(reports)
     holder = holders[0] if len(holders) == 1 else ""
     kept = {r.name: r.kept for r in reports.values() if isinstance(r, NodeReport)}
     primary = kept.get(holder, NOTHING_TOLD)
@@ -66,7 +67,7 @@ def cluster_status(
         "version": context.settings.version,
         "lease": _lease(context, observer.item),
         "members": [
-            _member(m, reports[m.name], end) | {"lost_logical_slots": list(lost.get(m.name, ()))}
+            _member(m, reports[m.name], followed) | {"lost_logical_slots": list(lost.get(m.name, ()))}
             for m in members
         ],
         "endpoints": _endpoints(context, router, reports),
@@ -132,16 +133,16 @@ def _archive(reports: dict[str, NodeReport | Unknown], holder: str) -> dict[str,
     }
 
 
-def _primary_end(reports: dict[str, NodeReport | Unknown]) -> int | None:
-    ends = [
-        r.server.received_lsn
+def _primary_server(reports: dict[str, NodeReport | Unknown]) -> Server | None:
+    servers = [
+        r.server
         for r in reports.values()
         if isinstance(r, NodeReport)
         and isinstance(r.server, Server)
         and r.server.state is ServerState.PRIMARY
         and r.holds_lease
     ]
-    return max(ends, default=None)
+    return max(servers, key=lambda server: server.received_lsn, default=None)
 
 
 def _system_identifier(reports: dict[str, NodeReport | Unknown]) -> str:
@@ -149,7 +150,7 @@ def _system_identifier(reports: dict[str, NodeReport | Unknown]) -> str:
     return next((s.system_identifier for s in servers if isinstance(s, Server) and s.system_identifier), "")
 
 
-def _member(member: Member, report: NodeReport | Unknown, end: int | None) -> dict[str, object]:
+def _member(member: Member, report: NodeReport | Unknown, primary: Server | None) -> dict[str, object]:
     row: dict[str, object] = {"name": member.name, "az": member.az, "role": "unknown"}
     row |= {"state": "silent", "lag_bytes": None, "timeline": None, "version": ""}
     if isinstance(report, Unknown):
@@ -159,10 +160,11 @@ def _member(member: Member, report: NodeReport | Unknown, end: int | None) -> di
     if isinstance(server, Unknown):
         return row | {"state": report.doing or "no answer from PostgreSQL", "why": server.why}
     known = server.state in (ServerState.PRIMARY, ServerState.STANDBY)
+    end = primary.received_lsn if primary else None
     lag = max(0, end - server.received_lsn) if known and end is not None and server.received_lsn else None
     return row | {
         "role": server.state.value,
-        "state": _state(report, server),
+        "state": state_of(report, server, primary),
         "lag_bytes": 0 if server.state is ServerState.PRIMARY else lag,
         "timeline": server.timeline or None,
         "upstream": server.upstream,
@@ -175,7 +177,7 @@ def _health(report: NodeReport) -> dict[str, object]:
     return {"alarms": sorted(report.health.alarms), "health": dataclasses.asdict(report.health)}
 
 
-def _state(report: NodeReport, server: Server) -> str:
+def state_of(report: NodeReport, server: Server, primary: Server | None) -> str:
     if report.serving:
         return "running"
     if server.state is ServerState.STANDBY and server.streaming:
@@ -183,7 +185,8 @@ def _state(report: NodeReport, server: Server) -> str:
     if report.doing:
         return report.doing
     if replays_late_first(report.replay_delay_min, server):
-        return "delayed"
+        has_diverged = primary and choose_way(server, server.received_lsn, primary) is Way.REWIND
+        return "not streaming" if has_diverged else "delayed"
     waits = {ServerState.PRIMARY: "not serving", ServerState.STANDBY: "not streaming"}
     return waits.get(server.state, server.state.value)
 

@@ -13,8 +13,9 @@ from tests.support.world import World
 from tests.unit.runtime.test_restoring import EARLIER, is_back, noted, pause
 
 from failover_agent.backup.going_back import moment
-from failover_agent.core.model import Mode
+from failover_agent.core.model import Fork, Mode, NodeReport, Server, ServerState
 from failover_agent.errors import PostgresFailed
+from failover_agent.runtime.status import state_of
 
 
 @pytest.fixture(params=["async", "quorum"])
@@ -179,3 +180,12 @@ def test_it_never_takes_over_and_no_commit_waits_for_it(world: World) -> None:
     world.run(60)
 
     assert not world.acknowledges("db3")
+
+
+@pytest.mark.parametrize(("received", "state"), [(500, "delayed"), (501, "not streaming")])
+def test_it_is_not_shown_as_well_while_it_has_wal_that_was_thrown_away(received: int, state: str) -> None:
+    primary = Server(ServerState.PRIMARY, timeline=2, received_lsn=900, history=(Fork(1, 500),))
+    late = Server(ServerState.STANDBY, timeline=1, received_lsn=received, replayed_lsn=100)
+    report = NodeReport("db3", "c", "i-3", late, 2, holds_lease=False, replay_delay_min=30)
+
+    assert state_of(report, late, primary) == state
