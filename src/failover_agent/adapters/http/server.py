@@ -27,6 +27,9 @@ SOCKET_TIMEOUT_S = 3
 class _Pool(ThreadPool):
     """Has as many threads as were ever needed at once."""
 
+    def start(self) -> None:
+        """With none: many nodes are never asked at some of their doors."""
+
     def put(self, obj: Any) -> None:
         if self.idle <= self.qsize:
             self.grow(1)
