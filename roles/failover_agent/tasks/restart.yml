@@ -33,6 +33,7 @@
         daemon_reload: true
 
     # What ran or streamed before must again; what was no better than stopped need not be better now.
+    # A primary that lost its lease never will: the next task says so.
     - name: Wait until this node is as well as before
       ansible.builtin.command: failoverctl status --json
       register: failover_agent__after
@@ -40,6 +41,7 @@
       until: >-
         failover_agent__after.rc == 0
         and (failover_agent__state not in ['running', 'streaming']
+        or (failover_agent__state == 'running' and (failover_agent__after.stdout | from_json).epoch > failover_agent__was.epoch)
         or (failover_agent__after.stdout | from_json).members | selectattr('name', 'equalto', failover_agent_node)
         | map(attribute='state') | first == failover_agent__state)
       retries: 60
