@@ -21,7 +21,7 @@ DISTURBANCE_HEAD = (
     "runs",
     "for, s",
     "failovers",
-    "gates shut",
+    "interventions",
     "longest gap between writes, s",
     "of one gap the agent's, s",
     "longest gap of a control, s",
@@ -192,7 +192,7 @@ def as_part(measured: Sequence[Measured], command: str, nodes: int) -> str:
         lines += [
             "Two controls ran beside the client: round trips to the primary's host past the gate, and a",
             "client on its Unix socket. *The agent's* is what neither of them shared of a gap; where an",
-            "agent took over or had shut its gate, it is the whole gap.",
+            "agent took over or had shut its gate (an *intervention*), it is the whole gap.",
             "",
         ]
     return "\n".join([*lines, *_where_behind(measured)])

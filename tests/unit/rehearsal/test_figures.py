@@ -113,13 +113,13 @@ def test_a_step_with_anything_unsafe_is_not_good(unsafe: StepResult) -> None:
 def test_a_row_of_a_disturbance_shows_the_worst_of_its_runs() -> None:
     runs = [
         disturbed(agents_gap_s=0.1, longest_gap_s=4.0),
-        disturbed(agents_gap_s=0.3),
+        disturbed(agents_gap_s=0.3, interventions=1),
         disturbed(name="api_away"),
     ]
 
     blips, away = disturbance_rows(runs)
 
-    assert blips == ("blips", "2", "50", "0", "4.00", "0.30", "2.90", "0", "0")
+    assert blips == ("blips", "2", "50", "0", "1", "4.00", "0.30", "2.90", "0", "0")
     assert away[:2] == ("api away", "1")
 
 
