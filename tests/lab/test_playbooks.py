@@ -49,7 +49,7 @@ select (select rolcreatedb and rolcanlogin from pg_roles where rolname = 'billin
 """
 EXTENSIONS = "select count(*) from pg_extension where extname = 'pg_trgm'"
 STATES_S = 120
-BACKUP_S = 300
+BACKUP_S = 900  # one that rests for its clients takes up to 12 times as long
 # A backup of it takes a while.
 MUCH = (
     "create table much as select md5(n::text) || md5((-n)::text) as text from generate_series(1, 3000000) n"
@@ -134,8 +134,10 @@ def test_backups_are_switched_on_and_go_where_the_primary_goes(run: TestRun, tmp
     assert cluster.lab.execute(old, *runs, check=False) == "", "nothing of it is left"
 
     cluster.wait_until_whole(SPEC.nodes)
-    assert backups(cluster, new, "create")["label"], "a full one, where the rest of the other is in the way"
-    assert backups(cluster, new, "create")["kind"] == "incremental"
+    assert backups(cluster, new, "create", "--hurry")["label"], (
+        "a full one, where the other's rest is in the way"
+    )
+    assert backups(cluster, new, "create", "--hurry")["kind"] == "incremental"
     told = backups(cluster, old, "status")
     assert told["gaps"] == []
     assert told["last_backup"]["timeline"] > before["members"][0]["timeline"]
