@@ -6,6 +6,7 @@ The largest comes first, so that `pg_wal` is as large at each size: pg_rewind co
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 
 from rehearsal.cluster import Cluster
 from rehearsal.errors import RehearsalError
@@ -15,6 +16,7 @@ from rehearsal.waiting import wait_for
 
 SIZES_GB = (5.0, 1.0, 0.1)
 PAGE_BYTES = 8192
+TRIES = 3
 # One row a page: many pages for little WAL.
 FILL = """
 create table filling_{number} with (fillfactor = 10, autovacuum_enabled = off) as
@@ -45,11 +47,25 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
     cluster.change("drop table diverging")
 
 
+def _lose_the_primary(cluster: Cluster, nodes: int) -> tuple[str, float]:
+    """Which, and when. Its agent may start it again in place, and then there is nothing to rewind."""
+    for _ in range(TRIES):
+        old = cluster.wait_until_whole(nodes)["holder"]
+        cluster.settle()
+        killed_at = float(cluster.as_superuser(old, "sh", "-c", DIVERGE))
+        if wait_for(f"{old} to act", partial(_reaction, cluster, old, killed_at), 120) == "left":
+            return old, killed_at
+    raise RehearsalError(f"{old} was restarted in place {TRIES} times", hint="Its agent's journal says why.")
+
+
+def _reaction(cluster: Cluster, old: str, since: float) -> str:
+    if cluster.primary() != old:
+        return "left"
+    return "stayed" if "event=restart-in-place" in cluster.journal(old, since) else ""
+
+
 def _comes_back_s(cluster: Cluster, nodes: int) -> float:
-    old = cluster.wait_until_whole(nodes)["holder"]
-    cluster.settle()
-    killed_at = float(cluster.as_superuser(old, "sh", "-c", DIVERGE))
-    wait_for(f"another primary than {old}", lambda: cluster.primary() != old, timeout_s=120)
+    old, killed_at = _lose_the_primary(cluster, nodes)
     took_s = cluster.wait_until_streaming(old, killed_at)
     if "event=diverged-kept" not in cluster.journal(old, killed_at):
         raise RehearsalError(f"{old} came back without pg_rewind", hint="Its agent's journal says how.")
