@@ -30,6 +30,7 @@ def test_a_server_that_is_idle_or_has_room_holds_no_backup_up(alone: float, besi
 
 
 def test_one_bad_round_counts_at_once_and_one_good_round_does_not() -> None:
+    assert Rounds(MOST, alone=2, beside=1).after(2, 1).share == LEAST
     assert settled(2, 2).after(2, 1).share < MOST / 2
     assert settled(2, 1).after(2, 20).share < 2 * LEAST
 
