@@ -28,6 +28,7 @@ from failover_agent.adapters.linux.gate import NftGate
 from failover_agent.adapters.linux.gate_table import GatePlan
 from failover_agent.adapters.linux.pooler import UnitPooler
 from failover_agent.adapters.linux.systemd import NotifySupervisor, SystemdUnit, Unit
+from failover_agent.adapters.linux.tickles import TcpClients
 from failover_agent.adapters.pacemaker.attributes import PacemakerTools
 from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan
 from failover_agent.adapters.probes.monitor import NodeProbes
@@ -158,6 +159,7 @@ def make_ports(config: Config, clock: SystemClock, peers: HttpPeers, pulses: Udp
             request_timeout_s=timing.request_timeout_s,
         ),
         pulses=pulses,
+        clients=TcpClients(clock),
         pooler=make_pooler(config, clock),
         pacemaker=PacemakerTools(),
     )

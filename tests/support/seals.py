@@ -37,6 +37,9 @@ class SealsNothing(CarriesNothing):
     def report_to(self, name: str, epoch: int) -> NodeReport:  # noqa: ARG002  # as the door has it
         return replace(self.report(), noted=epoch)
 
+    def report_to_standby(self) -> NodeReport:
+        return self.report()
+
     def may_back_up(self) -> dict[str, object]:
         raise AssertionError("no question of these tests")
 

@@ -126,9 +126,9 @@ class NodePeers:
         if not self._hears(name):
             return self._silence_of(name)
         holds, sent_at, agent = self.epoch(), self.world.clock.now(), self.world.nodes[name].agent
-        report = agent.report_to(self.name, holds) if holds else agent.report()
+        report = agent.report_to(self.name, holds) if holds else agent.report_to_standby()
         if name in self.world.older:
-            report = replace(report, carries=None, led=(), pooler=None)
+            report = replace(report, carries=None, led=(), pooler=None, clients=())
         if counts_as_heard(report, holds):
             self.heard_by(report, sent_at)
         return PeerReport(report, self.world.clock.now())

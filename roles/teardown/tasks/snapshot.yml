@@ -19,7 +19,7 @@
   run_once: true
 
 - name: Keep a last snapshot, which takes as long as a full backup
-  ansible.builtin.command: failoverctl backup create {{ now(utc=true).strftime('final-%Y%m%d-%H%M%S') }} --json
+  ansible.builtin.command: failoverctl backup create {{ now(utc=true).strftime('final-%Y%m%d-%H%M%S') }} --hurry --json
   register: teardown_snapshot
   changed_when: true
   failed_when: false

@@ -258,6 +258,7 @@ class NodeReport:
     knows_schema: int = 3  # of the lease item; an older agent does not say
     archiving: Archiving | None = None  # of a primary that archives; an older agent does not say
     replay_delay_min: int = 0  # by which it is to replay late; an older agent does not say
+    clients: tuple[str, ...] = ()  # of who serves, for members alone (`tickles`); an older agent does not say
 
 
 @dataclass(frozen=True, slots=True)

@@ -198,6 +198,15 @@ class VipNotBound(AgentError):
     remedy = "Look at `ip address` and at the message: it has the kernel's own words."
 
 
+class ClientsNotTold(AgentError):
+    """A new primary cannot reset the connections that clients had to the lost one.
+
+    Failover works all the same. These clients wait until their own timeouts end.
+    """
+
+    remedy = "Run `playbooks/upgrade_agent.yml`: it gives the agent's unit the capability `CAP_NET_RAW`."
+
+
 # Fences.
 
 

@@ -28,12 +28,14 @@ from failover_agent.core.promises import Promise
 from failover_agent.core.pulses import Pulse, PulseAnswer
 from failover_agent.core.relay import RouteChange
 from failover_agent.core.seals import Seal, Sealed
+from failover_agent.core.tickles import Connection
 from failover_agent.ports.postgres import BackupCopies, Postgres, Progress, WayBack
 
 __all__ = [
     "Addresses",
     "BackupCopies",
     "BootstrapToken",
+    "Clients",
     "Clock",
     "Fence",
     "Gate",
@@ -133,6 +135,19 @@ class Addresses(Protocol):
     def unbind(self, vip: str) -> None: ...
 
     def bound(self) -> frozenset[str]: ...
+
+
+class Clients(Protocol):
+    """Their TCP connections to virtual addresses (R2)."""
+
+    def connected(self, vips: frozenset[str]) -> list[Connection]:
+        """Those that this host has, as of at most a second ago. Raises ClientsNotTold."""
+
+    def tickle(self, connections: tuple[Connection, ...]) -> None:
+        """Have their other ends send a segment, which this host resets unless it has that connection.
+
+        The addresses are bound here. Raises ClientsNotTold.
+        """
 
 
 class Pacemaker(Protocol):

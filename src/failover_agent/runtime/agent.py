@@ -181,6 +181,11 @@ class Agent:
         report = self.report()
         return replace(report, noted=self._noted(epoch))
 
+    def report_to_standby(self) -> NodeReport:
+        """The same for a member that may have to take this node's clients over (R2)."""
+        report = self.report()
+        return replace(report, clients=self.context.tickles.told()) if report.serving else report
+
     def pulsed_by(self, name: str, pulse: Pulse) -> PulseAnswer:
         """`report_to` in small: the same is noted, and looked at in the same order (F1, F6)."""
         sealer = self.context.sealer

@@ -29,6 +29,7 @@ from failover_agent.runtime.quorum.sync_set import Synchroniser
 from failover_agent.runtime.restores import Restores
 from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.threads import Workers
+from failover_agent.runtime.tickles import Tickles
 from failover_agent.runtime.upkeep import Upkeep
 from failover_agent.runtime.way_out.records import RepairNotes
 from failover_agent.runtime.way_out.watch import WayOutWatch
@@ -92,6 +93,7 @@ def build_context(
         slots=SlotKeeper(ports.postgres, ports.clock, workers, journal),
         upkeep=Upkeep(ports.postgres, ports.clock, workers, journal),
         restores=Restores(ports.state_notes, keeper, ports.clock, journal),
+        tickles=Tickles(ports.clients, settings.vips(), journal),
         relay=relay,
         way_out=_way_out(ports, settings, journal),
         pacemaker=pacemaker,

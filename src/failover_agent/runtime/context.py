@@ -15,6 +15,7 @@ from failover_agent.ports import (
     Addresses,
     BackupCopies,
     BootstrapToken,
+    Clients,
     Clock,
     Fence,
     Gate,
@@ -53,6 +54,7 @@ from failover_agent.runtime.restores import NoWayBack, Restores
 from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.stream_first import StreamFirst
 from failover_agent.runtime.threads import Workers
+from failover_agent.runtime.tickles import NoClients, Tickles
 from failover_agent.runtime.upkeep import Upkeep
 from failover_agent.runtime.way_out.watch import NoWayOut, WayOutWatch
 
@@ -84,6 +86,7 @@ class Ports:
     fence: Fence = field(default_factory=NoFencing)
     way_out: WayOut = field(default_factory=NoWayOut)
     pulses: Pulses = field(default_factory=NoPulses)
+    clients: Clients = field(default_factory=NoClients)
     pooler: Pooler = field(default_factory=NoPooler)
     pacemaker: Pacemaker = field(default_factory=NoPacemaker)
     way_back: WayBack = field(default_factory=NoWayBack)
@@ -114,6 +117,10 @@ class Settings:
     way_out: WayOutKind = ""  # what private subnets get out by; empty: nobody watches it
     archive_accepts_repeats: bool = False  # of a segment that it has: what it may lack is offered again (N8)
 
+    def vips(self) -> frozenset[str]:
+        """The addresses that only a primary has."""
+        return frozenset(e.vip for e in self.endpoints if e.leads_to == "primary")
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentContext:
@@ -140,6 +147,7 @@ class AgentContext:
     slots: SlotKeeper
     upkeep: Upkeep
     restores: Restores
+    tickles: Tickles
     relay: Relay
     way_out: WayOutWatch
     pacemaker: Orders
@@ -155,14 +163,10 @@ class AgentContext:
     def wake(self) -> None:
         self.waker.set()
 
-    def vips(self) -> frozenset[str]:
-        """The addresses that only a primary has."""
-        return frozenset(e.vip for e in self.settings.endpoints if e.leads_to == "primary")
-
     def bind_vips(self) -> None:
         """A node that cannot bind still serves those who know its own address; tried again each round."""
         try:
-            for vip in sorted(self.vips() - self.ports.addresses.bound()):
+            for vip in sorted(self.settings.vips() - self.ports.addresses.bound()):
                 self.ports.addresses.bind(vip)
             self.journal.resolved("binding the virtual address")
         except AgentError as error:

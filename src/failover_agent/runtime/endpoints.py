@@ -75,12 +75,22 @@ class Router:
         About to: an API takes its time, and so does a promotion. Until the gate opens, who is led here
         is refused here instead of there.
         """
+        self._tickle()  # the routes may have come before the gate opened: then nobody waits for the API
         epoch = self._context.keeper.gate.epoch_as_primary()
         settled = [self._reconcile(endpoint, epoch) for endpoint in self._endpoints]
+        self._tickle()
         self._settled = all(settled)
         if epoch and self._settled and self._context.keeper.holds(epoch) and epoch != self._routed_epoch:
             self._routed_epoch = epoch
             self._context.journal.phase("routed", epoch)
+
+    def _tickle(self) -> None:
+        context = self._context
+        epoch, mine = context.keeper.serving_epoch(), context.settings.interface_id
+        if not epoch or not context.tickles.are_awaited(epoch):
+            return
+        if any(not isinstance(tables, Unknown) and mine in tables.values() for tables in self.seen.values()):
+            context.tickles.round(epoch, context.ports.clock.now())
 
     def look_at_interface(self) -> None:
         """Now and then: whether EC2 would drop what is sent to this node under a virtual address.
@@ -110,7 +120,11 @@ class Router:
     def pause_s(self) -> float:
         if not self._context.keeper.gate.epoch_as_primary():
             return LOOK_S
-        return RECONCILE_S if self._settled else RETRY_S
+        pause_s = RECONCILE_S if self._settled else RETRY_S
+        due_at = self._context.tickles.due_at(self._context.keeper.serving_epoch())
+        if due_at is None or not self._settled:
+            return pause_s
+        return min(pause_s, max(0.0, due_at - self._context.ports.clock.now()))
 
     def reaches_ec2(self) -> bool:
         return bool(self.seen) and not any(isinstance(t, Unknown) for t in self.seen.values())

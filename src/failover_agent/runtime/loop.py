@@ -37,6 +37,7 @@ class Loop:
         self.rule, self.seen = decision.rule, seen
         self._context.journal.decision(decision, self._observer.last_epoch)
         self._context.sealer.see(seen)
+        self._context.tickles.see(seen)
         if seen.mine is None:
             self._context.sealer.end_or_keep_seal()
         self._context.readers.round(seen)

@@ -143,7 +143,7 @@ class Observer:
     def _bound(self) -> bool:
         """Whether a virtual address is on this node; not knowing counts as yes, it is then taken off."""
         try:
-            return bool(self._context.vips() & self._context.ports.addresses.bound())
+            return bool(self._context.settings.vips() & self._context.ports.addresses.bound())
         except AgentError as error:
             self._context.journal.problem("looking for the virtual address", error)
             return True

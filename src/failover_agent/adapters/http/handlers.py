@@ -59,6 +59,8 @@ class AgentApi(Protocol):
 
     def report_to(self, name: str, epoch: int) -> NodeReport: ...
 
+    def report_to_standby(self) -> NodeReport: ...
+
     def cluster(self) -> dict[str, object]: ...
 
     def wake(self) -> None: ...
@@ -202,9 +204,11 @@ class App:
     def _status(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         """What a member says of itself counts in the name of its certificate only."""
         name, holds = str(environ.get("SSL_CLIENT_S_DN_CN", "")), _asked(environ, "holds")
-        if environ.get("wsgi.url_scheme") == "https" and holds.isdecimal() and int(holds):
+        if environ.get("wsgi.url_scheme") != "https" or not holds.isdecimal():
+            return 200, encode(self._agent.report())
+        if int(holds):
             return 200, encode(self._agent.report_to(name, int(holds)))
-        return 200, encode(self._agent.report())
+        return 200, encode(self._agent.report_to_standby())
 
     def _check(
         self, answer: Callable[[NodeReport], tuple[int, object]], _: Mapping[str, Any]

@@ -28,7 +28,8 @@ _ESTABLISHED, _SYN_SENT, _TIME_WAIT, _LISTEN, _LAST_STATE = 1, 2, 6, 10, 12
 _STATES = ((1 << (_LAST_STATE + 1)) - 1) & ~(1 << _LISTEN) & ~(1 << _TIME_WAIT) & ~1
 
 _ID_BYTES = 48  # struct inet_diag_sockid: ports, addresses, interface, cookie
-_PEER_AT = 20  # in it: after two ports and the local address
+_HERE_AT, _PEER_AT = 4, 20  # in it: the addresses, after two ports
+_IPV4_MAPPED = bytes(10) + b"\xff\xff"
 _ID_AT = 4  # where it stands in struct inet_diag_msg
 _QUEUE_AT = _ID_AT + _ID_BYTES + 4  # after when its timer expires; of a listener: who waits to be accepted
 _INODE_AT = _QUEUE_AT + 12  # after two queues and the owner
@@ -88,6 +89,19 @@ def leading_to(address: str, port: int, timeout_s: float = 1.0) -> frozenset[Con
     with netlink.kernel(_NETLINK_SOCK_DIAG, timeout_s) as kernel:
         found = list(_sockets(kernel, family, 0, states, peer_port=port))
     return frozenset(Connection(family, one) for one in found if _other_end(family, one) == str(wanted))
+
+
+def ends_at(addresses: frozenset[str], timeout_s: float = 1.0) -> list[tuple[str, int, str, int]]:
+    """Address and port of both ends, this one first, of open connections at `addresses`. Raises OSError."""
+    wanted = {ipaddress.ip_address(address).packed: address for address in addresses}
+    found = []
+    with netlink.kernel(_NETLINK_SOCK_DIAG, timeout_s) as kernel:
+        for family in (socket.AF_INET, socket.AF_INET6):
+            for identity in _sockets(kernel, family, 0, 1 << _ESTABLISHED):
+                if (here := wanted.get(_address(family, identity, _HERE_AT))) is not None:
+                    port, peer_port = struct.unpack_from(">HH", identity)
+                    found.append((here, port, _other_end(family, identity), peer_port))
+    return found
 
 
 def end(connections: Collection[Connection], timeout_s: float = 1.0) -> int:
@@ -160,10 +174,13 @@ def _messages(
 
 
 def _other_end(family: int, identity: bytes) -> str:
-    """The peer's address; an IPv4 one also where the socket is of IPv6."""
-    plain = identity[_PEER_AT : _PEER_AT + (4 if family == socket.AF_INET else 16)]
-    address = ipaddress.ip_address(plain)
-    return str(getattr(address, "ipv4_mapped", None) or address)
+    plain = _address(family, identity, _PEER_AT)
+    return socket.inet_ntoa(plain) if len(plain) == 4 else str(ipaddress.ip_address(plain))
+
+
+def _address(family: int, identity: bytes, at: int) -> bytes:
+    """An IPv4 one also where the socket is of IPv6."""
+    return identity[at : at + (4 if family == socket.AF_INET else 16)].removeprefix(_IPV4_MAPPED)
 
 
 def _end(kernel: socket.socket, family: int, identity: bytes) -> bool:

@@ -37,7 +37,7 @@ def _wait_until_led_here(context: AgentContext) -> Answer:
 
 def _led_here(context: AgentContext) -> Answer:
     """Whether every route table leads the primary's addresses to this node, as EC2 shows it."""
-    for vip in sorted(context.vips()):
+    for vip in sorted(context.settings.vips()):
         targets = context.ports.routes.targets(vip)
         if isinstance(targets, Unknown):
             return Answer(FAILED, targets.why)

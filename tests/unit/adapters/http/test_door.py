@@ -53,6 +53,9 @@ class FakeAgent(CarriesNothing):
     def report(self) -> NodeReport:
         return self.now
 
+    def report_to_standby(self) -> NodeReport:
+        return dataclasses.replace(self.now, clients=("172.16.52.1 5432 10.0.11.7 40112",))
+
     def report_to(self, name: str, epoch: int) -> NodeReport:
         self.heard.append((name, epoch))
         return dataclasses.replace(self.now, noted=epoch)
