@@ -15,8 +15,8 @@ NFT_S = 60.0  # an agent gives nft less; here nobody's writes wait for it, and a
 
 @pytest.fixture(autouse=True)
 def patient_with_nft(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in (block_peer, gate):
-        monkeypatch.setattr(module, "NFT_TIMEOUT_S", NFT_S)
+    monkeypatch.setattr(gate, "NFT_TIMEOUT_S", NFT_S)
+    monkeypatch.setattr(block_peer, "TIMEOUT_S", NFT_S)
 
 
 @pytest.fixture

@@ -13,7 +13,6 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from failover_agent.adapters.linux import block_peer
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan, settings
@@ -89,6 +88,13 @@ def set_sync(node: Node, wait: CommitQuorum) -> int:
     barrier = taken(lambda: node.postgres.set_sync(wait))
     assert (seen(node).shown, seen(node).written) == (wait, wait)
     return barrier
+
+
+def is_cut_from(address: str) -> bool:
+    """As nft tells it."""
+    listed = subprocess.run(("nft", "list", "ruleset"), capture_output=True, text=True, check=True).stdout
+    ends = (("saddr", "sport"), ("daddr", "dport"))
+    return all(f"ip {a} {address} tcp {p} {port} drop" in listed for a, p in ends for port in (5432, 5433))
 
 
 def sealed(node: Node) -> Position:
@@ -293,7 +299,7 @@ def test_a_standby_whose_replay_is_blocked_is_sealed(pair: tuple[Node, Node]) ->
 
     with entered(db2.namespace):
         db2.postgres.unblock_peer()
-        assert not block_peer.stands("10.9.0.1")
+        assert not is_cut_from("10.9.0.1")
         db2.postgres.follow("db1")
     assert held.comes_back()
 
@@ -336,7 +342,7 @@ def test_who_cannot_tell_its_timeline_is_cut_and_gives_no_seal(
     )
     with entered(db2.namespace):
         until(lambda: "timeline of this server" in refusal(lambda: db2.postgres.block_peer("db1")))
-        assert block_peer.stands("10.9.0.1")
+        assert is_cut_from("10.9.0.1")
         monkeypatch.undo()
         assert sealed(db2).timeline == look(db2).timeline
 
@@ -365,9 +371,9 @@ def test_the_cut_outlives_a_setting_that_somebody_put_back(pair: tuple[Node, Nod
     assert look(db2).received_lsn == position.lsn
     with entered(db2.namespace):
         subprocess.run(("nft", "flush", "ruleset"), check=True)
-        assert not block_peer.stands("10.9.0.1")
+        assert not is_cut_from("10.9.0.1")
         db2.postgres.keep_cut("db1")
-        assert block_peer.stands("10.9.0.1")
+        assert is_cut_from("10.9.0.1")
         db2.postgres.unblock_peer()
         db2.postgres.follow("db1")
     assert held.comes_back()

@@ -43,7 +43,11 @@ def has_news(client: socket.socket) -> bool:
 
 @either_family
 def test_only_connections_of_other_hosts_to_the_virtual_address_are_listed(serving: Net, vip: str) -> None:
-    with serving.call(vip) as client, serving.call(NODE) as direct, serving.call(vip, source=serving.node) as own:
+    with (
+        serving.call(vip) as client,
+        serving.call(NODE) as direct,
+        serving.call(vip, source=serving.node) as own,
+    ):
         assert echo(client) == echo(direct) == echo(own) == b"ping"
 
         assert connected(vip) == (Connection(vip, PORT, *client.getsockname()[:2]),)
@@ -52,7 +56,10 @@ def test_only_connections_of_other_hosts_to_the_virtual_address_are_listed(servi
 @either_family
 def test_a_client_that_waits_for_a_lost_server_is_reset(serving: Net, vip: str) -> None:
     family = socket.AF_INET6 if ":" in vip else socket.AF_INET
-    with socket.create_server((vip, OTHER_PORT), family=family) as door, serving.call(vip, OTHER_PORT) as client:
+    with (
+        socket.create_server((vip, OTHER_PORT), family=family) as door,
+        serving.call(vip, OTHER_PORT) as client,
+    ):
         with door.accept()[0] as lost:
             known = connected(vip)
             lost.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)  # it ends without a word, as by a power loss

@@ -207,7 +207,8 @@ class SimPeers:
     def ask(self, name: str) -> PeerReport | Unknown:
         holds, sent_at = self._epoch(), self._host.clock.now()
         answer = self._request(
-            name, lambda agent: agent.report_to(self._host.name, holds) if holds else agent.report_to_standby()
+            name,
+            lambda agent: agent.report_to(self._host.name, holds) if holds else agent.report_to_standby(),
         )
         (self._refusing.add if isinstance(answer, NotListening) else self._refusing.discard)(name)
         if isinstance(answer, Unknown):

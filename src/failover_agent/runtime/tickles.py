@@ -15,7 +15,7 @@ LISTING, TICKLING = "listing the clients' connections", "telling the last primar
 class NoClients:
     """Implements `ports.Clients` where there is no TCP."""
 
-    def connected(self, vips: frozenset[str]) -> list[Connection]:
+    def connected(self, vips: frozenset[str]) -> list[Connection]:  # noqa: ARG002  # as the port has it
         return []
 
     def tickle(self, connections: tuple[Connection, ...]) -> None: ...

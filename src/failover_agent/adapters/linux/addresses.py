@@ -35,6 +35,7 @@ class DummyAddresses:
         self._news: rtnetlink.AddressNews | None = None
         self._found: dict[str, list[str]] | None = None  # as last listed
         self._found_at = 0.0
+        self._has_no_dummy = False
 
     def bind(self, vip: str) -> None:
         if vip in self.bound():
@@ -46,10 +47,13 @@ class DummyAddresses:
 
     def _device(self) -> str:
         """Our interface, made and up; lo where this kernel has no such kind."""
+        if self._has_no_dummy:
+            return LOOPBACK
         if self._interface in _links() and _is_up(self._interface):
             return self._interface
         done = self._run("link", "add", self._interface, "type", "dummy")
         if not done.ok and any(words in done.err for words in _NO_DUMMY):
+            self._has_no_dummy = True
             return LOOPBACK
         if not done.ok and "File exists" not in done.err:
             raise VipNotBound(f"{self._interface} cannot be made: {done.last_words()}", hint=_HINT)

@@ -3,69 +3,99 @@
 Its own table, in front of the gate's: whatever else is open or shut, no packet passes between here and the
 ports of the other's PostgreSQL, in either direction, whether its connection is new, old, or half closed.
 A packet filter looks at every packet, so established connections are cut as well.
+
+`nft list table inet failover_cut` shows for each port:
+
+    input:  ip saddr ADDRESS tcp sport PORT drop
+    output: ip daddr ADDRESS tcp dport PORT drop
 """
 
 from __future__ import annotations
 
 import ipaddress
+import socket
+import struct
+import threading
+from collections.abc import Iterable, Iterator
 
-from failover_agent.adapters.linux import programs
+from failover_agent.adapters.linux import netlink
+from failover_agent.adapters.linux import nftables as nft
 from failover_agent.errors import PostgresFailed
 
-TABLE = "inet failover_cut"
-NFT_TIMEOUT_S = 3.0
+TABLE = "failover_cut"
+TIMEOUT_S = 3.0
+
+_PRIORITY = -20
+_HOOKS = {"input": 1, "output": 3}
+_META_FAMILY, _META_PROTOCOL = 15, 16
+_IP_HEADER, _TCP_HEADER = 1, 2
+_FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
+# Where the other node's end stands in a packet's headers.
+_ADDRESS_AT = {("input", 4): 12, ("output", 4): 16, ("input", 6): 8, ("output", 6): 24}
+_PORT_AT = {"input": 0, "output": 2}
+
+_NEW_TABLE = (nft.NEWTABLE, netlink.CREATE, nft.name(1, TABLE))
+_NO_TABLE = (_NEW_TABLE, (nft.DELTABLE, 0, nft.name(1, TABLE)))  # whether there was one or not
 
 
-def table_text(address: str, ports: tuple[int, ...]) -> str:
-    """The whole table as one transaction that may be loaded over any older form of it."""
-    family = "ip" if ipaddress.ip_address(address).version == 4 else "ip6"
-    listed = ", ".join(str(port) for port in sorted(set(ports)))
-    return f"""\
-# Written by failover-agent while this node is sealed against {address}.
-add table {TABLE}
-delete table {TABLE}
-table {TABLE} {{
-    chain input {{
-        type filter hook input priority filter - 20; policy accept;
-        {family} saddr {address} tcp sport {{ {listed} }} drop
-    }}
-    chain output {{
-        type filter hook output priority filter - 20; policy accept;
-        {family} daddr {address} tcp dport {{ {listed} }} drop
-    }}
-}}
-"""
+class PeerBlock:
+    def __init__(self, ports: Iterable[int]) -> None:
+        self._ports = sorted(set(ports))
+        self._lock = threading.Lock()
+        self._kernel: nft.Nftables | None = None
+
+    def block(self, address: str) -> None:
+        """From here on no packet passes. Replaces any older form of the table. Raises PostgresFailed."""
+        operations = (*_NO_TABLE, _NEW_TABLE, *map(_new_chain, _HOOKS), *self._new_rules(address))
+        self._commit(nft.batch(operations), f"cutting off {address}")
+
+    def unblock(self) -> None:
+        """Raises PostgresFailed."""
+        self._commit(nft.batch(_NO_TABLE), "ending the cut")
+
+    def stands(self, address: str) -> bool:
+        """Whether the kernel has every rule for `address`; somebody may have flushed the ruleset."""
+        named = netlink.attribute(1, ipaddress.ip_address(address).packed)
+        try:
+            with self._lock:
+                rules = self._opened().rules(TABLE)
+        except OSError:
+            return False
+        return sum(named in rule for rule in rules) == len(_HOOKS) * len(self._ports)
+
+    def _new_rules(self, address: str) -> Iterator[nft.Operation]:
+        other = ipaddress.ip_address(address)
+        for chain in _HOOKS:
+            for port in self._ports:
+                yield nft.new_rule(
+                    TABLE,
+                    chain,
+                    nft.meta(_META_FAMILY),
+                    nft.compare(nft.EQUAL, bytes([_FAMILIES[other.version]])),
+                    nft.payload(_IP_HEADER, _ADDRESS_AT[chain, other.version], len(other.packed)),
+                    nft.compare(nft.EQUAL, other.packed),
+                    nft.meta(_META_PROTOCOL),
+                    nft.compare(nft.EQUAL, bytes([socket.IPPROTO_TCP])),
+                    nft.payload(_TCP_HEADER, _PORT_AT[chain], 2),
+                    nft.compare(nft.EQUAL, struct.pack(">H", port)),
+                    nft.verdict(nft.DROP),
+                )
+
+    def _commit(self, transaction: bytes, what: str) -> None:
+        try:
+            with self._lock:
+                self._opened().commit(transaction)
+        except OSError as error:
+            raise PostgresFailed(
+                f"{what}: the kernel refused: {error}", hint="The agent needs CAP_NET_ADMIN."
+            ) from error
+
+    def _opened(self) -> nft.Nftables:
+        self._kernel = self._kernel or nft.Nftables(TIMEOUT_S)
+        return self._kernel
 
 
-_NO_TABLE = f"add table {TABLE}\ndelete table {TABLE}\n"
-
-
-def block(address: str, ports: tuple[int, ...]) -> None:
-    """From here on no packet passes. Raises PostgresFailed."""
-    _load(table_text(address, ports), f"cutting off {address}")
-
-
-def unblock() -> None:
-    """Raises PostgresFailed."""
-    _load(_NO_TABLE, "ending the cut")
-
-
-def stands(address: str) -> bool:
-    """Whether the table is in the kernel and names `address`; somebody may have flushed the ruleset."""
-    try:
-        done = programs.run(("nft", "list", "table", *TABLE.split()), timeout_s=NFT_TIMEOUT_S)
-    except (programs.TookTooLong, OSError):
-        return False
-    return done.ok and done.out.count(f" {address} ") == 2  # one chain for each direction
-
-
-def _load(text: str, what: str) -> None:
-    try:
-        done = programs.run(("nft", "-f", "-"), stdin=text, timeout_s=NFT_TIMEOUT_S)
-    except (programs.TookTooLong, OSError) as error:
-        raise PostgresFailed(
-            f"{what}: nft could not be run: {error}",
-            hint="Check that nftables is installed. If it is, this host stood still for too long.",
-        ) from error
-    if not done.ok:
-        raise PostgresFailed(f"{what}: {done.last_words()}", hint="The agent needs CAP_NET_ADMIN.")
+def _new_chain(chain: str) -> nft.Operation:
+    hook = nft.nest(4, nft.u32(1, _HOOKS[chain]), nft.u32(2, _PRIORITY))
+    said = nft.name(1, TABLE) + nft.name(3, chain) + hook + nft.u32(5, nft.ACCEPT) + nft.name(7, "filter")
+    return (nft.NEWCHAIN, netlink.CREATE, said)

@@ -71,12 +71,17 @@ class SystemdUnit:
 
     def __init__(self, name: str) -> None:
         self._name = name
+        self._is_starting = False
 
     def start(self, timeout_s: float) -> None:
         """Start and wait until the service says that it is ready. Raises PostgresFailed."""
         # A unit that failed too often is refused by systemd; who may start is our decision alone.
         self._systemctl("reset-failed", timeout_s=SHOW_TIMEOUT_S, must=False)
-        self._systemctl("start", timeout_s=timeout_s)
+        self._is_starting = True
+        try:
+            self._systemctl("start", timeout_s=timeout_s)
+        finally:
+            self._is_starting = False
 
     def stop(self, timeout_s: float) -> None:
         """Ask it to stop and wait for the end. Raises PostgresFailed when that takes too long."""
@@ -98,6 +103,8 @@ class SystemdUnit:
                     f"processes of {self._name} survive SIGKILL: {self.processes()}",
                     hint="They hang in the kernel, most likely on a stuck disk; look at `dmesg`.",
                 )
+        elif not self._is_starting:
+            return  # systemd has seen them end, and has no start to take back
         # systemd learns of it on its own; stopping settles what the unit is called afterwards.
         self._systemctl("stop", timeout_s=SHOW_TIMEOUT_S, must=False)
 

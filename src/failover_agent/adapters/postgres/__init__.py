@@ -46,9 +46,10 @@ class LocalPostgres:
         self._plan = plan
         self._unit = unit
         self._sql = sql = LocalSql(plan)
-        self._sealing = Sealing(plan, unit, sql)
-        self._control = ServerControl(plan, unit, sql, self._sealing.unless_blocked)
-        self._observer = ServerObserver(plan, unit, sql, clock)
+        postmaster = process.Postmaster(unit, plan.program("postgres"))
+        self._sealing = Sealing(plan, unit, sql, postmaster)
+        self._control = ServerControl(plan, unit, sql, postmaster, self._sealing.unless_blocked)
+        self._observer = ServerObserver(plan, sql, postmaster, clock)
         self._synchronous = Synchronous(plan, sql)
         self._slots = Slots(plan)
         self._roles = OwnRoles(plan)

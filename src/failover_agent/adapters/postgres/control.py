@@ -42,6 +42,7 @@ IMMEDIATE_S = 1.0  # of an immediate shutdown, before the cgroup is killed
 COMMAND_TIMEOUT_S = 5.0
 CHECKPOINT_TIMEOUT_S = 600.0
 POLL_S = 0.01
+PROMOTED_POLL_S = 0.003  # every client waits
 # Timeline and size of a segment, as `on_disk.ControlFile` has them, without a program to start.
 _CONTROL = """
 SELECT greatest(timeline_id, min_recovery_end_timeline), bytes_per_wal_segment
@@ -53,10 +54,18 @@ Guard = Callable[[str], AbstractContextManager[None]]
 
 
 class ServerControl:
-    def __init__(self, plan: PostgresPlan, unit: Unit, sql: LocalSql, unless_blocked: Guard) -> None:
+    def __init__(
+        self,
+        plan: PostgresPlan,
+        unit: Unit,
+        sql: LocalSql,
+        postmaster: process.Postmaster,
+        unless_blocked: Guard,
+    ) -> None:
         self._plan = plan
         self._unit = unit
         self._sql = sql
+        self._postmaster = postmaster.pid
         self._not_cut_from = unless_blocked
 
     def undo_interrupted_start(self) -> None:
@@ -129,7 +138,7 @@ class ServerControl:
         try:
             self._start()
             self._sql.together(
-                "start", lambda ask: _wait_for_recovery(ask, False, START_TIMEOUT_S), START_TIMEOUT_S
+                "start", lambda ask: _wait_for_end_of_recovery(ask, START_TIMEOUT_S, POLL_S), START_TIMEOUT_S
             )
         finally:
             settings.put_standby_signal(self._plan)
@@ -198,7 +207,7 @@ class ServerControl:
                 offered = archive_status.offer(self._plan, unarchived, size)
             crash_point("offered-before-promote")
             promote.tell(self._plan, postmaster, deadline)
-            _wait_for_recovery(ask, False, timeout_s)
+            _wait_for_end_of_recovery(ask, timeout_s, PROMOTED_POLL_S)
             row = ask("SELECT pg_walfile_name(pg_current_wal_insert_lsn())")
             if row is None:
                 raise PostgresFailed(
@@ -296,9 +305,6 @@ class ServerControl:
     def checkpoint(self) -> None:
         self._sql.do("CHECKPOINT", CHECKPOINT_TIMEOUT_S)
 
-    def _postmaster(self) -> int | None:
-        return process.postmaster(self._unit, self._plan.program("postgres"))
-
 
 def _signals(pid: int, number: int) -> bool:
     """Whether there was anybody to hear it."""
@@ -309,12 +315,12 @@ def _signals(pid: int, number: int) -> bool:
     return True
 
 
-def _wait_for_recovery(ask: Ask, wanted: bool, timeout_s: float) -> None:
-    for left in looks(timeout_s, POLL_S):
-        if ask("SELECT pg_is_in_recovery()") == (wanted,):
+def _wait_for_end_of_recovery(ask: Ask, timeout_s: float, every_s: float) -> None:
+    for left in looks(timeout_s, every_s):
+        if ask("SELECT pg_is_in_recovery()") == (False,):
             return
         if left <= 0:
             raise PostgresFailed(
-                f"PostgreSQL is {'not ' if wanted else ''}in recovery after {timeout_s:g} s",
+                f"PostgreSQL is in recovery after {timeout_s:g} s",
                 hint="Look at `journalctl -u primacy-postgresql`.",
             )

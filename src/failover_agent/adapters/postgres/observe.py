@@ -11,7 +11,6 @@ from typing import Any
 import psycopg
 
 from failover_agent.adapters.bounded import GaveUp
-from failover_agent.adapters.linux.systemd import Unit
 from failover_agent.adapters.postgres import hot_standby_settings, local_wal, on_disk, process, settings
 from failover_agent.adapters.postgres.interrupted import is_half_rewound
 from failover_agent.adapters.postgres.plan import PostgresPlan
@@ -27,9 +26,11 @@ STALE_AFTER_S = 1.0
 
 
 class ServerObserver:
-    def __init__(self, plan: PostgresPlan, unit: Unit, sql: LocalSql, clock: Clock) -> None:
+    def __init__(
+        self, plan: PostgresPlan, sql: LocalSql, postmaster: process.Postmaster, clock: Clock
+    ) -> None:
         self._plan = plan
-        self._postmaster = process.Postmaster(unit, plan.program("postgres"))
+        self._postmaster = postmaster
         self._sql = sql
         self._clock = clock
         self._last: Server | None = None

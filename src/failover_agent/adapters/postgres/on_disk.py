@@ -6,7 +6,9 @@ history files. All of them stand since PostgreSQL 9.3.
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
+import os
 import re
 import struct
 from collections.abc import Iterator, Mapping
@@ -40,6 +42,7 @@ _RECORD = re.compile(
 )
 _SHORT_HEADER, _LONG_HEADER = 24, 40
 _ALIGN = 8
+_CONTROL_BYTES = 8192
 # A record longer than a segment makes us look back; this many segments hold the longest there can be (1 GB).
 _LOOK_BACK_SEGMENTS = 70
 
@@ -67,6 +70,10 @@ class ControlFile:
         return max(self.checkpoint_timeline, self.recovery_timeline)
 
 
+# By the file's content. A handover asks a dozen times, and so does each look at a stopped server.
+_last_read: dict[bytes, ControlFile] = {}
+
+
 def parse_control(text: str) -> ControlFile:
     """Raises DataDirectoryRefused when a line is missing."""
     lines = dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
@@ -91,6 +98,26 @@ def read_control(plan: PostgresPlan, data_dir: Path | None = None) -> ControlFil
     """Raises DataDirectoryRefused."""
     where = data_dir or plan.data_dir
     refuse_half_cloned(where)
+    content = _in_memory(where / "global/pg_control")
+    if (known := _last_read.get(content)) is not None:
+        return known
+    control = _by_pg_controldata(plan, where)
+    if content and content == _in_memory(where / "global/pg_control"):
+        _last_read.clear()
+        _last_read[content] = control
+    return control
+
+
+def _in_memory(path: Path) -> bytes:
+    """What the kernel has of the file without asking a volume, which may hang; empty: nothing."""
+    content = bytearray(_CONTROL_BYTES)
+    with contextlib.suppress(OSError), path.open("rb", buffering=0) as file:
+        if os.preadv(file.fileno(), [content], 0, os.RWF_NOWAIT) == len(content):
+            return bytes(content)
+    return b""
+
+
+def _by_pg_controldata(plan: PostgresPlan, where: Path) -> ControlFile:
     try:
         done = programs.run((plan.program("pg_controldata"), "-D", str(where)), timeout_s=PROGRAM_TIMEOUT_S)
     except (programs.TookTooLong, OSError) as error:

@@ -6,6 +6,7 @@ import contextlib
 import os
 import re
 import select
+import signal
 import threading
 from collections.abc import Callable
 from pathlib import Path
@@ -63,6 +64,12 @@ class Postmaster:
             if found is not None:
                 self._known = self._hold(found)
             return self._known[0] if self._known else None
+
+    def reload(self) -> None:
+        """What pg_reload_conf() does, without a connection. Whether it was heard shows a fresh one."""
+        if (pid := self.pid()) is not None:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGHUP)
 
     def _hold(self, pid: int) -> tuple[int, int] | None:
         """None where it has ended meanwhile; its number may be another's already."""

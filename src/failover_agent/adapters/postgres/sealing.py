@@ -16,7 +16,7 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
-from failover_agent.adapters.linux import block_peer
+from failover_agent.adapters.linux.block_peer import PeerBlock
 from failover_agent.adapters.linux.systemd import Unit, looks
 from failover_agent.adapters.postgres import local_wal, process, settings
 from failover_agent.adapters.postgres.plan import PostgresPlan
@@ -42,10 +42,12 @@ SELECT pg_is_in_recovery() AS in_recovery, pg_last_wal_receive_lsn() - '0/0'::pg
 
 
 class Sealing:
-    def __init__(self, plan: PostgresPlan, unit: Unit, sql: LocalSql) -> None:
+    def __init__(self, plan: PostgresPlan, unit: Unit, sql: LocalSql, postmaster: process.Postmaster) -> None:
         self._plan = plan
         self._unit = unit
         self._sql = sql
+        self._postmaster = postmaster
+        self._kernel = PeerBlock((plan.port, plan.replication_port))
         self.block_peer = ""  # empty: nobody
         self._lock = threading.Lock()  # between a look at it and writing whom to follow nobody seals
 
@@ -53,11 +55,11 @@ class Sealing:
         """The kernel's part, as often as wished. Raises PostgresFailed."""
         address = self._address(name)
         known, self.block_peer = self.block_peer == name, name
-        if not known or not block_peer.stands(address):  # a first cut replaces whatever stands there
-            block_peer.block(address, (self._plan.port, self._plan.replication_port))
+        if not known or not self._kernel.stands(address):  # a first cut replaces whatever stands there
+            self._kernel.block(address)
 
     def unblock_peer(self) -> None:
-        block_peer.unblock()
+        self._kernel.unblock()
         self.block_peer = ""
 
     def _address(self, name: str) -> str:
@@ -91,7 +93,7 @@ class Sealing:
         with self._lock:
             self.keep_cut(name)
             settings.write_agent_config(self._plan, "")
-        self._sql.do("SELECT pg_reload_conf()", COMMAND_TIMEOUT_S)
+        self._postmaster.reload()
         for left in looks(SHOWN_S, POLL_S):
             # On a fresh connection each time; the one that shows it also tells the position.
             emptied, row = self._sql.together("seal", self._end_where_emptied, SEAL_TIMEOUT_S)
