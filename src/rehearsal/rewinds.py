@@ -6,9 +6,8 @@ The largest comes first, so that `pg_wal` is as large at each size: pg_rewind co
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
 
-from rehearsal.cluster import Cluster
+from rehearsal.cluster import Cluster, Status
 from rehearsal.errors import RehearsalError
 from rehearsal.faults import POSTGRES_UNIT
 from rehearsal.series import Reading
@@ -16,7 +15,6 @@ from rehearsal.waiting import wait_for
 
 SIZES_GB = (5.0, 1.0, 0.1)
 PAGE_BYTES = 8192
-TRIES = 3
 # One row a page: many pages for little WAL.
 FILL = """
 create table filling_{number} with (fillfactor = 10, autovacuum_enabled = off) as
@@ -48,20 +46,18 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
 
 
 def _lose_the_primary(cluster: Cluster, nodes: int) -> tuple[str, float]:
-    """Which, and when. Its agent may start it again in place, and then there is nothing to rewind."""
-    for _ in range(TRIES):
-        old = cluster.wait_until_whole(nodes)["holder"]
-        cluster.settle()
-        killed_at = float(cluster.as_superuser(old, "sh", "-c", DIVERGE))
-        if wait_for(f"{old} to act", partial(_reaction, cluster, old, killed_at), 120) == "left":
-            return old, killed_at
-    raise RehearsalError(f"{old} was restarted in place {TRIES} times", hint="Its agent's journal says why.")
+    """Which, and when. Not before both standbys vouch: else it may have no heir, and starts in place."""
+    cluster.wait_until_whole(nodes)
+    wait_for("two standbys in the sync set", lambda: _vouching(cluster.status()) == 2, 120)
+    old = cluster.primary()
+    cluster.settle()
+    killed_at = float(cluster.as_superuser(old, "sh", "-c", DIVERGE))
+    wait_for(f"another primary than {old}", lambda: cluster.primary() != old, 120)
+    return old, killed_at
 
 
-def _reaction(cluster: Cluster, old: str, since: float) -> str:
-    if cluster.primary() != old:
-        return "left"
-    return "stayed" if "event=restart-in-place" in cluster.journal(old, since) else ""
+def _vouching(status: Status | None) -> int:
+    return len(status["sync"]["members"]) if status and status["sync"] else 0
 
 
 def _comes_back_s(cluster: Cluster, nodes: int) -> float:

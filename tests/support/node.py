@@ -6,6 +6,7 @@ import threading
 from dataclasses import dataclass, field
 
 from failover_agent.runtime.agent import Agent
+from tests.support.clients import TheirKernels
 from tests.support.machine import Dummy, HandProbes, KernelGate, Pages, Token
 from tests.support.memory_postgres import MemoryPostgres
 from tests.support.pacemaker import HeardPacemaker
@@ -25,6 +26,7 @@ class Node:
     store: NodeStore
     probes: HandProbes
     pulses: NodePulses
+    clients: TheirKernels = field(default_factory=TheirKernels)
     pacemaker: HeardPacemaker = field(default_factory=HeardPacemaker)
     boots: int = 1
     up: bool = True

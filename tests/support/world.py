@@ -142,6 +142,7 @@ class World:
             probes=node.probes,
             fence=NodeFence(self, node.name),
             pulses=node.pulses if self.pulses else NoPulses(),
+            clients=node.clients,
             pooler=WellPooler(),
             pacemaker=node.pacemaker,
             way_back=MemoryWayBack(node.name, self, self.moments),
