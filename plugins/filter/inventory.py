@@ -29,14 +29,13 @@ def inventory_problems(hostvars: Mapping[str, Any], hosts: Iterable[str]) -> lis
     judged, known = _specs()
     own = _read("postgresql/vars/main.yml")["postgresql__own_settings"]
     found: dict[str, None] = {}
-    warned: set[str] = set()
+    compared: set[str] = set()  # hosts have nearly the same variables
     for host in hosts:
         variables = hostvars[host]
         names = [str(name) for name in variables]
-        for name, near in inventory.misspelt(names, known).items():
-            if name not in warned:
-                warned.add(name)
-                Display().warning(f"Nothing reads the variable {name}. HINT: did you mean {near}?")
+        for name, near in inventory.misspelt(set(names) - compared, known).items():
+            Display().warning(f"Nothing reads the variable {name}. HINT: did you mean {near}?")
+        compared.update(names)
         values = {name: value for name in names if name in judged for value in _value(variables, name)}
         found |= dict.fromkeys(inventory.problems(values, judged, tuple(own)))
     return list(found)

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import gc
 import os
 from pathlib import Path
 
 from ansible import constants
 from ansible.plugins.loader import action_loader, filter_loader, lookup_loader, test_loader
-from ansible_collections.primacy.primacy.plugins.plugin_utils.made_once import keep_in
+from ansible.release import __version__
+from ansible_collections.primacy.primacy.plugins.plugin_utils.made_once import KNOWN, keep_in
 
 COLLECT_AFTER = 200_000  # new objects; Python's own 700 make it search a parsed file hundreds of times
 ACTIONS = ("ansible.legacy.normal", "ansible.legacy.command")
@@ -27,11 +29,19 @@ def prepare() -> None:
         action_loader.get(action, class_only=True)
     for lookup in LOOKUPS:
         lookup_loader.get(lookup, class_only=True)
+    if __version__.startswith(KNOWN):
+        _spare_templates_a_deep_copy()
     filter_loader.get("bool")  # one loads all that Ansible brings
     test_loader.get("changed")
     filter_loader.get("primacy.primacy.pg_size")
     if shared:
         _share_packed_modules(Path(shared))
+
+
+def _spare_templates_a_deep_copy() -> None:
+    """The lookup copies all of a host's variables to add a few. Templates get copies anyway."""
+    lookup = lookup_loader.get("ansible.builtin.template", class_only=True)
+    lookup.run.__globals__["deepcopy"] = copy.copy
 
 
 def _share_packed_modules(folder: Path) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import fcntl
 import functools
 import os
-import pwd
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -25,7 +24,6 @@ from failover_agent.adapters.linux.addresses import DummyAddresses
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.files import JsonNotebook, TokenFile
 from failover_agent.adapters.linux.gate import NftGate
-from failover_agent.adapters.linux.gate_table import GatePlan
 from failover_agent.adapters.linux.pooler import UnitPooler
 from failover_agent.adapters.linux.systemd import NotifySupervisor, SystemdUnit, Unit
 from failover_agent.adapters.linux.tickles import TcpClients
@@ -35,7 +33,8 @@ from failover_agent.adapters.probes.monitor import NodeProbes
 from failover_agent.adapters.udp.pulses import UdpPulses
 from failover_agent.config import Config, MemberPart
 from failover_agent.core.model import Endpoint, Member
-from failover_agent.errors import AlreadyRunning, CannotListen, ConfigRefused
+from failover_agent.errors import AlreadyRunning, CannotListen
+from failover_agent.gate_plan import gate_plan, postgres_uid
 from failover_agent.ports import Fence, Pooler
 from failover_agent.runtime.agent import Agent, Ports, Settings
 from failover_agent.runtime.context import NoPooler
@@ -232,31 +231,6 @@ def settings(config: Config, version: str) -> Settings:
 
 def member(part: MemberPart) -> Member:
     return Member(part.name, part.address, part.az, part.instance_id)
-
-
-def postgres_uid(config: Config) -> int:
-    """Raises ConfigRefused where PostgreSQL's user does not exist."""
-    try:
-        return pwd.getpwnam(config.postgres.user).pw_uid
-    except KeyError as error:
-        raise ConfigRefused(
-            f"postgres.user = {config.postgres.user!r}: there is no such user",
-            hint="Install PostgreSQL first.",
-            object="postgres.user",
-            value=config.postgres.user,
-            expected="a user of this host",
-        ) from error
-
-
-def gate_plan(config: Config) -> GatePlan:
-    """Raises ConfigRefused where PostgreSQL's user does not exist."""
-    return GatePlan(
-        port=config.postgres.port,
-        replication_port=config.postgres.replication_port,
-        members=tuple(m.address for m in config.members),
-        replication_uids=(0, postgres_uid(config)),
-        vips=tuple(e.vip for e in config.endpoints),
-    )
 
 
 def postgres_plan(config: Config) -> PostgresPlan:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 import sys
+from dataclasses import fields
 from pathlib import Path
 
 import click
 
 from ec2_lab.image.recipe import DEBIAN_OF
+from failover_agent.core.model import Timings
 from rehearsal.errors import NoCluster, RehearsalError
 from rehearsal.lab import Lab
 
@@ -40,6 +42,18 @@ def in_a_folder(_: click.Context, __: click.Parameter, file: Path | None) -> Pat
     if file is not None and not file.absolute().parent.is_dir():
         raise click.BadParameter(f"there is no folder {file.absolute().parent}")
     return file
+
+
+def as_timings(_: click.Context, __: click.Parameter, said: tuple[str, ...]) -> tuple[tuple[str, float], ...]:
+    """Whether the values fit together, the playbook says."""
+    known = [field.name for field in fields(Timings)]
+    pairs = [(name.strip(), value) for name, _, value in (one.partition("=") for one in said)]
+    if unknown := [name for name, _ in pairs if name not in known]:
+        raise click.BadParameter(f"no {', '.join(unknown)}; there are {', '.join(known)}")
+    try:
+        return tuple((name, float(value)) for name, value in pairs)
+    except ValueError as error:
+        raise click.BadParameter("write seconds as a number, such as beat_s=0.4") from error
 
 
 to_json_file = click.option(
@@ -207,6 +221,14 @@ def clean() -> None:
     show_default=True,
     help="Seconds that an agent or host stands still.",
 )
+@click.option(
+    "--timing",
+    "timings",
+    multiple=True,
+    metavar="NAME=SECONDS",
+    callback=as_timings,
+    help="One of failover_agent_timings, laid over the profile's; may be repeated.",
+)
 @click.option("--keep", is_flag=True, help="Begin with the cluster that stands, if any, and leave it.")
 @to_json_file
 @click.option("--page", type=click.Path(path_type=Path, dir_okay=False), help="Write its part of this page.")
@@ -223,6 +245,7 @@ def measure(
     rewinds: bool,
     backups: bool,
     still: float,
+    timings: tuple[tuple[str, float], ...],
     keep: bool,
     json_file: Path | None,
     page: Path | None,
@@ -240,6 +263,8 @@ def measure(
         raise click.UsageError(
             "--backups changes its cluster for good: type --stack agents --profile balanced"
         )
+    if timings and page:
+        raise click.UsageError("--page is for the profiles as they are: leave out --timing, or --page")
     names = (*only, *(DISTURBANCES if calm else ()))
     asked = Request(
         runs,
@@ -255,6 +280,7 @@ def measure(
         stack,
         rewinds,
         backups,
+        timings,
     )
     sys.exit(0 if perform(asked, json_file, page) else 1)
 

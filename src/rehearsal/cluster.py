@@ -35,6 +35,7 @@ class ClusterSpec:
     postgres: int = 0  # its major version; 0: the playbooks' default
     pooler: str = ""  # empty: the playbooks' default for this stack
     settings: Mapping[str, str] = field(default_factory=dict)  # of PostgreSQL
+    timings: Mapping[str, float] = field(default_factory=dict)  # laid over the profile's
 
     @property
     def debian(self) -> int:
@@ -55,6 +56,8 @@ class ClusterSpec:
         words = [word for key, value in given.items() if value for word in ("-e", f"{key}={value}")]
         if self.settings:
             words += ["-e", json.dumps({"postgresql_settings": dict(self.settings)})]
+        if self.timings:
+            words += ["-e", json.dumps({"failover_agent_timings": dict(self.timings)})]
         return words
 
 

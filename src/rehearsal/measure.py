@@ -76,6 +76,7 @@ class Request:
     stack: str = "pgpool"
     rewinds: bool = False
     backups: bool = False
+    timings: tuple[tuple[str, float], ...] = ()  # laid over each profile's
 
     @property
     def series(self) -> tuple[str, ...]:
@@ -127,7 +128,13 @@ def _measure(cluster: Cluster, asked: Request, profile: str) -> Measured:
     busy = set(asked.only) & set(DISTURBANCES)
     connections = load.CONNECTIONS if busy else 0
     spec = ClusterSpec(
-        asked.nodes, asked.stack, asked.mode, profile, max_connections=connections, pooler=asked.pooler
+        asked.nodes,
+        asked.stack,
+        asked.mode,
+        profile,
+        max_connections=connections,
+        pooler=asked.pooler,
+        timings=dict(asked.timings),
     )
     build(cluster, spec, story)  # of a cluster that stands, only what differs
     spent = cost.measure(cluster, spec.nodes) if asked.cost else None

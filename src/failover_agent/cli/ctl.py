@@ -276,7 +276,7 @@ def confirm_fenced(path: Path, node: str, yes: bool, as_json: bool) -> None:
 def print_gate_table(path: Path) -> None:
     """Print the gate's nftables table, closed, as failover-gate.service loads it at boot."""
     from failover_agent.adapters.linux.gate_table import table_text
-    from failover_agent.wiring import gate_plan
+    from failover_agent.gate_plan import gate_plan
 
     click.echo(table_text(gate_plan(configuration.load(path))), nl=False)
 

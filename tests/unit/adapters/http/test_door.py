@@ -49,12 +49,13 @@ class FakeAgent(CarriesNothing):
         self.now = REPORT
         self.heard: list[tuple[str, int]] = []
         self.mistaken = False
+        self.clients: tuple[str, ...] = ()
 
     def report(self) -> NodeReport:
         return self.now
 
     def report_to_standby(self) -> NodeReport:
-        return dataclasses.replace(self.now, clients=("172.16.52.1 5432 10.0.11.7 40112",))
+        return dataclasses.replace(self.now, clients=self.clients)
 
     def report_to(self, name: str, epoch: int) -> NodeReport:
         self.heard.append((name, epoch))
@@ -160,6 +161,15 @@ def test_who_says_that_it_holds_the_lease_is_heard_in_its_certificates_name(
 
     assert doorway.agent.heard == [("db2", 7)]
     assert heard == ["db1"]
+
+
+def test_a_standby_is_told_who_the_clients_are(doorway: Doorway) -> None:
+    doorway.agent.clients = ("172.16.52.1 5432 10.0.11.7 40112",)
+
+    heard = doorway.peers().ask("db1")
+
+    assert isinstance(heard, PeerReport)
+    assert heard.report.clients == doorway.agent.clients
 
 
 def test_a_report_of_another_version_is_read_as_far_as_it_is_known() -> None:

@@ -1,0 +1,34 @@
+"""The gate that a configuration asks for. Apart from `wiring`, which takes a second to load its clients."""
+
+from __future__ import annotations
+
+import pwd
+
+from failover_agent.adapters.linux.gate_table import GatePlan
+from failover_agent.config import Config
+from failover_agent.errors import ConfigRefused
+
+
+def postgres_uid(config: Config) -> int:
+    """Raises ConfigRefused where PostgreSQL's user does not exist."""
+    try:
+        return pwd.getpwnam(config.postgres.user).pw_uid
+    except KeyError as error:
+        raise ConfigRefused(
+            f"postgres.user = {config.postgres.user!r}: there is no such user",
+            hint="Install PostgreSQL first.",
+            object="postgres.user",
+            value=config.postgres.user,
+            expected="a user of this host",
+        ) from error
+
+
+def gate_plan(config: Config) -> GatePlan:
+    """Raises ConfigRefused where PostgreSQL's user does not exist."""
+    return GatePlan(
+        port=config.postgres.port,
+        replication_port=config.postgres.replication_port,
+        members=tuple(m.address for m in config.members),
+        replication_uids=(0, postgres_uid(config)),
+        vips=tuple(e.vip for e in config.endpoints),
+    )
