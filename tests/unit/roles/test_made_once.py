@@ -26,6 +26,27 @@ PLAY = r"""
 """
 
 
+CHANGING = """
+- hosts: localhost
+  gather_facts: false
+  vars: {words: [one], own: mine}
+  tasks:
+    - ansible.builtin.copy:
+        content: "{{ [lookup('template', 'adds.j2', template_vars={'own': 'its'}), words, own] | to_json }}"
+        dest: "{{ playbook_dir }}/told"
+"""
+
+
+def test_a_template_changes_no_variable_of_who_asked_for_it(tmp_path: Path) -> None:
+    (tmp_path / "adds.j2").write_text("{% set _ = words.append(own) %}{{ words | join(' ') }}")
+    (tmp_path / "play.yml").write_text(CHANGING)
+
+    command = ("ansible-playbook", "-i", "inventory/lab/controller.yml", tmp_path / "play.yml")
+    subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, check=True)
+
+    assert json.loads((tmp_path / "told").read_text()) == ["one its", ["one"], "mine"]
+
+
 def test_values_syntax_and_backslashes_are_those_of_each_use(tmp_path: Path) -> None:
     (tmp_path / "same.j2").write_text(TEMPLATE)
     (tmp_path / "play.yml").write_text(PLAY)

@@ -114,7 +114,7 @@ def client(
     """A thread-safe client with one attempt per call and sockets that are kept alive."""
     session = botocore.session.get_session()
     session.register_component("credential_provider", _Ahead(credentials))
-    session.register_component("data_loader", service_models.loader())
+    session.register_component("data_loader", service_models.loader(service))
     made = session.create_client(
         service,
         region_name=region,

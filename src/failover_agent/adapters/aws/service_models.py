@@ -27,13 +27,21 @@ ENDPOINTS = "endpoints"
 Plain = dict[str, Any]
 
 
-@functools.cache
-def loader() -> Loader:
-    """botocore's, which looks here first. Where it knows a later version of a service, it takes its own.
+class _OfOurServices(Loader):
+    def list_available_services(self, type_name: str) -> list[str]:  # noqa: ARG002  # they have every type
+        """botocore would search the folders of 400, while the lease of the agent's last life runs out."""
+        return list(SERVICES)
 
-    One for all clients: it keeps what it has read.
-    """
-    return Loader(extra_search_paths=[str(DATA)])
+
+def loader(service: str) -> Loader:
+    """botocore's, which looks here first. Where it knows a later version of a service, it takes its own."""
+    return _kept(_OfOurServices if service in SERVICES else Loader)
+
+
+@functools.cache
+def _kept(kind: type[Loader]) -> Loader:
+    """One for all clients: it keeps what it has read."""
+    return kind(extra_search_paths=[str(DATA)])
 
 
 def shortened(service: str) -> tuple[str, Plain]:

@@ -45,7 +45,7 @@ def test_every_region_is_reached_where_botocore_itself_would_look(
     service: str, dualstack: bool, fips: bool
 ) -> None:
     whole = Loader().load_data(ENDPOINTS)
-    ours, theirs = (EndpointResolver(data) for data in (loader().load_data(ENDPOINTS), whole))
+    ours, theirs = (EndpointResolver(data) for data in (loader(service).load_data(ENDPOINTS), whole))
 
     def place(resolver: EndpointResolver, region: str) -> object:
         try:
@@ -62,7 +62,7 @@ def test_every_region_is_reached_where_botocore_itself_would_look(
 @pytest.mark.parametrize("service", SERVICES)
 def test_a_client_of_it_has_the_calls_of_our_rights_and_no_others(service: str) -> None:
     session = botocore.session.get_session()
-    session.register_component("data_loader", loader())
+    session.register_component("data_loader", loader(service))
     client = session.create_client(service, region_name="eu-central-1")
 
     calls = {action.partition(":")[2] for action in ACTIONS if action.startswith(f"{service}:")}
