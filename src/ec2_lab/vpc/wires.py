@@ -13,6 +13,7 @@ Simulated:
   guide: security groups>
 - [assumed] the VPC's router drops silently, without an ICMP error but `packet too big`
 - [documented] an address whose machine is off answers nothing <VPC user guide: VPC networking>
+- [assumed] a security group lets a segment of a tracked flow pass whatever its sequence numbers are
 - [assumed] no latency, loss or bandwidth limit between hosts, whatever their AZ
 """
 
