@@ -22,10 +22,6 @@ from failover_agent.wiring import Wired, open_doors, wire
 gc.freeze()  # nor later, when that would hold up a takeover
 gc.enable()
 
-# For so long a thread that is back from the kernel waits for Python's lock. With Python's own 5 ms each of
-# the hundred calls of a takeover may wait for a thread that parses EC2's answer.
-SWITCH_S = 0.0005
-
 
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})
 @click.option(
@@ -53,7 +49,6 @@ def live(wired: Wired) -> None:
     """Run until SIGTERM. PostgreSQL, gate and lease go on, and the next process takes them up."""
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: wired.agent.stop())
-    sys.setswitchinterval(SWITCH_S)
     wired.agent.run()
     # Nothing is left to tidy that the kernel does not, and every second until the next process holds
     # the lease counts: no thread of a door is waited for.

@@ -42,7 +42,6 @@ IMMEDIATE_S = 1.0  # of an immediate shutdown, before the cgroup is killed
 COMMAND_TIMEOUT_S = 5.0
 CHECKPOINT_TIMEOUT_S = 600.0
 POLL_S = 0.01
-PROMOTED_POLL_S = 0.003  # every client waits
 # Timeline and size of a segment, as `on_disk.ControlFile` has them, without a program to start.
 _CONTROL = """
 SELECT greatest(timeline_id, min_recovery_end_timeline), bytes_per_wal_segment
@@ -138,7 +137,7 @@ class ServerControl:
         try:
             self._start()
             self._sql.together(
-                "start", lambda ask: _wait_for_end_of_recovery(ask, START_TIMEOUT_S, POLL_S), START_TIMEOUT_S
+                "start", lambda ask: _wait_for_end_of_recovery(ask, START_TIMEOUT_S), START_TIMEOUT_S
             )
         finally:
             settings.put_standby_signal(self._plan)
@@ -207,7 +206,7 @@ class ServerControl:
                 offered = archive_status.offer(self._plan, unarchived, size)
             crash_point("offered-before-promote")
             promote.tell(self._plan, postmaster, deadline)
-            _wait_for_end_of_recovery(ask, timeout_s, PROMOTED_POLL_S)
+            _wait_for_end_of_recovery(ask, timeout_s)
             row = ask("SELECT pg_walfile_name(pg_current_wal_insert_lsn())")
             if row is None:
                 raise PostgresFailed(
@@ -315,8 +314,8 @@ def _signals(pid: int, number: int) -> bool:
     return True
 
 
-def _wait_for_end_of_recovery(ask: Ask, timeout_s: float, every_s: float) -> None:
-    for left in looks(timeout_s, every_s):
+def _wait_for_end_of_recovery(ask: Ask, timeout_s: float) -> None:
+    for left in looks(timeout_s, POLL_S):
         if ask("SELECT pg_is_in_recovery()") == (False,):
             return
         if left <= 0:
