@@ -31,6 +31,10 @@ LIVENESS = {
 }  # the least that `patient` allows
 
 TRIES = 3
+STREAMS_BY_ITS_SLOT = """
+SELECT application_name FROM pg_stat_replication JOIN pg_replication_slots ON pid = active_pid
+ WHERE state = 'streaming'
+"""
 
 
 @pytest.fixture
@@ -99,6 +103,8 @@ def is_left_standing_still(world: World, node: Node, heir: str) -> bool:  # noqa
 
     False: restarted in place, which is right where a record of the background writer had not reached it.
     """
+    # A standby connects anew when it learns of its slot, and a postmaster that stands still lets nobody in.
+    until(lambda: node.sql(STREAMS_BY_ITS_SLOT) == [(heir,)])
     postmaster = process.postmaster(node.unit, node.plan.program("postgres"))
     assert postmaster is not None
     os.kill(postmaster, signal.SIGSTOP)
