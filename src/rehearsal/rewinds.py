@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from failover_agent.core.sync_choice import MOST_MEMBERS
 from rehearsal.cluster import Cluster, Status
 from rehearsal.errors import RehearsalError
 from rehearsal.faults import POSTGRES_UNIT
@@ -48,7 +49,7 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
 def _lose_the_primary(cluster: Cluster, nodes: int) -> tuple[str, float]:
     """Which, and when. Not before both standbys vouch: else it may have no heir, and starts in place."""
     cluster.wait_until_whole(nodes)
-    wait_for("two standbys in the sync set", lambda: _vouching(cluster.status()) == 2, 120)
+    wait_for("two standbys in the sync set", lambda: _vouching(cluster.status()) == MOST_MEMBERS, 120)
     old = cluster.primary()
     cluster.settle()
     killed_at = float(cluster.as_superuser(old, "sh", "-c", DIVERGE))

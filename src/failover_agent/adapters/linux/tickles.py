@@ -12,6 +12,7 @@ from failover_agent.errors import ClientsNotTold
 from failover_agent.ports import Clock
 
 LISTED_FOR_S = 1.0  # every member asks, and the kernel searches all of its table of connections each time
+SEND_TIMEOUT_S = 1.0
 _HEADER = struct.Struct(">HHIIBBHHH")  # RFC 9293, 3.1
 _FIVE_WORDS, _ACK, _WINDOW = 5 << 4, 0x10, 1024
 
@@ -43,7 +44,7 @@ class TcpClients:
             try:
                 with socket.socket(family, socket.SOCK_RAW, socket.IPPROTO_TCP) as raw:
                     raw.bind((vip, 0))
-                    raw.settimeout(LISTED_FOR_S)
+                    raw.settimeout(SEND_TIMEOUT_S)
                     for one in (one for one in connections if one.vip == vip):
                         with contextlib.suppress(OSError):  # no way to it, or the gate is shut again
                             raw.sendto(segment(family, one), (one.client, 0))

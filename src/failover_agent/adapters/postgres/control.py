@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import signal
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager
@@ -268,12 +267,14 @@ class ServerControl:
         """Fast, then immediate, then kill; by signal: systemd's way down may be configured otherwise."""
         if not archives:
             for archiver in process.children(self._unit, "archiver"):
-                _signals(archiver, signal.SIGTERM)  # it then ends when it is to archive the last segment
+                process.signals(
+                    archiver, signal.SIGTERM
+                )  # it then ends when it is to archive the last segment
         pid = self._postmaster()
-        told = pid is not None and _signals(pid, signal.SIGINT)
+        told = pid is not None and process.signals(pid, signal.SIGINT)
         if pid is not None and told and not self._ends_in_time(pid, timeout_s, archives):
             # Tidier than a kill: children end by themselves, and shared memory is given back.
-            if _signals(pid, signal.SIGQUIT):
+            if process.signals(pid, signal.SIGQUIT):
                 process.wait_for_end(pid, IMMEDIATE_S)
             self.kill()
             return
@@ -303,15 +304,6 @@ class ServerControl:
 
     def checkpoint(self) -> None:
         self._sql.do("CHECKPOINT", CHECKPOINT_TIMEOUT_S)
-
-
-def _signals(pid: int, number: int) -> bool:
-    """Whether there was anybody to hear it."""
-    try:
-        os.kill(pid, number)
-    except ProcessLookupError:
-        return False
-    return True
 
 
 def _wait_for_end_of_recovery(ask: Ask, timeout_s: float) -> None:

@@ -68,8 +68,7 @@ class Postmaster:
     def reload(self) -> None:
         """What pg_reload_conf() does, without a connection. Whether it was heard shows a fresh one."""
         if (pid := self.pid()) is not None:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGHUP)
+            signals(pid, signal.SIGHUP)
 
     def _hold(self, pid: int) -> tuple[int, int] | None:
         """None where it has ended meanwhile; its number may be another's already."""
@@ -80,6 +79,15 @@ class Postmaster:
                     return pid, handle
             os.close(handle)
         return None
+
+
+def signals(pid: int, number: int) -> bool:
+    """Whether there was anybody to hear it."""
+    try:
+        os.kill(pid, number)
+    except ProcessLookupError:
+        return False
+    return True
 
 
 def _program(pid: int) -> str:

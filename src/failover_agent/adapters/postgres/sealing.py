@@ -9,7 +9,6 @@ alone is not enough: a standby whose replay is blocked streams on for seconds.
 from __future__ import annotations
 
 import contextlib
-import os
 import re
 import signal
 import threading
@@ -120,8 +119,7 @@ class Sealing:
             if not receivers:
                 return
             for pid in receivers:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGTERM)
+                process.signals(pid, signal.SIGTERM)
                 process.wait_for_end(pid, max(left, POLL_S))
             if left <= 0:
                 break
