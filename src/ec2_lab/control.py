@@ -2,6 +2,7 @@
 
     GET  /status  /hosts  /history?count=N  /s3?key=ACCESS-KEY
     POST /fault   {"verb": "crash", "host": "db1", "peer": null}
+    POST /save    {}   shut the hosts down, and write the API's and S3's state among the disks
 
 An error is `{"error": class, "message": …, "hint": …}` with status 400 when it was foreseen, 500 otherwise.
 """
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-ANSWER_TIMEOUT_S = 100.0  # longer than any verb of the region may take
+ANSWER_TIMEOUT_S = 180.0  # longer than any verb of the region may take
 REQUEST_BYTES_MAX = 65536
 
 HOST_VERBS = (
@@ -41,13 +42,19 @@ HOST_VERBS = (
 Wsgi = Callable[[dict[str, Any], Callable[..., Any]], Iterable[bytes]]
 
 
-def app(region: Region, about: Callable[[], dict[str, object]]) -> Wsgi:
+def app(
+    region: Region, about: Callable[[], dict[str, object]], save: Callable[[], None] | None = None
+) -> Wsgi:
     """The WSGI application; `about` gives what the daemon itself knows (added to the status)."""
 
     def answer(environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
         status = "200 OK"
         try:
-            found = _dispatch(region, about, environ)
+            if save and (environ["REQUEST_METHOD"], environ["PATH_INFO"]) == ("POST", "/save"):
+                save()
+                found: object = {}
+            else:
+                found = _dispatch(region, about, environ)
         except LabError as foreseen:
             status = "400 Bad Request"
             found = {"error": type(foreseen).__name__, "message": foreseen.args[0], "hint": foreseen.hint}

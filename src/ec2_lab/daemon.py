@@ -21,12 +21,17 @@ import sys
 import time
 from collections.abc import Callable
 from dataclasses import asdict, dataclass
+from functools import partial
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from ec2_lab import control
 from ec2_lab.errors import CommandFailed
 from ec2_lab.model import API_ADDRESS, DYNAMODB_ADDRESS, METADATA_ADDRESS, LabPaths
+
+if TYPE_CHECKING:
+    from ec2_lab.api.app import ApiServer
+    from ec2_lab.s3 import beside
 
 log = logging.getLogger("ec2_lab.daemon")
 
@@ -161,10 +166,12 @@ def serve(paths: LabPaths, image_root: Path, debian: int, ready: Callable[[], No
         for address in (API_ADDRESS, DYNAMODB_ADDRESS):
             servers.add(api.at(address), wires.listen("internet", address, API_PORT))
         servers.add(api.metadata, wires.listen("router", METADATA_ADDRESS, API_PORT))
-        about = _about(paths, image_root, endpoint)
-        servers.add(control.app(api.region, lambda: about), _unix_socket(paths.control_socket))
+        about = _about(paths, image_root, debian, endpoint)
+        save = partial(_save, paths, api, objects)
+        servers.add(control.app(api.region, lambda: about, save), _unix_socket(paths.control_socket))
         endpoint.write(paths)
         objects.wait_ready()
+        api.engine.boot_saved()  # after S3 has made the certificate that hosts trust
         log.info("lab %s is up, its API at %s", paths.name, endpoint.url)
         gc.freeze()  # a search for garbage among moto's catalogues holds up every answer
         sys.setswitchinterval(TURN_S)
@@ -179,13 +186,19 @@ def serve(paths: LabPaths, image_root: Path, debian: int, ready: Callable[[], No
         vpc.sweep(paths)
 
 
-def _about(paths: LabPaths, image_root: Path, endpoint: Endpoint) -> dict[str, object]:
+def _save(paths: LabPaths, api: ApiServer, objects: beside.Process) -> None:
+    api.save(paths)
+    objects.save()
+
+
+def _about(paths: LabPaths, image_root: Path, debian: int, endpoint: Endpoint) -> dict[str, object]:
     return {
         "lab": paths.name,
         "pid": os.getpid(),
         "endpoint": endpoint.url,
         "region": endpoint.region,
         "image": str(image_root),
+        "debian": debian,
         "since": time.strftime("%Y-%m-%dT%H:%M:%S%z"),
     }
 

@@ -27,6 +27,7 @@ Simulated:
 from __future__ import annotations
 
 import logging
+import math
 import threading
 import time
 from collections.abc import Callable, Set
@@ -38,6 +39,7 @@ from ec2_lab.api import moto_cleanup, view
 from ec2_lab.api.calls import Call
 from ec2_lab.api.moto_patches import primary
 from ec2_lab.api.worker import Worker
+from ec2_lab.errors import CommandFailed
 from ec2_lab.life import ENDING, Life, Stage
 from ec2_lab.model import Power
 from ec2_lab.ports import Machines, Wires
@@ -112,10 +114,7 @@ class Engine:
         if life is None:
             if instance.state == "terminated":
                 return
-            life = Life(instance, view.interface(primary(instance)), Worker(instance.id))
-            life.volumes = {v.volume_id: v for v in view.data_volumes(instance)}
-            self._disks |= dict.fromkeys(life.volumes, life.worker)
-            self.lives[instance.id] = life
+            life = self._track(instance)
             life.move(Stage.PENDING)
             self._start_job(life, partial(self._power_on, life))
             return
@@ -131,6 +130,13 @@ class Engine:
             self._start_job(life, partial(self._power_on, life))
         else:
             life.move(was)  # moto may have run ahead; what we say is what is
+
+    def _track(self, instance: Any) -> Life:
+        life = Life(instance, view.interface(primary(instance)), Worker(instance.id))
+        life.volumes = {v.volume_id: v for v in view.data_volumes(instance)}
+        self._disks |= dict.fromkeys(life.volumes, life.worker)
+        self.lives[instance.id] = life
+        return life
 
     def _follow_volumes(self) -> list[Future[Any]]:
         waits = []
@@ -225,9 +231,7 @@ class Engine:
             self._settle(life, Stage.STOPPED, unless=(Stage.SHUTTING_DOWN,))
 
     def _reboot(self, life: Life) -> None:
-        life.dark = True
-        self.machines.shut_down(life.instance_id, GRACEFUL_STOP_S)
-        self.unplug(life)
+        self._shut_down_unnoticed(life)
         self._power_on(life)
 
     def _destroy(self, life: Life) -> None:
@@ -281,6 +285,48 @@ class Engine:
             if life.stage not in unless:
                 life.move(stage)
             self.settled.notify_all()
+
+    # --- freezing a region, and starting from a frozen one; lock not held ---
+
+    def shut_down_all(self) -> None:
+        """Shut every machine down at once. The API keeps their states, so a copy knows which ones to boot."""
+        with self.lock:
+            self.notice_shutdowns()
+            self.settled.wait_for(self.is_settled, GRACEFUL_STOP_S)
+            running = [life for life in self.lives.values() if life.stage is Stage.RUNNING]
+        for job in [life.worker.submit(partial(self._shut_down_unnoticed, life)) for life in running]:
+            job.result()
+
+    def _shut_down_unnoticed(self, life: Life) -> None:
+        life.dark = True
+        if self.machines.power(life.instance_id) is Power.PAUSED:
+            self.resume(life)
+        self.machines.shut_down(life.instance_id, GRACEFUL_STOP_S)
+        self.unplug(life)
+
+    def is_settled(self) -> bool:
+        """Whether no instance is starting or stopping. Under the lock."""
+        return all(life.stage not in (Stage.PENDING, *ENDING) for life in self.lives.values())
+
+    def boot_saved(self) -> None:
+        """Boot the instances that a loaded state shows as running; returns when they run or have failed."""
+        with self.lock:
+            self._disks |= dict.fromkeys(self.backend.volumes, self._spare)
+            saved = [i for r in self.backend.reservations.values() for i in r.instances]
+            jobs = []
+            for life in [self._track(instance) for instance in saved if instance.state != "terminated"]:
+                life.booted_at = -math.inf  # its volumes are shown at once
+                life.move(Stage.PENDING if life.instance.state == "running" else Stage.STOPPED)
+                if life.stage is Stage.PENDING:
+                    jobs.append((life, self._start_job(life, partial(self._power_on, life))))
+            self.apply()
+        for life, job in jobs:
+            job.result()
+            if life.stage is not Stage.RUNNING:
+                raise CommandFailed(
+                    f"{view.name_of(life.instance)} did not boot: {life.instance.state_reason.message}",
+                    hint="try again; if it fails again, build the region from nothing",
+                )
 
     # --- for those who ask ---
 

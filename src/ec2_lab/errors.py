@@ -22,6 +22,18 @@ class NoSuchLab(LabError):
     """No lab of this name is up."""
 
 
+class NoSuchFrozenRegion(LabError):
+    """No frozen region has this name."""
+
+
+class FrozenRegionExists(LabError):
+    """The name belongs to another frozen region."""
+
+
+class FrozenRegionOutdated(LabError):
+    """The host image or the lab's code is no longer the one that the region was saved with."""
+
+
 class MachineMissing(LabError):
     """This computer lacks something the lab needs: root, a program, a kernel feature, disk."""
 

@@ -157,7 +157,7 @@ class Network:
 
 @dataclass(frozen=True, slots=True)
 class LabPaths:
-    """Where one lab keeps its things. Two labs share only the host image."""
+    """Where one lab keeps its things. Two labs share only host images and frozen regions."""
 
     name: str
 
@@ -175,6 +175,25 @@ class LabPaths:
     def images(self) -> Path:
         """Host images, one folder per content hash, shared by all labs."""
         return Path("/var/lib/ec2-lab/images")
+
+    @property
+    def frozen(self) -> Path:
+        """Frozen regions, one directory per name, shared by all labs."""
+        return Path("/var/lib/ec2-lab/frozen")
+
+    @property
+    def api_history(self) -> Path:
+        return self.run / "api-history.jsonl"
+
+    @property
+    def api_state(self) -> Path:
+        """The API's state while the region is frozen; the daemon loads it if it is there."""
+        return self.disks / "api.pickle"
+
+    @property
+    def s3_state(self) -> Path:
+        """The same for S3's buckets and keys."""
+        return self.disks / "s3.pickle"
 
     @property
     def control_socket(self) -> Path:

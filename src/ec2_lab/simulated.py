@@ -77,11 +77,28 @@ Every verb may be repeated. Faults of the API hit callers inside the VPC, never 
 `ec2-lab history` shows who called what, when, and the answer, with the fault that touched it; all of it
 stands in `/run/ec2-lab/LAB/api-history.jsonl`. What hosts ask of S3 stands in `s3-history.jsonl` beside it.
 
-Labs of different names (`ec2-lab --lab NAME`) run side by side and share only the host image. A lab
-whose daemon was killed is removed by the next `up` or `down` of its name.
+Labs of different names (`ec2-lab --lab NAME`) run side by side and share only images and frozen
+regions. A lab whose daemon was killed is removed by the next `up` or `down` of its name.
 
 `python -m ec2_lab.probe --lab NAME` reads the API, works out what every pair of hosts may say to each
 other and to the route tables' other destinations, and sends the packets that prove it.
+
+## Frozen regions
+
+    ec2-lab freeze before-upgrade                    # shut the hosts down, save the region, remove the lab
+    ec2-lab up --from before-upgrade                 # start a copy
+    ec2-lab --lab second up --from before-upgrade    # and another one beside it
+    ec2-lab frozen list
+    ec2-lab frozen delete before-upgrade
+
+A frozen region holds every disk, the API's state and history, S3's buckets, and the secrets that `./run`
+made for the cluster. It lies in `/var/lib/ec2-lab/frozen` and never changes. Memory is not saved: the hosts
+of a copy boot, and a cluster starts as after a shutdown of all its nodes. If the freeze fails, the lab's
+hosts are started again.
+
+A copy starts only with the build of the host image and the version of the lab and of moto that saved it.
+`./run cluster` and the tests also require unchanged roles, playbooks, plugins, inventory and agent. Their
+regions are named `run-…`; they use one for a day, and keep four at most.
 
 ## What is simulated
 

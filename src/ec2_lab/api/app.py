@@ -32,7 +32,17 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from ec2_lab.api import calls, faults, late_volumes, moto_patches, rules, seed, simulator, stale_reads
+from ec2_lab.api import (
+    calls,
+    faults,
+    late_volumes,
+    moto_patches,
+    moto_state,
+    rules,
+    seed,
+    simulator,
+    stale_reads,
+)
 from ec2_lab.api.answers import Answer, Refused, refusal
 from ec2_lab.api.calls import Call
 from ec2_lab.api.faults import ApiFaults
@@ -42,6 +52,7 @@ from ec2_lab.api.region import LabRegion
 from ec2_lab.api.rights import Rights
 from ec2_lab.api.throttle import Throttle
 from ec2_lab.engine import VOLUME_DEADLINE_S, Engine
+from ec2_lab.errors import LabError
 from ec2_lab.image.recipe import DEBIAN
 from ec2_lab.metadata import Identities, metadata_app
 from ec2_lab.model import LabPaths
@@ -73,6 +84,17 @@ class ApiServer:
         endpoint = calls.ENDPOINTS[address]
         return lambda environ, start_response: self.front(environ, start_response, endpoint)
 
+    def save(self, paths: LabPaths) -> None:
+        """Shut the hosts down and write the API's state and history among the lab's disks."""
+        self.engine.shut_down_all()
+        with self.engine.lock, self.front.store_lock:
+            if not self.engine.is_settled() or any(host["state"] != "off" for host in self.region.hosts()):
+                raise LabError(
+                    f"instances of lab {paths.name} were started or stopped during the freeze",
+                    hint="wait until the playbook or program that calls the API has ended, then freeze again",
+                )
+            moto_state.save(paths.api_state, (self.front.quotas, paths.api_history.read_text()))
+
     def close(self) -> None:
         self.front.history.close()
 
@@ -80,16 +102,20 @@ class ApiServer:
 def build(
     paths: LabPaths, wires: Wires, machines: Machines, objects: Wsgi, debian: int = DEBIAN
 ) -> ApiServer:
-    """An empty region over these wires and machines, whose hosts run that Debian; `objects` is its S3.
+    """A region over these wires and machines, whose hosts run that Debian; `objects` is its S3.
 
-    One per process: moto's state is global.
+    It is empty, unless a saved state lies among the lab's disks. One per process: moto's state is global.
     """
     moto_patches.apply()
-    lock = threading.RLock()
-    engine = Engine(seed.fresh_region(debian), wires, machines, lock)
-    history = History(paths.run / "api-history.jsonl")
+    if paths.api_state.exists():
+        quotas, earlier_calls = moto_state.load(paths.api_state)
+    else:
+        seed.fresh_region(debian)
+        quotas, earlier_calls = Quotas(), ""
+    engine = Engine(seed.ec2(), wires, machines, threading.RLock())
+    history = History(paths.api_history, earlier_calls)
     identities = Identities(engine)
-    front = ApiFrontend(engine, history, identities, objects)
+    front = ApiFrontend(engine, history, identities, objects, quotas=quotas)
     return ApiServer(
         wsgi=front,
         metadata=metadata_app(identities),
@@ -115,7 +141,7 @@ class ApiFrontend:
     _past: stale_reads.Past = field(default_factory=stale_reads.Past)
     _tokens: dict[str, tuple[str, Answer]] = field(default_factory=dict)
     _moto: Any = None
-    _store_lock: threading.Lock = field(default_factory=threading.Lock)
+    store_lock: threading.Lock = field(default_factory=threading.Lock)
 
     def __post_init__(self) -> None:
         from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app
@@ -180,7 +206,7 @@ class ApiFrontend:
             if call.service == "ec2" and call.action in _INSTANCE_STATE and call.from_controller:
                 self.engine.wait_ended(set(call.listed("InstanceId")), self.patience_s)
             # Another service: who renews a lease does not wait for a route to reach the kernel.
-            with self._store_lock if call.service == "dynamodb" else self.engine.lock:
+            with self.store_lock if call.service == "dynamodb" else self.engine.lock:
                 answer, waits = self._under_lock(call, environ)
             _wait_for(waits)
             return answer

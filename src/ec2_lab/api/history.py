@@ -15,9 +15,11 @@ ENTRIES_IN_MEMORY = 10_000
 class History:
     """The newest entries in memory, all of them in a file."""
 
-    def __init__(self, file: Path) -> None:
+    def __init__(self, file: Path, earlier: str = "") -> None:
+        """`earlier`: the lines of the lab that this one is a copy of. They go to the file only."""
         file.parent.mkdir(parents=True, exist_ok=True)
         self._file: TextIO | None = file.open("a", encoding="utf-8", buffering=1)
+        self._file.write(earlier)
         self._recent: deque[dict[str, object]] = deque(maxlen=ENTRIES_IN_MEMORY)
         self._counts: Counter[str] = Counter()
         self._lock = threading.Lock()

@@ -44,7 +44,7 @@ def apply(amend: Callable[..., None]) -> None:
 
     def state(self: Any) -> str:
         stated, since = self.__dict__["_stated"]
-        if time.monotonic() - since < CHANGING_S:
+        if 0 <= time.monotonic() - since < CHANGING_S:  # a frozen region outlives the monotonic clock
             return {"available": "pending", "deleted": "deleting", "failed": "pending"}[stated]
         return str(stated)
 

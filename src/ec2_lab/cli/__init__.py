@@ -22,6 +22,7 @@ from ec2_lab.model import LabPaths
 DEFAULT_LAB = "primacy"
 # Part of names of namespaces and control groups, and of the path of a socket.
 LAB_NAME = re.compile(r"[a-z][a-z0-9-]{0,30}")
+FROZEN_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,79}")
 
 
 class _Group(click.Group):
@@ -71,14 +72,75 @@ with_postgres = click.option(
 )
 
 
+def _frozen_name(_: click.Context, __: click.Parameter, name: str | None) -> str | None:
+    if name is not None and not FROZEN_NAME.fullmatch(name):
+        raise click.BadParameter(f"{name!r}: use up to 80 letters, digits and . _ -, a letter or digit first")
+    return name
+
+
 @main.command()
 @with_postgres
-@click.pass_obj
-def up(paths: LabPaths, postgres: str) -> None:
-    """Start the lab; does nothing when it is up."""
+@click.option("--from", "source", metavar="NAME", callback=_frozen_name, help="Copy this frozen region.")
+@click.pass_context
+def up(ctx: click.Context, postgres: str, source: str | None) -> None:
+    """Start the lab, empty or as a copy of a frozen region. Without --from, does nothing when it is up."""
     from ec2_lab.cli import lifecycle
 
-    lifecycle.up(paths, int(postgres), say)
+    if source is None:
+        lifecycle.up(ctx.obj, int(postgres), say)
+    elif ctx.get_parameter_source("postgres") is not click.core.ParameterSource.DEFAULT:
+        raise click.UsageError("a frozen region keeps its own image: leave out --postgres, or --from")
+    else:
+        lifecycle.up_from(ctx.obj, source, say)
+
+
+@main.command()
+@click.argument("name", callback=_frozen_name)
+@click.pass_obj
+def freeze(paths: LabPaths, name: str) -> None:
+    """Shut the hosts down, save the whole region as NAME, and remove the lab."""
+    from ec2_lab.cli import lifecycle
+
+    lifecycle.freeze(paths, name, say)
+
+
+@main.group()
+def frozen() -> None:
+    """List and delete frozen regions."""
+
+
+@frozen.command(name="list")
+@click.option("--json", "as_json", is_flag=True, help="For programs.")
+@click.pass_obj
+def list_frozen(paths: LabPaths, as_json: bool) -> None:
+    """The frozen regions of this machine, and why one can no longer start."""
+    from ec2_lab.frozen import FrozenRegions
+
+    regions = FrozenRegions(paths.frozen)
+    found = [
+        {
+            "name": name,
+            "frozen_at": time.strftime("%Y-%m-%dT%H:%M:%S%z", time.localtime(manifest.frozen_at)),
+            "size_mib": regions.size_bytes(name) >> 20,
+            "outdated": manifest.why_outdated(),
+        }
+        for name in regions.names()
+        for manifest in [regions.manifest(name)]
+    ]
+    if as_json:
+        click.echo(json.dumps(found, indent=2))
+        return
+    _table(found, ("name", "frozen_at", "size_mib", "outdated"))
+
+
+@frozen.command(name="delete")
+@click.argument("name", callback=_frozen_name)
+@click.pass_obj
+def delete_frozen(paths: LabPaths, name: str) -> None:
+    """Delete a frozen region. Labs that were started from it keep running."""
+    from ec2_lab.frozen import FrozenRegions
+
+    FrozenRegions(paths.frozen).delete(name)
 
 
 @main.command()

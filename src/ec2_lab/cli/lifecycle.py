@@ -1,4 +1,4 @@
-"""Up and down: the only verbs that work on a lab from outside its daemon."""
+"""Up, freeze and down: the only verbs that work on a lab from outside its daemon."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from pathlib import Path
 from ec2_lab.cli import preflight
 from ec2_lab.daemon import Process
 from ec2_lab.errors import LabError, NoSuchLab
+from ec2_lab.frozen import FrozenRegions
 from ec2_lab.model import LabPaths
 
 START_DEADLINE_S = 60.0
@@ -39,6 +40,51 @@ def up(paths: LabPaths, postgres: int, say: Say) -> None:
         paths.run.mkdir(parents=True, mode=0o700)
         _start(paths, root, image.DEBIAN_OF[postgres])
         say(f"lab {paths.name} is up")
+
+
+def up_from(paths: LabPaths, name: str, say: Say) -> None:
+    """Start the lab as a copy of a frozen region; returns when its hosts have booted."""
+    preflight.check()
+    with _alone(paths):
+        if _answers(paths):
+            raise LabError(
+                f"lab {paths.name} is up already, and a copy of {name} would replace its hosts and disks",
+                hint=f"remove it with `ec2-lab --lab {paths.name} down`, or name another lab with --lab",
+            )
+        _remove(paths)
+        try:
+            saved = FrozenRegions(paths.frozen).copy_to(name, paths)
+        except BaseException:
+            _remove(paths)
+            raise
+        paths.run.mkdir(parents=True, mode=0o700)
+        _start(paths, Path(saved.image), saved.debian)
+        say(f"lab {paths.name} is up, a copy of {name}")
+
+
+def freeze(paths: LabPaths, name: str, say: Say) -> None:
+    """Shut the hosts down, save the region under `name`, and remove the lab. A failure leaves it running."""
+    from ec2_lab import control
+
+    preflight.check()
+    regions = FrozenRegions(paths.frozen)
+    with _alone(paths) as lock:
+        about = control.call(paths, "/status")
+        regions.refuse_existing(name)
+        running = [host["id"] for host in control.call(paths, "/hosts") if host["state"] != "off"]
+        try:
+            say(f"shutting down {len(running)} hosts")
+            control.call(paths, "/save", {})
+            say("copying their disks")
+            regions.save(name, paths, Path(about["image"]), about["debian"])
+        except BaseException:
+            for host in running:
+                with contextlib.suppress(LabError):  # the reason why the freeze failed matters more
+                    control.call(paths, "/fault", {"verb": "start", "host": host})
+            raise
+        _remove(paths)
+        lock.unlink()
+    say(f"lab {paths.name} is frozen and removed; `ec2-lab up --from {name}` starts a copy")
 
 
 def down(paths: LabPaths, say: Say) -> None:

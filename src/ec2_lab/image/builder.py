@@ -104,7 +104,8 @@ def _unmount_below(folder: Path) -> None:
 
 def _remove_unused(images: Path, keep: Path) -> None:
     """Delete images that no host's disk stands on and that nobody asked for in the last day."""
-    links = LabPaths("any").disks.parent.glob("*/*/image")
+    paths = LabPaths("any")
+    links = [link for labs in (paths.disks.parent, paths.frozen) for link in labs.glob("*/*/image")]
     needed = {link.readlink().parent for link in links if link.is_symlink()} | {keep}
     for image in images.iterdir():
         if image.is_dir() and image not in needed and time.time() - image.stat().st_mtime > UNUSED_AFTER_S:

@@ -1,6 +1,7 @@
 """The process that serves a lab's objects: `python -m ec2_lab.s3 --lab NAME --objects FOLDER`.
 
-It lives in the lab's internet namespace, says `ready` when it serves, and ends with its standard input.
+It lives in the lab's internet namespace, says `ready` when it serves, saves its state for each line on its
+standard input, and ends with that.
 """
 
 from __future__ import annotations
@@ -32,9 +33,15 @@ def main() -> None:
 
     doors = Doors(paths, given.objects)
     doors.open(S3_ADDRESS, https=443, http=80)
-    sys.stdout.write("ready\n")
-    sys.stdout.flush()
-    sys.stdin.read()  # until the daemon ends, however it does
+    print("ready", flush=True)
+    for _request in sys.stdin:  # until the daemon ends, however it does
+        try:
+            doors.save()
+        except Exception:  # the daemon reports it; the buckets must stay available
+            logging.exception("saving failed")
+            print("failed", flush=True)
+        else:
+            print("saved", flush=True)
     os._exit(0)  # nobody waits for answers any more
 
 

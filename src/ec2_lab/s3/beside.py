@@ -34,11 +34,21 @@ class Process:
 
     def wait_ready(self) -> None:
         """Raises LabError."""
+        self._expect(b"ready\n", "start")
+
+    def save(self) -> None:
+        """Have it write its state among the lab's disks. Raises LabError."""
+        assert self._child.stdin
+        self._child.stdin.write(b"save\n")
+        self._child.stdin.flush()
+        self._expect(b"saved\n", "save its state")
+
+    def _expect(self, line: bytes, step: str) -> None:
         told = self._child.stdout
         assert told
-        if not select.select([told], [], [], START_DEADLINE_S)[0] or not told.readline():
+        if not select.select([told], [], [], START_DEADLINE_S)[0] or told.readline() != line:
             tail = "\n".join(self._log.read_text().splitlines()[-5:])
-            raise LabError(f"S3 did not start: {tail}", hint=f"the whole log is {self._log}")
+            raise LabError(f"S3 did not {step}: {tail}", hint=f"the whole log is {self._log}")
 
     def end(self) -> None:
         if self._child.stdin:

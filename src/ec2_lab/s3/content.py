@@ -15,6 +15,7 @@ import contextlib
 import hashlib
 import os
 import tempfile
+import threading
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
@@ -30,6 +31,13 @@ class _File:
         handle, self.path = tempfile.mkstemp(prefix="object-")
         with os.fdopen(handle, "wb") as file:
             file.write(data)
+
+    def __getstate__(self) -> str:
+        """Only its name: a copy of the lab has the file in a directory of its own."""
+        return Path(self.path).name
+
+    def __setstate__(self, name: str) -> None:
+        self.path = str(Path(tempfile.gettempdir(), name))
 
     def __del__(self) -> None:
         with contextlib.suppress(OSError, AttributeError):
@@ -98,6 +106,7 @@ def keep_on_disk(folder: Path) -> None:
     key.value = property(lambda key: key._content, _set_value)
     key.etag = property(_etag)
     key.dispose = _dispose
+    key.__getstate__, key.__setstate__ = _get_state, _set_state
     multipart.complete = _complete
 
 
@@ -105,6 +114,15 @@ def _set_value(key: Any, value: Content | bytes | str) -> None:
     data = value.encode() if isinstance(value, str) else value
     key._content = data if isinstance(data, Content) else Content.of(data)
     key.contentsize = len(key._content)
+
+
+def _get_state(key: Any) -> dict[str, object]:
+    """Moto would save the content itself."""
+    return {name: value for name, value in vars(key).items() if name not in ("lock", "_value_buffer")}
+
+
+def _set_state(key: Any, state: dict[str, object]) -> None:
+    vars(key).update(state, lock=threading.Lock())
 
 
 def _etag(key: Any) -> str:

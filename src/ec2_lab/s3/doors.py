@@ -12,6 +12,7 @@ from cheroot.ssl.builtin import BuiltinSSLAdapter
 from cheroot.workers.threadpool import ThreadPool
 
 from ec2_lab import control
+from ec2_lab.api import moto_state
 from ec2_lab.api.history import History
 from ec2_lab.control import Wsgi
 from ec2_lab.model import LabPaths
@@ -41,6 +42,8 @@ class Doors:
         objects.mkdir(parents=True, exist_ok=True)
         content.keep_on_disk(objects)
         rights.judge_alone()
+        if paths.s3_state.exists():
+            moto_state.load(paths.s3_state)
         self._paths = paths
         self._front = Front(self._who_is, History(paths.run / "s3-history.jsonl"))
         self._servers: list[wsgi.Server] = []
@@ -58,6 +61,9 @@ class Doors:
         """Of HTTPS and HTTP."""
         https, http = (int(server.bind_addr[1]) for server in self._servers[:2])
         return https, http
+
+    def save(self) -> None:
+        self._front.save(self._paths.s3_state)
 
     def close(self) -> None:
         for server in self._servers:

@@ -18,9 +18,11 @@ import threading
 import time
 import uuid
 from collections.abc import Callable, Iterable
+from pathlib import Path
 from typing import Any
 from xml.sax.saxutils import escape
 
+from ec2_lab.api import moto_state
 from ec2_lab.api.answers import Answer, Refused
 from ec2_lab.api.history import History
 from ec2_lab.model import S3_FAULTS
@@ -69,6 +71,11 @@ class Front:
         answer, sent = _answered(environ, lambda body: self._ask_moto(environ, body))
         start_response(answer.status, answer.headers)
         return sent
+
+    def save(self, file: Path) -> None:
+        """Write buckets and keys, between two requests. The objects' content is in files already."""
+        with self._lock:
+            moto_state.save(file)
 
     def _suffered(self, access_key: str, began: float) -> Caller:
         """Wait, or fail, as the lab was told to; then say who calls."""

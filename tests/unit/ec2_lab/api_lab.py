@@ -39,6 +39,10 @@ class PathsHere(LabPaths):
     def run(self) -> Path:
         return self.here
 
+    @property
+    def disks(self) -> Path:
+        return self.here
+
 
 @contextmanager
 def served(app: Wsgi) -> Iterator[int]:

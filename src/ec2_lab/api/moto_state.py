@@ -1,0 +1,57 @@
+"""Saves everything that moto holds in this process to a file, and loads it into another process.
+
+The file is a pickle of moto's own objects, so only the same version of moto and of the lab can load it.
+`ec2_lab.frozen` checks that, and keeps the file where only root can write.
+"""
+
+from __future__ import annotations
+
+import io
+import pickle
+import sys
+from pathlib import Path
+from typing import Any
+
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from moto.core.base_backend import BackendDict
+
+
+class _Pickler(pickle.Pickler):
+    def reducer_override(self, value: Any) -> Any:
+        """KMS keeps private keys, which cannot be pickled as they are."""
+        if not isinstance(value, rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey):
+            return NotImplemented
+        encoded = value.private_bytes(
+            serialization.Encoding.DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+        )
+        return _private_key, (encoded,)
+
+
+def _private_key(encoded: bytes) -> object:
+    return serialization.load_der_private_key(encoded, None, unsafe_skip_rsa_key_validation=True)
+
+
+def save(file: Path, own: object = None) -> None:
+    """Write moto's state, and the caller's `own` with it. No request may run meanwhile."""
+    services: list[Any] = BackendDict._instances  # type: ignore[misc]  # of the class, whatever it holds
+    backends = [backend for service in services for backend in service.iter_backends()]
+    written = io.BytesIO()
+    _Pickler(written).dump((backends, own))
+    file.write_bytes(written.getvalue())
+
+
+def load(file: Path) -> Any:
+    """Replace moto's state with the saved one, and delete the file. Returns what was saved as `own`."""
+    BackendDict.reset()
+    backends, own = pickle.loads(file.read_bytes())  # noqa: S301  # written by `save`, in a directory of root's
+    for account, region, backend in backends:
+        _service_of(backend)[account][region] = backend
+    file.unlink()
+    return own
+
+
+def _service_of(backend: object) -> Any:
+    """Found by the backend's class: two of moto's services are called dynamodb."""
+    beside = vars(sys.modules[type(backend).__module__]).values()
+    return next(one for one in beside if isinstance(one, BackendDict) and one.backend is type(backend))
