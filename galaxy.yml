@@ -22,9 +22,6 @@ build_ignore:
   - "*/secrets"
   - "*/.secrets"
   - ansible.cfg
-  - plugins/connections
-  - plugins/on_controller
-  - plugins/plugin_utils
   - build
   - dist
   - inventory/lab
@@ -35,3 +32,4 @@ build_ignore:
   - src/ec2_lab
   - src/rehearsal
   - tests
+  - tools

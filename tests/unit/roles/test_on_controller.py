@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import json
+import os
+import subprocess
 from pathlib import Path
 
 import pytest
-from tests.unit.roles.region import Region, empty_region
+from tests.unit.roles.region import ROOT, Region, empty_region
 
+from rehearsal.cluster import SPEEDUPS, without_speedups
+
+TOOLS, KINDS = ROOT / "tools", ("action", "connection")
 PLAY = """
 - hosts: localhost
   gather_facts: false
@@ -33,6 +38,9 @@ PLAY = """
       delay: 1
       retries: 60
       ignore_errors: true
+    - ansible.builtin.stat: {path: play.yml} # relative to the playbook
+      register: beside
+      failed_when: not beside.stat.exists
     - ansible.builtin.copy:
         content: "{{ [made.vpc, found.vpcs, absent.vpcs, later.vpcs, late.msg, refused.msg] | to_json }}"
         dest: "{{ told }}"
@@ -50,9 +58,22 @@ def told(region: Region, answer: Path) -> list[object]:
 
 def test_results_and_refusals_are_the_same(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with empty_region(tmp_path) as region:
+        monkeypatch.setenv("PYTHONPATH", str(TOOLS))
+        for kind in KINDS:
+            monkeypatch.setenv(f"ANSIBLE_{kind.upper()}_PLUGINS", str(TOOLS / "ansible_speedups" / kind))
         forked = told(region, tmp_path / "forked.json")
-        monkeypatch.setenv("ANSIBLE_ACTION_PLUGINS", str(tmp_path))  # as without our ansible.cfg
+        for name in SPEEDUPS:
+            monkeypatch.delenv(name)
         alone = told(region, tmp_path / "alone.json")
 
     assert forked == alone
     assert "nonsense" in str(forked[-1])
+
+
+def test_ansible_cfg_replaces_no_plugin_of_ansible() -> None:
+    dump = ("ansible-config", "dump", "--only-changed", "--format=json")
+    said = subprocess.run(dump, cwd=ROOT, env=without_speedups(os.environ), capture_output=True, check=True)
+
+    changed = {setting.get("name", "") for setting in json.loads(said.stdout)}
+    assert "DEFAULT_FORKS" in changed, "ansible.cfg was read"
+    assert [name for name in changed if name.endswith("PLUGIN_PATH")] == []

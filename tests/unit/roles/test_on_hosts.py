@@ -69,6 +69,7 @@ def played(place: Path, plugins: Path, forward: str = LINK) -> tuple[list[object
     ssh.chmod(0o755)
     settings = {
         "ANSIBLE_CONFIG": str(ROOT / "ansible.cfg"),
+        "PYTHONPATH": str(ROOT / "tools"),
         "ANSIBLE_CONNECTION_PLUGINS": str(plugins),
         "ANSIBLE_SSH_EXECUTABLE": str(ssh),
         "ANSIBLE_SSH_CONTROL_PATH_DIR": str(place / "control"),
@@ -88,7 +89,7 @@ def played(place: Path, plugins: Path, forward: str = LINK) -> tuple[list[object
 
 
 def test_answers_are_the_same_and_one_python_gives_them(place: Path) -> None:
-    resident, asked = played(place, ROOT / "plugins/connections")
+    resident, asked = played(place, ROOT / "tools/ansible_speedups/connection")
     alone, asked_alone = played(place, place)
 
     assert resident == alone
@@ -97,7 +98,7 @@ def test_answers_are_the_same_and_one_python_gives_them(place: Path) -> None:
 
 
 def test_a_host_that_forwards_no_socket_is_served_the_usual_way(place: Path) -> None:
-    answers, asked = played(place, ROOT / "plugins/connections", forward="false")
+    answers, asked = played(place, ROOT / "tools/ansible_speedups/connection", forward="false")
 
     assert len(answers) == MODULES
     assert asked == ["run", "forward", *["run"] * MODULES]

@@ -13,10 +13,10 @@ from typing import NoReturn
 ENDED_BADLY = 70
 
 
-def forked(program: Callable[[], object], limit_s: int = 0) -> tuple[int, str, str]:
+def forked(program: Callable[[], object], cwd: str | bytes | None, limit_s: int = 0) -> tuple[int, str, str]:
     """Exit status, standard output and standard error of `program`, which ends as a module does: by sys.exit.
 
-    After `limit_s`, where that is given, it is ended by SIGALRM.
+    It runs in `cwd`, the playbook's directory. After `limit_s`, where that is given, it is ended by SIGALRM.
     """
     sys.stdout.flush()
     sys.stderr.flush()
@@ -24,7 +24,7 @@ def forked(program: Callable[[], object], limit_s: int = 0) -> tuple[int, str, s
         child = os.fork()
         if child == 0:
             signal.alarm(limit_s)
-            _become(program, said.fileno(), complained.fileno())
+            _become(program, cwd, said.fileno(), complained.fileno())
         _, status = os.waitpid(child, 0)
         said.seek(0)
         complained.seek(0)
@@ -32,7 +32,7 @@ def forked(program: Callable[[], object], limit_s: int = 0) -> tuple[int, str, s
     return os.waitstatus_to_exitcode(status), *words
 
 
-def _become(program: Callable[[], object], out: int, err: int) -> NoReturn:
+def _become(program: Callable[[], object], cwd: str | bytes | None, out: int, err: int) -> NoReturn:
     status = ENDED_BADLY
     atexit._clear()  # what Ansible does at its end is not for us
     try:
@@ -40,6 +40,7 @@ def _become(program: Callable[[], object], out: int, err: int) -> NoReturn:
         os.dup2(out, 1)
         os.dup2(err, 2)
         sys.stdout, sys.stderr = os.fdopen(1, "w", closefd=False), os.fdopen(2, "w", closefd=False)
+        os.chdir(cwd or ".")
         program()
     except SystemExit as end:
         status = end.code if isinstance(end.code, int) else int(end.code is not None)

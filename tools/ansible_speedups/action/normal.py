@@ -2,9 +2,8 @@
 
 Such a module costs over a second of CPU time, nearly all of it for starting Python, compiling the module and
 loading boto3; a fork has all that. One with `async` goes on in its fork, and leaves its result where
-ansible.builtin.async_status looks. ansible.cfg names this folder, and Ansible asks this plugin for every
-module that has none of its own. What is no plain call goes the usual way, and everything does without
-ansible.cfg.
+ansible.builtin.async_status looks. Ansible asks this plugin for every module that has none of its own. What
+is no plain call goes the usual way.
 """
 
 from __future__ import annotations
@@ -15,14 +14,16 @@ import os
 import secrets
 import signal
 import sys
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from ansible.module_utils import basic
 from ansible.module_utils.common.json import Direction, get_module_encoder
 from ansible.plugins import action
-from ansible_collections.primacy.primacy.plugins.plugin_utils.forks import forked
-from ansible_collections.primacy.primacy.plugins.plugin_utils.stand_in import ansibles_own
+from ansible_speedups.forks import forked
+from ansible_speedups.stand_in import ansibles_own
 
 OURS = ("amazon.aws.", "community.aws.", "community.crypto.")
 PROFILE = "legacy"  # how modules without a profile of their own read and write JSON
@@ -55,11 +56,12 @@ class ActionModule(Normal):  # type: ignore[misc]  # ansible-core has no types
         if getattr(self, "_call", None) is None:
             return super()._low_level_execute_command(cmd, *words, **more)
         (name, arguments), self._call = self._call, None
+        run = partial(forked, partial(_run, name, arguments), self._loader.get_basedir())
         if self._goes_on:
             folder = Path(self.get_shell_option("async_dir", default="~/.ansible_async")).expanduser()
-            status, out, err = 0, json.dumps(_begun(name, arguments, folder, self._task.async_val)), ""
+            status, out, err = 0, json.dumps(_begun(partial(run, self._task.async_val), folder)), ""
         else:
-            status, out, err = forked(lambda: _run(name, arguments))
+            status, out, err = run()
         return {"rc": status, "stdout": out, "stdout_lines": out.splitlines(), "stderr": err}
 
     def _is_plain(self, name: str, task_vars: Any) -> bool:
@@ -87,7 +89,7 @@ class _Built:
     b_module_data = b""
 
 
-def _begun(name: str, arguments: bytes, folder: Path, limit_s: int) -> dict[str, object]:
+def _begun(run: Callable[[], tuple[int, str, str]], folder: Path) -> dict[str, object]:
     """Start the module in a fork that outlives this task; says what Ansible's own wrapper would."""
     job = f"j{secrets.randbelow(10**12)}"
     file = folder / job
@@ -103,7 +105,7 @@ def _begun(name: str, arguments: bytes, folder: Path, limit_s: int) -> dict[str,
                 for standard in range(3):
                     os.dup2(nowhere, standard)
                 half = file.with_suffix(".half")
-                half.write_text(json.dumps(_result(*forked(lambda: _run(name, arguments), limit_s))))
+                half.write_text(json.dumps(_result(*run())))
                 half.replace(file)
         finally:
             os._exit(0)

@@ -1,9 +1,9 @@
 """Ansible's SSH connection, over which modules run in a fork of one Python on the host.
 
 A module with a Python of its own costs the host half a second of CPU time, nearly all of it for compiling
-Ansible's libraries, and the controller an ssh process. plugin_utils/resident.py, which the first module
-starts on the host, has all that ready. ansible.cfg names this folder. What is no plain call of a module goes
-the usual way, and so does everything where the host forwards no socket, and everything without ansible.cfg.
+Ansible's libraries, and the controller an ssh process. resident.py, which the first module starts on the
+host, has all that ready. What is no plain call of a module goes the usual way, and so does everything where
+the host forwards no socket.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pathlib import Path
 from ansible.errors import AnsibleConnectionFailure
 from ansible.plugins import connection
 from ansible.utils.path import unfrackpath
-from ansible_collections.primacy.primacy.plugins.plugin_utils.stand_in import ansibles_own
+from ansible_speedups.stand_in import ansibles_own
 
 # What follows this in a module's source are its arguments.
 CALL = b'\n\nif __name__ == "__main__":\n    _ansiballz_main(\n'
@@ -81,7 +81,7 @@ class Connection(own.Connection):  # type: ignore[misc]  # ansible-core has no t
             if caller is not None:
                 return caller
             path.unlink(missing_ok=True)
-            source = (Path(__file__).parents[1] / "plugin_utils/resident.py").read_bytes()
+            source = (Path(__file__).parents[1] / "resident.py").read_bytes()
             status, out, _ = super().exec_command(cmd, in_data=source, sudoable=sudoable)
             there = out.decode().strip().rpartition("\n")[2]
             if status == 0 and there.startswith("/"):

@@ -1,8 +1,7 @@
 """Ansible's connection to the controller itself, over which modules run in a fork of Ansible.
 
-Otherwise each starts a Python that compiles Ansible's libraries; a fork has them. ansible.cfg names this
-folder. Whatever is no plain call of a module of Ansible's own goes the usual way, and everything does without
-ansible.cfg.
+Otherwise each starts a Python that compiles Ansible's libraries; a fork has them. Whatever is no plain call
+of a module of Ansible's own goes the usual way.
 """
 
 from __future__ import annotations
@@ -12,16 +11,14 @@ import re
 import sys
 
 from ansible.plugins import connection
-from ansible_collections.primacy.primacy.plugins.plugin_utils.before_forks import prepare
-from ansible_collections.primacy.primacy.plugins.plugin_utils.forks import forked
-from ansible_collections.primacy.primacy.plugins.plugin_utils.stand_in import ansibles_own
+from ansible_speedups.forks import forked
+from ansible_speedups.stand_in import ansibles_own
 
 OURS = re.compile(rb"\nmodule_fqn='(ansible\.modules\.\w+)',\n")
 
 
 own = ansibles_own(connection, "local")
 DOCUMENTATION = own.DOCUMENTATION  # the options are the same
-prepare()  # a playbook loads its connections before its first task
 
 
 class Connection(own.Connection):  # type: ignore[misc]  # ansible-core has no types
@@ -32,7 +29,7 @@ class Connection(own.Connection):  # type: ignore[misc]  # ansible-core has no t
     ) -> tuple[int, bytes, bytes]:
         """Run a command; a module that comes as `in_data` for this very Python in a fork."""
         if in_data and cmd == f"/bin/sh -c '{sys.executable} && sleep 0'" and _is_ansibles(in_data):
-            status, out, err = forked(lambda: _run(in_data))
+            status, out, err = forked(lambda: _run(in_data), self.cwd)
             return status, out.encode(), err.encode()
         answer = super().exec_command(cmd, in_data=in_data, sudoable=sudoable)
         return answer[0], answer[1], answer[2]
