@@ -113,27 +113,17 @@ def demo(json_file: Path | None, svg_file: Path | None, verbose: bool) -> None:
     type=click.Choice([str(version) for version in sorted(DEBIAN_OF)]),
     help="PostgreSQL's major version; hosts run the Debian that has it. Unsaid: the playbooks' default.",
 )
+@click.option("--fresh", is_flag=True, help="Build from nothing, and neither use nor save a frozen copy.")
 @with_every_task
 def cluster(
-    nodes: int, stack: str, mode: str | None, profile: str, postgres: str | None, verbose: bool
+    nodes: int, stack: str, mode: str | None, profile: str, postgres: str | None, fresh: bool, verbose: bool
 ) -> None:
-    """Build a cluster with an application host and leave it running."""
+    """Start a cluster with an application host and leave it running; a frozen copy, if one fits."""
     from rehearsal.cluster import Cluster, ClusterSpec
-    from rehearsal.demo import build, foretell, keep_durations, refuse_if_running, removing, start
+    from rehearsal.demo import provide
 
-    lab = Lab(CLUSTER_LAB)
-    refuse_if_running(lab)
     spec = ClusterSpec(nodes, stack, mode or "", profile, postgres=int(postgres or 0))
-    story = foretell(spec, (), verbose)
-    with removing(lab, story, only_if_interrupted=True):
-        try:
-            with story:
-                start(lab, spec, story)
-                build(Cluster(lab), spec, story)
-        except RehearsalError:
-            story.say("left as it is for a look; ./run clean removes it")
-            raise
-    keep_durations(spec, story)
+    provide(Cluster(Lab(CLUSTER_LAB)), spec, fresh, verbose)
     click.echo(
         "./run ctl status                          the cluster as its agents see it\n"
         "./run lab exec app1 -- psql service=writer\n"

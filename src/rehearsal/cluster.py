@@ -19,6 +19,7 @@ ORDER_S = 180.0  # for how long an order is given again
 CHANGE_S = 900.0
 ROOT = Path(__file__).resolve().parents[2]
 AGENT_SOCKET = "/run/failover-agent/control.sock"
+SPEEDUPS = ("ANSIBLE_ACTION_PLUGINS", "ANSIBLE_CONNECTION_PLUGINS", "PYTHONPATH")  # as `./run` sets them
 Say = Callable[[str], None]
 Status = dict[str, Any]
 
@@ -36,6 +37,8 @@ class ClusterSpec:
     pooler: str = ""  # empty: the playbooks' default for this stack
     settings: Mapping[str, str] = field(default_factory=dict)  # of PostgreSQL
     timings: Mapping[str, float] = field(default_factory=dict)  # laid over the profile's
+    backup: bool = False
+    plain_ansible: bool = False  # without tools/ansible_speedups, which `./run` enables
 
     @property
     def debian(self) -> int:
@@ -49,6 +52,7 @@ class ClusterSpec:
             "primacy_pooler": self.pooler,
             "primacy_mode": self.mode,
             "primacy_profile": self.profile,
+            "primacy_backup": "true" if self.backup else "",
             "postgresql_max_connections": str(self.max_connections or ""),
             "postgresql_version": str(self.postgres or ""),
             "provision_image_name": f"debian-{self.debian}-amd64-*" if self.postgres else "",
@@ -65,6 +69,7 @@ class ClusterSpec:
 class Cluster:
     lab: Lab
     app: str = "app1"
+    inventory: str = "inventory/lab"
 
     def play(self, playbook: str, spec: ClusterSpec, say: Say, log: Path, *words: str) -> dict[str, int]:
         """Run a playbook of ours to its end, with further `words` of ansible-playbook; returns the totals
@@ -76,15 +81,16 @@ class Cluster:
             "ansible-playbook",
             f"playbooks/{playbook}",
             "-i",
-            "inventory/lab",
+            self.inventory,
             *spec.extra_vars(),
             *words,
         ]
+        environment = self.lab.environment() | {"ANSIBLE_FORCE_COLOR": "0"}
         with log.open("w") as kept:
             process = subprocess.Popen(
                 command,
                 cwd=ROOT,
-                env={**self.lab.environment(), "ANSIBLE_FORCE_COLOR": "0"},
+                env=without_speedups(environment) if spec.plain_ansible else environment,
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,
@@ -224,6 +230,11 @@ class Cluster:
     def nodes(self) -> dict[str, str]:
         """Addresses of the database nodes by name."""
         return {h["name"]: h["private_ip"] for h in self.lab.hosts() if h["name"].startswith("db")}
+
+
+def without_speedups(environment: Mapping[str, str]) -> dict[str, str]:
+    """The environment in which Ansible runs as it does for users."""
+    return {name: value for name, value in environment.items() if name not in SPEEDUPS}
 
 
 def is_whole(status: Status, nodes: int) -> bool:

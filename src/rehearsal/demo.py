@@ -1,6 +1,6 @@
 """`./run demo`: a cluster from nothing, a power loss, the way back, a switchover.
 
-`./run cluster` and `./run measure` build their clusters with `build`, too.
+`./run cluster` (`provide`) and `./run measure` build their clusters with `build`, too.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from rich.console import Console
 
 from ec2_lab.image import recipe
 from ec2_lab.model import LabPaths
-from rehearsal import estimate, stages
+from rehearsal import estimate, frozen, stages
 from rehearsal.cluster import Cluster, ClusterSpec
-from rehearsal.errors import BuildFailed, ClusterRunning
+from rehearsal.errors import BuildFailed, ClusterRunning, RehearsalError
 from rehearsal.lab import Lab
 from rehearsal.performance import perform
 from rehearsal.story import Story
@@ -56,11 +56,46 @@ def demo(json_file: Path | None, svg_file: Path | None, verbose: bool) -> bool:
     return shown.ok
 
 
+def provide(cluster: Cluster, spec: ClusterSpec, fresh: bool, verbose: bool) -> None:
+    """`./run cluster`: start a copy of the frozen cluster that fits, after building it if there is none."""
+    refuse_if_running(cluster.lab)
+    name = frozen.name_of(spec)
+    is_frozen = not fresh and frozen.is_usable(name)
+    building = () if is_frozen else _building(spec)
+    saving = () if fresh or is_frozen else ("freeze",)
+    story = _foretell(spec, [*building, *saving, *(() if fresh else ("thaw",))], verbose)
+    with removing(cluster.lab, story, only_if_interrupted=True):
+        try:
+            with story:
+                if building:
+                    start(cluster.lab, spec, story)
+                    build(cluster, spec, story)
+                if saving:
+                    story.begin("freeze", "saving a copy, so that the next cluster need not be built")
+                    is_frozen = frozen.freeze(cluster, spec, name)
+                if is_frozen:
+                    story.begin("thaw", f"starting a copy of the frozen region {name}")
+                    frozen.thaw(cluster, spec, name)
+                    story.say("the cluster is healthy")
+        except RehearsalError:
+            story.say("left as it is for a look; ./run clean removes it")
+            raise
+    keep_durations(spec, story)
+
+
 def foretell(spec: ClusterSpec, afterwards: Iterable[str], verbose: bool) -> Story:
     """Say how long building this and `afterwards` will take; returns the story that goes on from there."""
+    return _foretell(spec, [*_building(spec), *afterwards], verbose)
+
+
+def _building(spec: ClusterSpec) -> tuple[str, ...]:
+    return (_first(spec), *stages.OF_PLAYBOOK)
+
+
+def _foretell(spec: ClusterSpec, planned: Iterable[str], verbose: bool) -> Story:
     last = estimate.recall(DURATIONS, _kind(spec))
     loads = not _image(spec).is_dir()
-    expected = estimate.expectation([_first(spec), *stages.OF_PLAYBOOK, *afterwards], last)
+    expected = estimate.expectation(planned, last)
     console = Console(stderr=True)
     console.print(
         estimate.foreword(sum(expected.values()), ran_here=bool(last), loads=loads), highlight=False

@@ -23,6 +23,8 @@ USUAL_S = {
     "agent": 35.0,
     "client": 10.0,
     "replication": 10.0,
+    "freeze": 15.0,
+    "thaw": 30.0,
     "power loss": 3.0,
     "return": 10.0,
     "handover": 5.0,

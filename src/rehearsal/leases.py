@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import json
-from pathlib import Path
 
+from ec2_lab.model import LabPaths
 from rehearsal.lab import Lab
 
 WRITES = {"PutItem", "UpdateItem"}
@@ -16,7 +16,7 @@ def last_write(lab: Lab, address: str, since: float, until: float) -> float | No
     An upper bound for the node's last renewal: side notes are counted as well, which can only
     make a check that uses it more lenient by the time between a beat and a note.
     """
-    history = Path("/run/ec2-lab") / lab.name / "api-history.jsonl"
+    history = LabPaths(lab.name).api_history
     moments = [
         float(entry["at"])
         for entry in map(json.loads, history.read_text().splitlines())

@@ -12,8 +12,10 @@ ansible_ssh_retries: 2 # a connection that breaks once ends no run
 # Faster, and what a task brings, secrets among it, is in no file of the host meanwhile.
 ansible_pipelining: true
 ansible_python_interpreter: /usr/bin/python3
-# One connection per machine, not per address: another VPC may have the same addresses.
-ansible_control_path: "%(directory)s/{{ primacy_instance.id }}"
+# One connection per machine, not per address: another VPC may have the same addresses. Copies of a frozen region even share
+# instance ids; the access key differs with each start of a lab.
+ansible_control_path: >-
+  %(directory)s/{{ primacy_instance.id }}-{{ (lookup('ansible.builtin.env', 'AWS_ACCESS_KEY_ID') | hash('sha1'))[:8] }}
 # In the inventory's folder. Ansible takes what is hidden for no part of the inventory; one that has `secrets` keeps it.
 primacy_secrets_dir: >-
   {{ lookup('ansible.builtin.env', 'PRIMACY_SECRETS_DIR')
