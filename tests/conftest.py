@@ -18,15 +18,22 @@ os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 
 # `./run test` asks once more what failed with pytest's own status, 1. Not this.
 UNSAFE_STATUS = 70
-_unsafe = pytest.StashKey[bool]()
+UNSAFE = ("unsafe", True)
+_unsafe: list[str] = []
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> None:
     if call.excinfo is not None and call.excinfo.errisinstance(Unsafe):
-        item.session.stash[_unsafe] = True
+        item.user_properties.append(UNSAFE)  # the report takes it from a worker to the main process
+
+
+def pytest_runtest_logreport(report: pytest.TestReport) -> None:
+    if UNSAFE in map(tuple, report.user_properties):
+        _unsafe.append(report.nodeid)
 
 
 @pytest.hookimpl(trylast=True)
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    if session.stash.get(_unsafe, False):
+    if _unsafe:
         session.exitstatus = UNSAFE_STATUS

@@ -1,32 +1,56 @@
-"""One cluster for all scenarios: they leave it whole, so each can begin with it."""
+"""The cluster of the tests on hosts: built once, frozen, and started as a copy by each test process.
+
+A test file gets the copy that the file before it left healthy. After a failure, or a file that is marked
+`changes_cluster`, the next file gets a new one. So files can run in any order, and side by side.
+"""
 
 from __future__ import annotations
 
-import os
 from collections.abc import Generator, Iterator
+from contextlib import ExitStack
 
 import pytest
 
 from rehearsal.cluster import Cluster, ClusterSpec
-from rehearsal.lab import Lab
 from rehearsal.steps import TestRun
 
-from .own_lab import evidence, fresh_lab, written_to
-from .vpc_world import World
+from .labs import copy_of, evidence, written_to
 
-# Never the name of a cluster that somebody works with: the tests remove it.
-LAB = os.environ.get("EC2_LAB_OF_TESTS", "scenarios")
 SETTINGS = {"max_prepared_transactions": "10"}
-SPEC = ClusterSpec(nodes=3, settings=SETTINGS)  # so the mode is quorum, as by default
+SPEC = ClusterSpec(nodes=3, settings=SETTINGS, backup=True)  # so the mode is quorum, as by default
+BUILT = ClusterSpec(nodes=3, settings=SETTINGS, backup=True, plain_ansible=True)  # as users build theirs
+
+
+class SharedCopy:
+    """The copy of this process, started when it is asked for."""
+
+    def __init__(self) -> None:
+        self._stack = ExitStack()
+        self._cluster: Cluster | None = None
+
+    def get(self) -> Cluster:
+        if self._cluster is None:
+            self._cluster = self._stack.enter_context(copy_of(BUILT))
+        return self._cluster
+
+    def discard(self) -> None:
+        self._cluster = None
+        self._stack.close()
 
 
 @pytest.fixture(scope="session")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with fresh_lab(LAB) as lab:
-        cluster = Cluster(lab)
-        cluster.play("site.yml", SPEC, print, tmp_path_factory.mktemp("site") / "site.log")
-        cluster.wait_until_whole(SPEC.nodes)
-        yield cluster
+def shared_copy() -> Iterator[SharedCopy]:
+    copy = SharedCopy()
+    yield copy
+    copy.discard()
+
+
+@pytest.fixture(scope="module")
+def cluster(request: pytest.FixtureRequest, shared_copy: SharedCopy) -> Iterator[Cluster]:
+    failed_before = request.session.testsfailed
+    yield shared_copy.get()
+    if request.session.testsfailed > failed_before or request.node.get_closest_marker("changes_cluster"):
+        shared_copy.discard()
 
 
 @pytest.fixture
@@ -35,36 +59,12 @@ def run(cluster: Cluster) -> Iterator[TestRun]:
         yield run
 
 
-@pytest.fixture(scope="module")
-def region() -> Iterator[World]:
-    """A VPC without machines, for tests of packets."""
-    made = World(f"vpctest{os.getpid()}")
-    yield made
-    made.close()
-
-
-@pytest.fixture
-def world(region: World) -> Iterator[World]:
-    """The same, as it was made."""
-    yield region
-    region.restore()
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Who leaves the shared cluster changed comes after whatever else lives on it, and who ends it last."""
-    for item in items:
-        if "cluster" in getattr(item, "fixturenames", ()):
-            item.add_marker(pytest.mark.shared)
-    last = ("test_pooling_transactions.py", "test_playbooks.py")
-    items.sort(key=lambda item: last.index(item.path.name) if item.path.name in last else -1)
-
-
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
-    fixtures = getattr(item, "funcargs", {})
-    if report.failed and call.when == "call" and ("run" in fixtures or "cluster" in fixtures):
-        report.sections.append(("what the nodes and the API said", evidence(Lab(LAB))))
+    cluster = getattr(item, "funcargs", {}).get("cluster")
+    if report.failed and call.when == "call" and isinstance(cluster, Cluster):
+        report.sections.append(("what the nodes and the API said", evidence(cluster.lab)))
     return report

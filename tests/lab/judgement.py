@@ -50,3 +50,7 @@ def reads_from(cluster: Cluster) -> str:
     """The node that a new client of the readers' endpoint meets; empty: none."""
     words = ("psql", "service=reader", "-XAtqc", "select current_setting('cluster_name')")
     return cluster.lab.execute(cluster.app, *words, check=False).strip()
+
+
+def answers(cluster: Cluster, node: str, statement: str, wanted: str, database: str = "postgres") -> bool:
+    return cluster.ask(node, statement, database) == wanted

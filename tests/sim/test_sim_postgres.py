@@ -1,4 +1,4 @@
-"""What the simulated PostgreSQL promises, as tests/contract/test_synchronous.py asks it of real servers."""
+"""What the simulated PostgreSQL promises, as the contract test_synchronous.py asks it of real servers."""
 
 from __future__ import annotations
 

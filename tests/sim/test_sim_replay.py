@@ -1,4 +1,4 @@
-"""A simulated PostgreSQL that replays slowly, as tests/contract/test_replay_waits.py sees real servers do."""
+"""A simulated PostgreSQL that replays slowly, as real servers do in the contract test_replay_waits.py."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """A lease store in memory: the same contract as DynamoDB's.
 
-tests/contract/test_lease_store.py holds it to the same promises as the real one.
+tests/contract/failover/test_lease_store.py holds it to the same promises as the real one.
 """
 
 from __future__ import annotations

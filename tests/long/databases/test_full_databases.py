@@ -13,7 +13,7 @@ from rehearsal.faults import cut_off, postmaster_killed
 from rehearsal.steps import StepResult, TestRun, power_loss, switchover
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_safe
-from tests.lab.own_lab import fresh_lab, written_to
+from tests.lab.labs import fresh_lab, written_to
 from tests.support.copying import lose_data
 
 from .dump import Dump, differences, dump

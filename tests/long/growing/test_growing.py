@@ -23,7 +23,7 @@ from rehearsal.steps import TestRun
 from rehearsal.waiting import wait_for
 from tests.lab.fences import instance
 from tests.lab.judgement import assert_kept
-from tests.lab.own_lab import fresh_lab
+from tests.lab.labs import fresh_lab
 
 pytestmark = pytest.mark.long
 

@@ -20,9 +20,8 @@ from rehearsal.history import longest_gap
 from rehearsal.steps import TestRun, give_power_back, power_loss
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
-from tests.lab.own_lab import fresh_lab, written_to
-
-from .looks import SOON_S, serving, shown, wait_until_agreed
+from tests.lab.labs import fresh_lab, written_to
+from tests.lab.pacemaker.looks import SOON_S, serving, shown, wait_until_agreed
 
 pytestmark = pytest.mark.long
 

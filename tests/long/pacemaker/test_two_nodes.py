@@ -13,9 +13,8 @@ from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for
 from tests.lab.fences import state
 from tests.lab.judgement import assert_all_there, assert_one_writer
-from tests.lab.own_lab import fresh_lab, written_to
-
-from .looks import SOON_S, serving, shown, wait_until_agreed, why_no_primary
+from tests.lab.labs import fresh_lab, written_to
+from tests.lab.pacemaker.looks import SOON_S, serving, shown, wait_until_agreed, why_no_primary
 
 pytestmark = pytest.mark.long
 

@@ -22,7 +22,7 @@ from rehearsal.history import Ack
 from rehearsal.steps import StepResult, TestRun, power_loss
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_safe
-from tests.lab.own_lab import fresh_lab, written_to
+from tests.lab.labs import fresh_lab, written_to
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3 * 3600)]
 

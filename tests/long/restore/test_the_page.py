@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import subprocess
 import time
@@ -17,10 +16,11 @@ from rehearsal.cluster import Cluster
 from rehearsal.copies import RESTORE_S
 from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for, wait_until
-from tests.lab.own_lab import fresh_lab
+from tests.lab.backups import archive_all_wal, back_up_what_is_due, backups
+from tests.lab.labs import fresh_lab
+from tests.lab.restore.test_in_place import has_rows, restore, rows, target_time, write
 
 from .reader import PAGE, PRINTED, Reader
-from .test_in_place import has_rows, restore, rows, write
 
 pytestmark = pytest.mark.long
 
@@ -150,11 +150,9 @@ def make_a_mistake(reader: Reader) -> None:
     cluster = reader.cluster
     cluster.change("create table if not exists history (what text); truncate history")
     write(cluster, BOTH[0])
-    second = int(time.time()) + 2
-    reader.moment = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(second))
-    wait_until(second + 1)
+    reader.moment = target_time(cluster)
     write(cluster, BOTH[1])
-    cluster.as_superuser(cluster.primary(), "pgbackrest", "--stanza=primacy", "check", timeout_s=RESTORE_S)
+    archive_all_wal(cluster)
 
 
 def assert_everywhere(cluster: Cluster, wanted: list[str]) -> None:
@@ -163,15 +161,8 @@ def assert_everywhere(cluster: Cluster, wanted: list[str]) -> None:
         wait_for(f"the rows on {node}", partial(has_rows, cluster, node, wanted), 180)
 
 
-def back_up_what_is_due(cluster: Cluster) -> Any:
-    """As the timer would. The last backup."""
-    cluster.lab.execute(cluster.primary(), "systemctl", "start", "failover-backup", timeout_s=RESTORE_S)
-    return told(cluster, "status")["last_backup"]
-
-
 def told(cluster: Cluster, what: str) -> Any:
-    words = ("failoverctl", "backup", what, "--json")
-    return json.loads(cluster.lab.execute(cluster.primary(), *words, check=False, timeout_s=RESTORE_S))
+    return backups(cluster, cluster.primary(), what)
 
 
 def machines(lab: Lab) -> list[str]:

@@ -1,4 +1,4 @@
-"""A cluster that the first release built goes on under this one, node by node, while clients write.
+"""A cluster that a released version built goes on under this one, node by node, while clients write.
 
 That release runs as its users have it: a checkout with its own Python, playbooks, and lab.
 """
@@ -14,59 +14,60 @@ from pathlib import Path
 
 import pytest
 
-from rehearsal.cluster import ROOT, Cluster, ClusterSpec
+from rehearsal.cluster import ROOT, Cluster, ClusterSpec, without_speedups
 from rehearsal.disturbances import DisturbanceResult, watch
 from rehearsal.lab import Lab
 from rehearsal.recorder import Recorder
 from rehearsal.steps import TestRun, switchover
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_kept, assert_one_writer, assert_safe
-from tests.lab.own_lab import evidence
+from tests.lab.labs import evidence
+from tests.runner.times import count_cpu_of, count_cpu_until_now
 
 pytestmark = pytest.mark.long
 
-RELEASED = "a42a8e5"
-LAB = "released"
+RELEASES = ("a42a8e5", "24e36fc")
 SPEC = ClusterSpec(nodes=3, mode="quorum")
 
 
 class Checkout:
     """Of the release, with what it installs for itself."""
 
-    def __init__(self, place: Path, lab: Lab) -> None:
+    def __init__(self, place: Path, release: str) -> None:
         self.place = place
-        self._lab = lab
-        packed = subprocess.run(["git", "archive", RELEASED], cwd=ROOT, stdout=subprocess.PIPE, check=True)
+        self.lab = Lab(f"released-{release}")
+        packed = subprocess.run(["git", "archive", release], cwd=ROOT, stdout=subprocess.PIPE, check=True)
         subprocess.run(["tar", "-x", "-C", place], input=packed.stdout, check=True)
 
     def run(self, *words: str) -> None:
         """`./run …`, as a person types it there."""
-        own = {key: value for key, value in os.environ.items() if key != "VIRTUAL_ENV"}
+        own = {key: value for key, value in without_speedups(os.environ).items() if key != "VIRTUAL_ENV"}
         path = ":".join(folder for folder in own["PATH"].split(":") if not folder.startswith(str(ROOT)))
         subprocess.run(
             ["./run", *words],
             cwd=self.place,
-            env={**own, "PATH": path, "EC2_LAB": self._lab.name},
+            env={**own, "PATH": path, "EC2_LAB": self.lab.name},
             check=True,
         )
 
 
-@pytest.fixture(scope="module")
-def released(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Checkout]:
-    lab = Lab(LAB)
-    lab.down()
-    made = Checkout(tmp_path_factory.mktemp("released"), lab)
+@pytest.fixture(params=RELEASES)
+def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Checkout]:
+    made = Checkout(tmp_path_factory.mktemp("released"), request.param)
+    made.lab.down()
+    count_cpu_of(made.lab.name)
     try:
         made.run("cluster", "--nodes", str(SPEC.nodes), "--mode", SPEC.mode)
         yield made
     finally:
-        lab.down()
+        count_cpu_until_now(made.lab.name)
+        made.lab.down()
 
 
 def test_a_released_cluster_is_upgraded_node_by_node_and_may_go_back(
     released: Checkout, tmp_path: Path
 ) -> None:
-    cluster = Cluster(Lab(LAB))
+    cluster = Cluster(released.lab)
     began = cluster.wait_until_whole(SPEC.nodes)
     old, first = began["members"][0]["version"], cluster.heir()
 

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 import yaml
+from tests.runner import features
 
 ROOT = Path(__file__).resolve().parents[3]
 BASE = ROOT / ".config/molecule/config.yml"
@@ -33,13 +34,6 @@ def presumed(scenario: str) -> list[str]:
     """Names of the scenarios it stands on, in order."""
     names: str = settings(scenario)["ansible"]["env"]["PRIMACY_MOLECULE_PRESUMES"]
     return names.split()
-
-
-def order() -> list[str]:
-    """As `./run test roles` has it."""
-    listed = re.search(r"^SCENARIOS=\(([^)]*)\)", (ROOT / "run").read_text(), re.MULTILINE)
-    assert listed, "./run names no scenarios"
-    return listed[1].split()
 
 
 @pytest.mark.parametrize("role", ROLES)
@@ -71,8 +65,8 @@ def test_every_scenario_refuses_a_check_run_that_would_change_what_converged(sce
 
 
 def test_all_scenarios_run_in_one_lab_each_after_those_it_presumes() -> None:
-    assert sorted(order()) == SCENARIOS
+    assert sorted(features.SCENARIOS) == SCENARIOS
     for scenario in SCENARIOS:
         assert settings(scenario)["shared_state"] is True
-        before = order()[: order().index(scenario)]
+        before = features.SCENARIOS[: features.SCENARIOS.index(scenario)]
         assert [name for name in before if name in presumed(scenario)] == presumed(scenario), scenario

@@ -1,0 +1,144 @@
+"""What the primary notes for its backups, and finds in them, with a real PostgreSQL and pgBackRest."""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from click.testing import CliRunner
+
+from failover_agent.adapters.http.handlers import App
+from failover_agent.adapters.http.server import HttpServers
+from failover_agent.backup import __main__ as program
+from failover_agent.backup import proving, settings
+from failover_agent.backup.going_back import moment
+from failover_agent.backup.ledger import Ledger
+from failover_agent.backup.settings import Settings
+from failover_agent.cli import ctl
+from tests.contract.archived_server import CLUSTER, Server, archived_server, as_postgres
+from tests.unit.backup.test_turns import Referee
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[Server]:
+    with archived_server() as made:
+        yield made
+
+
+@pytest.fixture
+def known(server: Server, tmp_path: Path) -> Iterator[Settings]:
+    """Of the primary."""
+    doors = HttpServers(App(Referee(), ["db1"], postgres_uid=os.getuid()))
+    doors.open_unix(tmp_path / "door")
+    place = str(server.place)
+    yield Settings(
+        CLUSTER, 7, "", str(server.config), str(tmp_path / "door"), str(tmp_path), postgres_socket=place
+    )
+    doors.close()
+
+
+@pytest.fixture
+def status(known: Settings, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., dict[str, Any]]:
+    names = ("stanza", "retention_days", "config")
+    (tmp_path / "backup.json").write_text(json.dumps({name: getattr(known, name) for name in names}))
+    monkeypatch.setattr(settings, "PATH", tmp_path / "backup.json")
+
+    def ask(*words: str) -> dict[str, Any]:
+        done = CliRunner().invoke(ctl.main, ["backup", "status", "--json", *words])
+        found: dict[str, Any] = json.loads(done.stdout)
+        return found
+
+    return ask
+
+
+def commit(server: Server) -> None:
+    server.ask("select pg_current_xact_id()")
+
+
+def test_a_minute_is_noted_where_somebody_commits_and_waits_for_no_standby(
+    server: Server, known: Settings
+) -> None:
+    ledger = Ledger(known)
+    server.ask("alter system set synchronous_standby_names = 'nobody'")
+    server.ask("select pg_reload_conf()")
+    try:
+        for _ in range(3):
+            program.note(known)
+        assert len(ledger.rows()) == 1, "its own commits are no reason for another"
+
+        server.ask("set synchronous_commit = local; select pg_current_xact_id()")
+        program.note(known)
+    finally:
+        server.ask("alter system reset synchronous_standby_names")
+        server.ask("select pg_reload_conf()")
+
+    first, second = ledger.rows()
+    assert (first.at < second.at, first.lsn < second.lsn, first.xid < second.xid) == (True, True, True)
+
+
+def test_rows_beyond_what_can_be_restored_are_removed(server: Server, known: Settings) -> None:
+    commit(server)
+    program.note(known)
+    server.ask("update primacy_backup.ledger set at = at - interval '17 days'")
+    program.note(known)
+
+    assert [time.time() - row.at < 3600 for row in Ledger(known).rows()] == [True]
+
+
+def test_nothing_of_it_is_left_where_backups_are_switched_off(server: Server, known: Settings) -> None:
+    program.note(known)
+    program.drop_ledger(known)
+
+    assert server.ask("select count(*) from pg_namespace where nspname = 'primacy_backup'") == "0"
+    assert Ledger(known).rows() == []
+
+
+def test_the_cost_is_that_of_backups_and_wal(status: Callable[..., dict[str, Any]]) -> None:
+    told = status("--usd-per-gib", "1000000")
+
+    assert told["wal_bytes"] > 0
+    stored = told["stored_bytes"] + told["wal_bytes"]
+    assert told["usd_per_month"] == pytest.approx(stored / 2**30 * 1e6, abs=0.01)
+
+
+def test_a_file_that_is_lost_from_the_repository_is_found_and_told_everywhere(
+    server: Server, known: Settings, status: Callable[..., dict[str, Any]], tmp_path: Path
+) -> None:
+    assert status()["verified"] is None
+    program.verify(known)
+    assert status()["verified"]["wrong"] == ""
+
+    lost = next((server.place / "repo/backup").rglob("PG_VERSION*"))
+    aside = lost.rename(server.place / "aside")
+    with pytest.raises(SystemExit):
+        program.verify(known)
+    aside.rename(lost)
+
+    assert lost.name in status()["verified"]["wrong"]
+    assert "\nprimacy_backup_verify_failed 1\n" in (tmp_path / "backup.prom").read_text()
+
+
+def test_a_random_moment_is_named_and_a_copy_judged(server: Server, known: Settings) -> None:
+    """The copy of an honest restore, then one that lacks a row."""
+    ledger = Ledger(known)
+    for _ in range(5):
+        commit(server)
+        program.note(known)
+        time.sleep(1.1)  # moments are whole seconds
+    server.ask("select pg_switch_wal()")
+    as_postgres("pgbackrest", f"--config={server.config}", f"--stanza={CLUSTER}", "check")
+
+    asked = proving.begin(known, "")
+    at = moment(asked["moment"], 0)
+    rows = server.ask(asked["ledger"]).splitlines()
+    then = [row for row in rows if int(row.split()[0]) / 1e6 <= at]
+    assert 1 < len(then) < len(ledger.rows())
+
+    told = {"moment": asked["moment"], "is_random": True, "began": time.time(), "wrong": ""}
+    assert proving.end(known, {**told, "ledger": "\n".join(then)})["wrong"] == ""
+    assert "missing" in str(proving.end(known, {**told, "ledger": "\n".join(then[1:])})["wrong"])

@@ -1,0 +1,156 @@
+"""A primary that is about to leave tells the watch beside a pooler, and waits for transactions."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import threading
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import psycopg
+import pytest
+
+from failover_agent.pool_watch import login, server
+from failover_agent.pool_watch.watch import End
+from tests.contract.namespaces import entered
+from tests.contract.postgres_nodes import MEMBERS, Node, empty_nodes, until
+
+pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+
+PORT = 5433  # the gate lets members come here
+LIMIT_S = 0.5
+
+
+@pytest.fixture(scope="module")
+def pair() -> Iterator[tuple[Node, Node]]:
+    with empty_nodes() as (db1, db2):
+        hba = db1.plan.config_file.parent / "pg_hba.conf"
+        with hba.open("a") as more:
+            more.write("hostssl postgres all 10.9.0.0/24 scram-sha-256\n")
+        db1.postgres.init(lambda _line: None)
+        db1.postgres.start_primary()
+        for role in (login.ROLE, "client"):
+            db1.sql(f"CREATE ROLE {role} LOGIN PASSWORD 'of {role}'")
+        yield db1, db2
+
+
+@pytest.fixture
+def secret(tmp_path: Path) -> Path:
+    file = tmp_path / "secret"
+    file.write_text(f"of {login.ROLE}\n")
+    return file
+
+
+class Watch:
+    """On db2's host, until it is closed."""
+
+    def __init__(self, host: Node, secret: Path) -> None:
+        with entered(host.namespace):
+            self._held = server.Connection(MEMBERS["db1"], PORT, secret)
+        self.heard = threading.Event()
+        self.ended: list[End] = []
+        self._thread = threading.Thread(target=lambda: self.ended.append(self._held.wait(self.heard.set)))
+        self._thread.start()
+
+    def join(self) -> None:
+        self._thread.join(timeout=30)
+        self._held.close()
+
+
+def client(host: Node) -> psycopg.Connection[tuple[int]]:
+    with entered(host.namespace):
+        where = f"host={MEMBERS['db1']} port={PORT} user=client dbname=postgres"
+        return psycopg.connect(where, password="of client")
+
+
+def end_watches(db1: Node) -> None:
+    theirs = "FROM pg_stat_activity WHERE usename = 'primacy_pool_watch'"
+    db1.sql(f"SELECT pg_terminate_backend(pid) {theirs}")
+    until(lambda: db1.sql(f"SELECT pid {theirs}") == [])
+
+
+def test_the_watch_hears_that_the_primary_is_about_to_leave(pair: tuple[Node, Node], secret: Path) -> None:
+    db1, db2 = pair
+    watch = Watch(db2, secret)
+
+    assert db1.postgres.pause_poolers(LIMIT_S) == 0
+
+    assert watch.heard.wait(timeout=30)
+    end_watches(db1)
+    watch.join()
+    assert watch.ended == [End.IN_ORDER]
+
+
+def test_only_a_superuser_can_make_clients_wait(pair: tuple[Node, Node], secret: Path) -> None:
+    db1, db2 = pair
+    watch = Watch(db2, secret)
+    with client(db2) as stranger:
+        stranger.execute("NOTIFY primacy_handover")
+        stranger.commit()
+        asked = f"pid = {stranger.info.backend_pid} "
+        theirs = "SELECT query FROM pg_stat_activity WHERE usename = 'primacy_pool_watch'"
+        until(lambda: asked in str(db1.sql(theirs)))
+
+    end_watches(db1)
+    watch.join()
+    assert not watch.heard.is_set()
+
+
+def test_a_gate_that_shuts_after_that_is_noticed_without_a_word(
+    pair: tuple[Node, Node], secret: Path
+) -> None:
+    """The old primary spares the sockets of members, and a pooler may run beside one."""
+    db1, db2 = pair
+    watch = Watch(db2, secret)
+    db1.postgres.pause_poolers(LIMIT_S)
+    assert watch.heard.wait(timeout=30)
+
+    with entered(db1.namespace):
+        refuse = f"add rule inet refusing in tcp dport {{ 5432, {PORT} }} reject with tcp reset"
+        hook = "{ type filter hook input priority -200; }"
+        subprocess.run(
+            ("nft", f"add table inet refusing; add chain inet refusing in {hook}; {refuse}"), check=True
+        )
+        shut_at = time.monotonic()
+        watch.join()
+        noticed_s = time.monotonic() - shut_at
+        subprocess.run(("nft", "delete table inet refusing"), check=True)
+
+    assert watch.ended == [End.RESET]
+    assert noticed_s < server.KEEPALIVE_S / 2
+    end_watches(db1)
+
+
+def test_transactions_of_its_host_get_time_to_end_and_no_more(pair: tuple[Node, Node], secret: Path) -> None:
+    db1, db2 = pair
+    watch, busy = Watch(db2, secret), client(db2)
+    busy.execute("SELECT 1")
+
+    assert db1.postgres.pause_poolers(LIMIT_S) == 1
+    threading.Timer(0.2, busy.close).start()
+    assert db1.postgres.pause_poolers(60) == 0
+
+    end_watches(db1)
+    watch.join()
+
+
+def test_nobody_waits_where_no_pooler_listens(pair: tuple[Node, Node]) -> None:
+    db1, db2 = pair
+    with client(db2) as busy:
+        busy.execute("SELECT 1")
+        began = time.monotonic()
+
+        assert db1.postgres.pause_poolers(60) is None
+
+        assert time.monotonic() - began < LIMIT_S * 20
+
+
+def test_who_is_not_let_in_hears_so(pair: tuple[Node, Node], tmp_path: Path) -> None:
+    _, db2 = pair
+    wrong = tmp_path / "wrong"
+    wrong.write_text("of another cluster\n")
+
+    with entered(db2.namespace), pytest.raises(login.LoginRefused, match="password authentication failed"):
+        server.Connection(MEMBERS["db1"], PORT, wrong)

@@ -1,0 +1,71 @@
+"""A reader that says nothing, and what a pooler of this host meets there, in a real kernel."""
+
+from __future__ import annotations
+
+import os
+import socket
+from collections.abc import Iterator
+
+import pytest
+
+from failover_agent.pool_watch import server, silence
+from failover_agent.pool_watch.silence import BORNE_S, Silence
+from tests.contract.namespaces import entered, ip, node_with_neighbours
+
+pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+
+READER, OTHER, PORT = "10.99.0.1", "10.99.0.2", 5432
+WAIT_S = 0.2
+
+
+@pytest.fixture
+def host() -> Iterator[None]:
+    """Its neighbour takes what is for the readers, and drops it."""
+    with node_with_neighbours("silence") as (node, _client, _member), entered(node):
+        ip("route", "add", "10.99.0.0/24", "via", "10.9.0.2")
+        yield
+
+
+def met(address: str) -> type[OSError]:
+    """By a program like pgpool, which waits for whoever does not refuse."""
+    try:
+        socket.create_connection((address, PORT), WAIT_S).close()
+    except OSError as error:
+        return type(error)
+    raise AssertionError(f"{address} answered")
+
+
+def test_a_pooler_is_refused_what_has_been_silent_for_long_and_waits_again_when_it_answered(
+    host: None,
+) -> None:
+    now, past = [100.0], list[str]()
+    reader = Silence(READER, PORT, past.append, lambda: now[0])
+
+    reader.goes_on()
+    now[0] += BORNE_S
+    reader.goes_on()
+    assert (met(READER), past) == (TimeoutError, [])
+
+    now[0] += 0.1
+    reader.goes_on()
+    reader.goes_on()
+    assert (met(READER), past) == (ConnectionRefusedError, [READER])
+    assert met(OTHER) is TimeoutError
+    with pytest.raises(TimeoutError):  # the watch itself goes on asking
+        server.Connection(READER, PORT)
+
+    reader.ends()
+    assert met(READER) is TimeoutError
+
+
+def test_what_an_earlier_watch_left_is_forgotten(host: None) -> None:
+    now = [0.0]
+    left = Silence(READER, PORT, lambda _: None, lambda: now[0])
+    left.goes_on()
+    now[0] += BORNE_S + 1
+    left.goes_on()
+    assert met(READER) is ConnectionRefusedError
+
+    silence.forget_all()
+
+    assert met(READER) is TimeoutError

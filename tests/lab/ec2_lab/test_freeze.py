@@ -1,0 +1,142 @@
+"""A frozen region starts again with its hosts, disks, API and S3, as copies that do not affect each other."""
+
+import json
+import os
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+
+import pytest
+
+from ec2_lab.hosts.machines import device_node
+from rehearsal.aws import client
+from rehearsal.errors import BuildFailed
+from rehearsal.lab import Lab
+from rehearsal.waiting import wait_for
+from tests.lab.fences import state
+from tests.lab.labs import fresh_lab
+
+pytestmark = pytest.mark.lab
+
+NAME = f"Before_upgrade-{os.getpid()}.1"
+ZONE = "eu-central-1a"
+SOON_S = 120
+
+
+def launch(lab, subnet, name):
+    client(lab).run_instances(
+        ImageId="ami-0d1ab0debaa000013",
+        MinCount=1,
+        MaxCount=1,
+        SubnetId=subnet,
+        BlockDeviceMappings=[{"DeviceName": "/dev/sdf", "Ebs": {"VolumeSize": 1, "Encrypted": True}}],
+        TagSpecifications=[{"ResourceType": "instance", "Tags": [{"Key": "Name", "Value": name}]}],
+    )
+    wait_for(f"{name} to run", lambda: state(lab, name) == "running", SOON_S)
+
+
+def data_device(lab, host):
+    def attached():
+        found = client(lab).describe_instances(InstanceIds=[lab.instance_id(host)])
+        devices = found["Reservations"][0]["Instances"][0]["BlockDeviceMappings"]
+        return next((d["Ebs"]["VolumeId"] for d in devices if d["DeviceName"] == "/dev/sdf"), None)
+
+    return device_node(wait_for(f"the volume of {host}", attached, SOON_S))
+
+
+def fill(lab):
+    """A running and a stopped host, with a file, a volume, an object and an item that say `first`."""
+    ec2 = client(lab)
+    vpc = ec2.create_vpc(CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
+    subnet = ec2.create_subnet(VpcId=vpc, CidrBlock="10.0.11.0/24", AvailabilityZone=ZONE)["Subnet"]
+    for name in ("db1", "spare"):
+        launch(lab, subnet["SubnetId"], name)
+    ec2.stop_instances(InstanceIds=[lab.instance_id("spare")], Force=True)
+    client(lab, "s3").create_bucket(
+        Bucket="kept", CreateBucketConfiguration={"LocationConstraint": ZONE[:-1]}
+    )
+    client(lab, "dynamodb").create_table(
+        TableName="kept",
+        KeySchema=[{"AttributeName": "id", "KeyType": "HASH"}],
+        AttributeDefinitions=[{"AttributeName": "id", "AttributeType": "S"}],
+        BillingMode="PAY_PER_REQUEST",
+    )
+    write(lab, "first")
+
+
+def write(lab, word):
+    lab.execute("db1", "sh", "-c", f"printf {word} | tee /root/word >{data_device(lab, 'db1')}")
+    client(lab, "s3").put_object(Bucket="kept", Key="word", Body=word.encode())
+    client(lab, "dynamodb").put_item(TableName="kept", Item={"id": {"S": "1"}, "word": {"S": word}})
+
+
+def read(lab):
+    return {
+        lab.execute("db1", "cat", "/root/word"),
+        lab.execute("db1", "head", "-c5", data_device(lab, "db1")),
+        client(lab, "s3").get_object(Bucket="kept", Key="word")["Body"].read().decode(),
+        client(lab, "dynamodb").get_item(TableName="kept", Key={"id": {"S": "1"}})["Item"]["word"]["S"],
+    }
+
+
+def listed(lab):
+    return [region["name"] for region in json.loads(lab.call("frozen", "list", "--json"))]
+
+
+@pytest.fixture
+def frozen():
+    """Two labs that are not up, and the hosts of the region that is frozen as NAME."""
+    one, other = Lab("freeze-one"), Lab("freeze-other")
+    with ExitStack() as stack:
+        stack.callback(other.down)
+        stack.callback(one.call, "frozen", "delete", NAME, check=False)
+        fill(stack.enter_context(fresh_lab(one.name)))
+        wait_for("a stopped host", lambda: state(one, "spare") == "stopped", SOON_S)
+        hosts = one.hosts()
+        one.call("freeze", NAME)
+        yield one, other, hosts
+
+
+@pytest.mark.smoke
+def test_two_copies_have_all_that_was_frozen_and_then_go_their_own_ways(frozen):
+    one, other, hosts = frozen
+    assert not one.is_up()
+
+    with ThreadPoolExecutor() as both:
+        list(both.map(lambda lab: lab.call("up", "--from", NAME), (one, other)))
+
+    assert one.hosts() == other.hosts() == hosts
+    assert read(one) == {"first"}
+    write(one, "later")
+    one.call("frozen", "delete", NAME)
+    assert (read(one), read(other), NAME in listed(one)) == ({"later"}, {"first"}, False)
+    client(other).start_instances(InstanceIds=[other.instance_id("spare")])
+    wait_for("the stopped host to boot", lambda: other.running("spare"), SOON_S)
+    assert state(one, "spare") == "stopped"
+
+
+def test_neither_a_running_lab_nor_a_frozen_region_is_replaced(frozen):
+    one, other, _ = frozen
+    one.call("up", "--from", NAME)
+    write(one, "later")
+
+    for refused in (("up", "--from", NAME), ("freeze", NAME)):
+        with pytest.raises(BuildFailed):
+            one.call(*refused)
+
+    other.call("up", "--from", NAME)
+    assert (read(one), read(other)) == ({"later"}, {"first"})
+
+
+def test_a_freeze_that_cannot_copy_the_disks_leaves_the_lab_running_and_no_region(frozen, tmp_path):
+    one, _, hosts = frozen
+    one.call("up", "--from", NAME)
+    (tmp_path / "cp").write_text("#!/bin/sh\necho 'No space left on device' >&2; exit 1\n")
+    (tmp_path / "cp").chmod(0o755)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PATH", str(tmp_path), prepend=":")
+        with pytest.raises(BuildFailed):
+            one.call("freeze", f"{NAME}-full")
+
+    assert f"{NAME}-full" not in listed(one)
+    assert (one.hosts(), read(one)) == (hosts, {"first"})

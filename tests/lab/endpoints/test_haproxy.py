@@ -1,0 +1,60 @@
+"""HAProxy with the file of docs/haproxy.md, on the application host."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from rehearsal.cluster import Cluster
+from rehearsal.waiting import wait_for
+
+pytestmark = pytest.mark.lab
+
+PAGE = Path(__file__).parents[3] / "docs" / "haproxy.md"
+WRITER, READER = 5000, 5001
+SOON_S = 60.0
+INSTALL = "apt-get update && apt-get install -y --no-install-recommends haproxy"
+
+
+@pytest.fixture(scope="module")
+def proxy(cluster: Cluster) -> Iterator[Cluster]:
+    """The page's addresses replaced by the nodes' own."""
+    config = PAGE.read_text().split("```")[1]
+    for name, address in cluster.nodes().items():
+        config = re.sub(rf"server {name} [\d.]+:", f"server {name} {address}:", config)
+    cluster.lab.call("exec", cluster.app, "--", "sh", "-c", INSTALL)
+    put = f"cat >/etc/haproxy/haproxy.cfg <<'END'\n{config}\nEND\nsystemctl restart haproxy"
+    cluster.lab.call("exec", cluster.app, "--", "sh", "-c", put)
+    yield cluster
+    cluster.lab.call("exec", cluster.app, "--", "apt-get", "purge", "-y", "haproxy")
+
+
+def led_to(cluster: Cluster, port: int) -> str:
+    """The address of the server behind this port of the proxy; empty: none answers."""
+    where = f"service=writer host=127.0.0.1 port={port} sslmode=verify-ca target_session_attrs=any"
+    words = ("exec", cluster.app, "--", "psql", where, "-XAtc", "select host(inet_server_addr())")
+    return cluster.lab.call(*words, check=False).strip()
+
+
+def is_led_to(cluster: Cluster, port: int, address: str) -> bool:
+    return led_to(cluster, port) == address
+
+
+@pytest.mark.smoke
+def test_writers_come_to_the_primary_and_readers_to_the_standbys_also_after_a_switchover(
+    proxy: Cluster,
+) -> None:
+    nodes, old, new = proxy.nodes(), proxy.primary(), proxy.heir()
+    wait_for("a way to the primary", partial(is_led_to, proxy, WRITER, nodes[old]), SOON_S)
+
+    proxy.switch_over(new)
+
+    wait_for("a way to the new primary", partial(is_led_to, proxy, WRITER, nodes[new]), SOON_S)
+    proxy.wait_until_whole(len(nodes))
+    standbys = {address for name, address in nodes.items() if name != new}
+    wait_for("a way to a standby", lambda: led_to(proxy, READER) in standbys, SOON_S)
+    assert {led_to(proxy, READER) for _ in range(6)} <= standbys

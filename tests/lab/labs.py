@@ -1,0 +1,115 @@
+"""Labs for tests, empty or with a copy of a cluster; clients on a cluster; what a failure leaves to read."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from ec2_lab.model import LabPaths
+from rehearsal import frozen
+from rehearsal.cluster import ROOT, Cluster, ClusterSpec
+from rehearsal.errors import RehearsalError
+from rehearsal.lab import Lab
+from rehearsal.recorder import Recorder
+from rehearsal.steps import TestRun
+from tests.runner.times import count_cpu_of, count_cpu_until_now
+
+from .backups import back_up_what_is_due
+
+# One per test process. Never the name of a cluster that somebody works with: the tests remove it.
+LAB = f"{os.environ.get('EC2_LAB_OF_TESTS', 'tests')}-{os.environ.get('PYTEST_XDIST_WORKER', 'main')}"
+LOGS = ROOT / ".cache/tests"
+# The pace of a measurement takes a fifth of two cores, and several clusters of tests share them.
+WRITE_EVERY_S = 0.03
+
+
+@contextmanager
+def fresh_lab(name: str, postgres: int = 0) -> Iterator[Lab]:
+    """New, and removed afterwards. Where the building of a cluster fails, the nodes' words are printed."""
+    with _removed_afterwards(name) as lab:
+        lab.up(sys.stderr, postgres)
+        yield lab
+
+
+@contextmanager
+def copy_of(spec: ClusterSpec, lab_name: str = LAB) -> Iterator[Cluster]:
+    """A healthy cluster, removed afterwards. Only the first process that asks for `spec` builds it."""
+    name = _frozen(spec, lab_name)
+    with _removed_afterwards(lab_name) as lab:
+        frozen.thaw(Cluster(lab), spec, name)
+        yield Cluster(lab)
+
+
+def _frozen(spec: ClusterSpec, lab_name: str) -> str:
+    name = frozen.name_of(spec)
+    LOGS.mkdir(parents=True, exist_ok=True)
+    with (LOGS / f"{name}.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not frozen.is_usable(name):
+            with fresh_lab(lab_name, spec.postgres) as lab:
+                cluster = Cluster(lab)
+                cluster.play("site.yml", spec, print, LOGS / f"{name}.log")
+                if spec.backup:
+                    back_up_what_is_due(cluster)
+                count_cpu_until_now(lab.name)
+                frozen.freeze(cluster, spec, name)
+    assert frozen.is_usable(name), "the checkout changed while the cluster was built"
+    return name
+
+
+def inventory_of(cluster: str, place: Path) -> str:
+    """A copy of the lab's inventory for a cluster of another name."""
+    made = shutil.copytree(ROOT / "inventory/lab", place / cluster)
+    for file in (made / "aws_ec2.yml", made / "group_vars/all/cluster.yml"):
+        file.write_text(file.read_text().replace("cluster: primacy", f"cluster: {cluster}"))
+    return str(made)
+
+
+@contextmanager
+def _removed_afterwards(name: str) -> Iterator[Lab]:
+    lab = Lab(name)
+    try:
+        lab.down()  # what a killed run of the tests left is no fresh region
+        count_cpu_of(name)
+        yield lab
+    except RehearsalError:  # of the building: a failed test does not come by here
+        print(evidence(lab))
+        raise
+    finally:
+        count_cpu_until_now(name)
+        lab.down()
+
+
+@contextmanager
+def written_to(cluster: Cluster, spec: ClusterSpec) -> Iterator[TestRun]:
+    """The cluster, whole, with clients writing."""
+    cluster.wait_until_whole(spec.nodes)
+    with Recorder(cluster.lab, cluster.app, cluster.nodes(), every_s=WRITE_EVERY_S) as recorder:
+        yield TestRun(cluster, recorder, spec.nodes, print, spec.profile, cluster.mode())
+
+
+def evidence(lab: Lab) -> str:
+    """Whatever can still be had: one host that does not answer must not hide what the others say."""
+    if not lab.is_up():
+        return f"the lab {lab.name} is not up"
+    parts = [lab.call("status", check=False), lab.call("hosts", check=False)]
+    for node in lab.running("db"):
+        words = ("journalctl", "-u", "failover-agent", "-u", "primacy-postgresql", "-n", "150", "--no-pager")
+        parts.append(f"--- {node}\n" + said(lab, node, "failoverctl", "status") + said(lab, node, *words))
+    history = LabPaths(lab.name).api_history
+    if history.exists():
+        parts.append("--- API\n" + "\n".join(history.read_text().splitlines()[-80:]))
+    return "\n".join(parts)
+
+
+def said(lab: Lab, node: str, *words: str) -> str:
+    try:
+        return lab.execute(node, *words, check=False)
+    except subprocess.TimeoutExpired as late:
+        return f"{node}: {late}\n"

@@ -1,0 +1,56 @@
+"""NAT instances die under load: the primary serves on, and a zone gets out by another's (W1 to W4)."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from rehearsal.aws import nat_of
+from rehearsal.cluster import Cluster
+from rehearsal.disturbances import disturb, problems_told
+from rehearsal.steps import TestRun
+from rehearsal.waiting import wait_for
+from tests.lab.judgement import assert_kept
+
+pytestmark = pytest.mark.lab
+
+DEAD_S = 30.0
+BACK_S = 300.0  # a NAT instance has to be well for a minute first; the machine may be busy
+
+
+@pytest.mark.smoke
+def test_another_nat_instance_takes_the_routes_of_a_dead_one_and_the_primary_stays(cluster: Cluster) -> None:
+    lab, primary = cluster.lab, cluster.primary()
+    dead = nat_of(lab, primary)
+
+    lab.fault("crash", dead)
+    try:
+        wait_for("a route to another NAT instance", lambda: nat_of(lab, primary) != dead, BACK_S)
+    finally:
+        lab.fault("start", dead)
+
+    assert cluster.primary() == primary
+
+
+def test_a_zone_whose_nat_dies_gets_out_by_another_and_by_its_own_when_that_is_back(run: TestRun) -> None:
+    lab, primary = run.cluster.lab, run.cluster.primary()
+    own = nat_of(lab, primary)
+
+    result = disturb(run, "nat_dead", DEAD_S)  # fails where nobody repairs the way out
+
+    print(result)
+    assert_kept(result)
+    assert result.failovers == 0, result
+    began = time.time()
+    wait_for(f"{own} to be used again", lambda: nat_of(lab, primary) == own, BACK_S)
+    print(f"{primary}'s zone gets out by {own} again, {time.time() - began:.0f} s after the disturbance")
+
+
+def test_where_every_nat_is_dead_the_primary_serves_on_and_the_status_says_so(run: TestRun) -> None:
+    result = disturb(run, "nats_dead", DEAD_S)  # fails where no status says so
+
+    print(result)
+    assert_kept(result)
+    assert result.failovers == 0, result
+    wait_for("a status without it", lambda: "NoWayOut" not in problems_told(run.cluster), BACK_S)

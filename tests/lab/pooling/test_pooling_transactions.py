@@ -1,0 +1,96 @@
+"""Clients of PgBouncer by transaction wait while the primary moves; none sees an error."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import pytest
+
+from rehearsal.cluster import Cluster
+from rehearsal.program import Program
+from rehearsal.waiting import wait_for
+from tests.lab.conftest import SPEC
+
+from . import patient_clients
+
+pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
+
+# More of both for the figure of docs/pooling.md.
+CLIENTS, SWITCHOVERS = int(os.environ.get("CLIENTS", "20")), int(os.environ.get("SWITCHOVERS", "2"))
+# At the writer's address clients lose PgBouncer itself when the primary moves.
+POOLED = {
+    "primacy_pooler": "pgbouncer",
+    "pgbouncer_pool_mode": "transaction",
+    "primacy_vip_pool": "172.16.52.3",
+}
+LISTEN = "select count(*) from pg_stat_activity where usename = 'primacy_pool_watch'"
+SETTLED = "a pooler of this zone"
+KILL_WATCH = ("systemctl", "kill", "--kill-whom=main", "--signal=KILL", "primacy-pool-watch.service")
+SOON_S = 60.0
+
+
+@pytest.fixture(scope="module")
+def pooled(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Cluster:
+    log = tmp_path_factory.mktemp("pgbouncer") / "site.log"
+    cluster.play("site.yml", SPEC, print, log, "-e", json.dumps(POOLED))
+    create = "drop table if exists patient; create table patient (client int)"
+    cluster.lab.execute(cluster.app, "psql", "service=writer", "-Xqc", create)
+    wait_for("each zone to be led to its own pooler", partial(is_settled, cluster), SOON_S)
+    return cluster
+
+
+def is_settled(cluster: Cluster) -> bool:
+    """No client is led to another pooler any more."""
+    status = cluster.status()
+    endpoints = status["endpoints"] if status else []
+    zones = [zone for each in endpoints if each["name"] == "pool" for zone in each["zones"]]
+    return bool(zones) and all(zone["because"] == SETTLED for zone in zones)
+
+
+def switch_over(cluster: Cluster) -> None:
+    cluster.switch_over(cluster.heir())
+    cluster.wait_until_whole(len(cluster.nodes()))
+
+
+def announce_and_stay(cluster: Cluster) -> None:
+    """As an agent does that dies before it shuts its gate."""
+    cluster.ask(cluster.primary(), "begin; notify primacy_handover; commit; select pg_sleep(1)")
+
+
+def announce_and_lose_the_watches(cluster: Cluster) -> None:
+    announce_and_stay(cluster)
+    for node in cluster.nodes():
+        cluster.lab.execute(node, *KILL_WATCH)
+
+
+def served_during(cluster: Cluster, clients: int, *events: Callable[[Cluster], None]) -> dict[str, Any]:
+    """What the clients say at the end. Each event begins when every pooler's watch listens."""
+    said: list[str] = []
+    poolers = str(len(cluster.nodes()))
+    with Program(cluster.lab, cluster.app, patient_clients, str(clients), said.append):
+        wait_for("the clients to be served", lambda: bool(said), SOON_S)
+        for event in events:
+            wait_for("poolers to listen", lambda: cluster.ask(cluster.primary(), LISTEN) == poolers, SOON_S)
+            event(cluster)
+        cluster.lab.execute(cluster.app, "psql", "service=pool", "-XAtqc", "select 1")
+    found: dict[str, Any] = json.loads(said[-1])
+    print(found)
+    return found
+
+
+@pytest.mark.smoke
+def test_a_switchover_lets_the_clients_wait(pooled: Cluster) -> None:
+    found = served_during(pooled, CLIENTS, *[switch_over] * SWITCHOVERS)
+
+    assert found["errors"] == []
+
+
+@pytest.mark.parametrize("event", [announce_and_stay, announce_and_lose_the_watches])
+def test_clients_go_on_where_no_switchover_follows(pooled: Cluster, event: Callable[[Cluster], None]) -> None:
+    found = served_during(pooled, CLIENTS, event)
+
+    assert found["errors"] == []

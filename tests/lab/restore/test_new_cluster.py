@@ -1,0 +1,33 @@
+"""Point-in-time recovery into a new cluster, after only the bucket is left of the old one."""
+
+import pytest
+
+from rehearsal.cluster import Cluster, ClusterSpec
+from tests.lab.backups import archive_all_wal
+from tests.lab.conftest import SPEC
+from tests.lab.labs import inventory_of
+
+from .test_in_place import rows, target_time, write
+
+pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
+
+NEW = ClusterSpec(nodes=1, stack="agents")
+
+
+@pytest.mark.smoke
+def test_a_new_cluster_has_the_rows_of_the_target_time_and_no_later_ones(cluster, tmp_path):
+    cluster.change("create table if not exists history (what text); truncate history")
+    write(cluster, "1 kept")
+    target = target_time(cluster)
+    write(cluster, "2 thrown away")
+    archive_all_wal(cluster)
+    removed = ("-e", "teardown_confirm=primacy", "-e", "teardown_final_snapshot=false")
+    cluster.play("teardown.yml", SPEC, print, tmp_path / "teardown.log", *removed)
+    assert cluster.lab.running("") == []
+    new = Cluster(cluster.lab, inventory=inventory_of("copy", tmp_path))
+
+    words = ("-e", f"restore_cluster=primacy restore_to='{target}+00' primacy_secrets_dir={tmp_path}/secrets")
+    new.play("restore.yml", NEW, print, tmp_path / "restore.log", *words)
+
+    assert new.wait_until_whole(NEW.nodes)["cluster"] == "copy"
+    assert rows(new, "db1") == ["1 kept"]

@@ -1,0 +1,103 @@
+"""The features by which tests are grouped.
+
+A feature's contract tests are in tests/contract/NAME and its tests on hosts in tests/lab/NAME, where at least
+one is marked `smoke`. Unit tests follow the layout of the source, so the table names them.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+
+
+@dataclass(frozen=True, slots=True)
+class Feature:
+    name: str
+    about: str
+    units: str = ""  # patterns below tests/unit
+    scenarios: str = ""  # of Molecule
+    also: str = ""  # further paths
+
+    def unit_paths(self) -> list[str]:
+        found = (path for pattern in self.units.split() for path in (ROOT / "tests/unit").glob(pattern))
+        return sorted({str(path.relative_to(ROOT)) for path in found if "__pycache__" not in path.parts})
+
+    def folder(self, kind: str) -> list[str]:
+        """Its folder of `contract` or `lab` tests, if it has one."""
+        return [path for path in [f"tests/{kind}/{self.name}"] if (ROOT / path).is_dir()]
+
+
+UPGRADES = "tests/long/upgrade"
+FEATURES = {
+    feature.name: feature
+    for feature in (
+        Feature(
+            "failover",
+            "the lease, the gate, failover and switchover",
+            "core runtime adapters cli",
+            "failover_agent",
+            "tests/sim tests/model",
+        ),
+        Feature(
+            "replication",
+            "streaming, slots, synchronous commits, rewind and clone",
+            "adapters/postgres runtime/quorum **/test_*slot*.py **/test_*timeline*.py",
+        ),
+        Feature("fencing", "stopping or isolating an old primary", "**/test_fenc*.py"),
+        Feature(
+            "endpoints",
+            "virtual IPs, readers, HAProxy and application hosts",
+            "**/test_endpoints.py **/test_carriers.py **/test_router.py **/test_tickles.py",
+            "app_host",
+        ),
+        Feature(
+            "nat", "NAT instances and their failover", "**/test_nat.py **/test_way*_out.py", "nat_instance"
+        ),
+        Feature(
+            "pooling",
+            "pgpool-II and PgBouncer, also in front of RDS and as a container",
+            "pool_watch **/test_pooling.py roles/test_pgpool*.py",
+            "pgbouncer pgpool pool_watch",
+        ),
+        Feature(
+            "pacemaker",
+            "clusters under Pacemaker",
+            "**/test_pacemaker*.py roles/test_load_cib.py",
+            "pacemaker",
+        ),
+        Feature(
+            "backup", "backups and WAL archiving", "**/test_*backup*.py **/test_archiv*.py backup", "backup"
+        ),
+        Feature(
+            "restore", "point-in-time recovery, in place and into a new cluster", "**/test_restor*.py backup"
+        ),
+        Feature(
+            "provisioning",
+            "preflight, site.yml, teardown and the installed collection",
+            "roles",
+            "preflight cluster_secrets provision file_set host_base default teardown",
+        ),
+        Feature("databases", "roles, databases, extensions and settings", "declared", "postgresql"),
+        Feature(
+            "scaling",
+            "more or fewer nodes, other instance types",
+            "roles/test_shrink.py roles/test_change_type.py",
+        ),
+        Feature(
+            "adoption",
+            "adopting a server, and removing Primacy",
+            "**/test_adoption.py roles/test_inspect_server.py",
+        ),
+        Feature("upgrade", "upgrades of the agent, also from both releases", "released", also=UPGRADES),
+        Feature("doctor", "failoverctl doctor, and the errors that it names", "errors"),
+        Feature("ec2_lab", "the simulated region itself", "ec2_lab rehearsal"),
+    )
+}
+# Each builds on those before it; alone, it makes them first. `default` is what they make together.
+SCENARIOS = (
+    *("preflight", "cluster_secrets", "provision", "file_set", "host_base", "nat_instance", "postgresql"),
+    *("failover_agent", "backup", "pgbouncer", "pgpool", "pool_watch", "pacemaker", "app_host", "default"),
+    "teardown",
+)

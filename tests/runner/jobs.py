@@ -1,0 +1,86 @@
+"""Jobs run side by side, each with its steps in order and a log of its own.
+
+A shared machine stands still for half a minute now and then, and a test that fails by that is no finding.
+So failed tests get a second try, in a new session with new hosts, and the report lists them. Two writers or
+a lost write end pytest with a status of their own (tests/conftest.py) and get none.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+import threading
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from . import times
+
+TESTS_FAILED = 1  # pytest's status
+PYTEST = (sys.executable, "-m", "pytest")
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    command: tuple[str, ...]
+    second_try: bool = False  # only for pytest
+
+
+@dataclass(frozen=True, slots=True)
+class Job:
+    name: str
+    steps: tuple[Step, ...]
+    nice: int = 0  # jobs that only compute leave the processors to those that have timeouts
+
+
+class Running:
+    """A job in a thread. It ends at the first step that fails."""
+
+    def __init__(self, job: Job, logs: Path, cwd: Path) -> None:
+        self.job, self.log = job, logs / f"{job.name}.log"
+        self.status, self.wall_s = 1, 0.0
+        self._logs, self._cwd = logs, cwd
+        self._process: subprocess.Popen[bytes] | None = None
+        self._interrupted = False
+        self.log.write_text("")
+        self.thread = threading.Thread(target=self._run)
+        self.thread.start()
+
+    def interrupt(self) -> None:
+        """As Ctrl-C does, so that fixtures remove their labs."""
+        self._interrupted = True
+        if self._process and self._process.poll() is None:
+            os.killpg(self._process.pid, signal.SIGINT)
+
+    def _run(self) -> None:
+        began = time.monotonic()
+        self.status = next((status for step in self.job.steps if (status := self._step(step))), 0)
+        self.wall_s = time.monotonic() - began
+
+    def _step(self, step: Step) -> int:
+        if not step.second_try:
+            return self._call(step.command)
+        command = (*step.command, "-o", f"cache_dir={self._logs}/cache-{self.job.name}")
+        status = self._call((*command, "--cache-clear"))
+        if status != TESTS_FAILED:
+            return status
+        return self._call((*command, "--last-failed", "--last-failed-no-failures=none"), attempt=2)
+
+    def _call(self, command: tuple[str, ...], attempt: int = 1) -> int:
+        if self._interrupted:
+            return 128 + signal.SIGINT
+        recorded = {times.FILE: str(self._logs / "times.jsonl"), times.ATTEMPT: str(attempt)}
+        with self.log.open("a") as log:
+            print("$", *command, file=log, flush=True)
+            self._process = subprocess.Popen(
+                ("nice", "-n", str(self.job.nice), *command),
+                cwd=self._cwd,
+                env=os.environ | recorded,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                process_group=0,
+            )
+        return self._process.wait()

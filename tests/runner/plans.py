@@ -1,0 +1,83 @@
+"""The jobs of each form of `./run test`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from .features import SCENARIOS, UPGRADES, Feature
+from .jobs import PYTEST, Job, Step
+
+# Named, because Molecule finds it by itself only in a git repository.
+MOLECULE = ("molecule", "--base-config", ".config/molecule/config.yml")
+BUILD = "tests/lab/provisioning/test_build.py"
+# These run Ansible against the lab's API: too slow for `quick`.
+ROLE_UNITS = "tests/unit/roles"
+COMPUTES = 10  # nice
+# What pytest selects where a part is given arguments.
+SELECTIONS = {"quick": "not lab and not long", "lab": "lab", "long": "long", "": "not long"}
+
+
+def pytest(*words: str, workers: int = 1, second_try: bool = True) -> Step:
+    """A file's tests stay in one worker: they share its fixtures."""
+    parallel = ("-n", str(workers), "--dist", "loadfile", "--no-loadscope-reorder") if workers > 1 else ()
+    return Step((*PYTEST, *parallel, *words), second_try)
+
+
+def lint() -> Job:
+    commands = ("ruff check .", "ruff format --check .", "mypy", "lint-imports", "yamllint --strict .")
+    # Without machines there is no inventory to ask: the controller alone is enough to check playbooks.
+    playbooks = "env ANSIBLE_INVENTORY=inventory/lab/controller.yml ansible-lint --offline"
+    return Job("lint", tuple(Step(tuple(command.split())) for command in (*commands, playbooks)), COMPUTES)
+
+
+def simulation(*paths: str) -> Job:
+    """No second try: the same seed fails again."""
+    return Job("simulation", (pytest(*paths, second_try=False),), COMPUTES)
+
+
+def quick() -> list[Job]:
+    units = Job("units", (pytest("tests/unit", f"--ignore={ROLE_UNITS}", workers=3),))
+    return [lint(), units, simulation("tests/sim", "tests/model")]
+
+
+def role_units() -> Job:
+    return Job("role-units", (pytest(ROLE_UNITS),), COMPUTES)
+
+
+def contracts(*words: str) -> Job:
+    return Job("contracts", (pytest(*words, workers=2),))
+
+
+def hosts(*words: str) -> Job:
+    """The cluster is built first and once: if that fails, no other test tries again."""
+    return Job("hosts", (pytest(BUILD), pytest(*words, f"--ignore={BUILD}", workers=3)))
+
+
+def molecule(scenarios: Iterable[str]) -> Job:
+    named = (f"--scenario-name={name}" for name in sorted(scenarios, key=SCENARIOS.index))
+    # A run that was killed leaves its lab behind, and Molecule would go on with it.
+    return Job("molecule", (Step((*MOLECULE, "destroy")), Step((*MOLECULE, "test", *named))))
+
+
+def ci() -> list[Job]:
+    on_hosts = hosts("tests/lab", "-m", "smoke")
+    return [on_hosts, contracts("tests/contract"), *quick(), role_units(), molecule(["cluster_secrets"])]
+
+
+def lab() -> list[Job]:
+    return [hosts("tests/lab"), contracts("tests/contract", "-m", "lab"), molecule(SCENARIOS)]
+
+
+def full() -> list[Job]:
+    on_hosts = hosts(UPGRADES, "tests/lab")
+    return [on_hosts, contracts("tests/contract"), *quick(), role_units(), molecule(SCENARIOS)]
+
+
+def of_feature(feature: Feature) -> list[Job]:
+    also = feature.also.split()
+    long = [path for path in also if path.startswith("tests/long")]
+    jobs = [hosts(*long, *feature.folder("lab")), Job("units", (pytest(*feature.unit_paths()),))]
+    jobs += [contracts(path) for path in feature.folder("contract")]
+    jobs += [simulation(*also)] if also != long else []
+    jobs += [molecule(feature.scenarios.split())] if feature.scenarios else []
+    return jobs

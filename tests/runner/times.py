@@ -1,0 +1,103 @@
+"""A pytest plugin that records the outcome, wall time and CPU time of every test, one JSON object a line.
+
+A test's times include its fixtures. Its CPU time is that of the test process, of the programs that it has
+waited for, and of the labs that were named to `count_cpu_of`. Servers that outlive a contract test's
+programs are not counted.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import time
+from collections.abc import Generator
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+import pytest
+
+from ec2_lab.daemon import Process
+from ec2_lab.hosts.cgroups import lab_cgroup
+from ec2_lab.model import LabPaths
+
+# Set by the runner; without the first, nothing is recorded.
+FILE, ATTEMPT = "PRIMACY_TEST_TIMES", "PRIMACY_TEST_ATTEMPT"
+_reports = pytest.StashKey[list[pytest.TestReport]]()
+_labs: set[str] = set()
+_removed_labs_cpu_s: list[float] = []
+
+
+@dataclass(frozen=True, slots=True)
+class Record:
+    test: str
+    outcome: str  # passed, failed or skipped
+    wall_s: float
+    cpu_s: float
+    attempt: int = 1
+    error: str = ""
+
+    def append_to(self, file: Path) -> None:
+        with file.open("a") as lines:  # one write, so processes can share the file
+            lines.write(json.dumps(asdict(self)) + "\n")
+
+
+def read(file: Path) -> list[Record]:
+    """Without a line that is still being written."""
+    lines = file.read_text().split("\n")[:-1] if file.exists() else []
+    return [Record(**json.loads(line)) for line in lines]
+
+
+def count_cpu_of(lab: str) -> None:
+    """Count the hosts and the daemon of a lab that is about to start."""
+    _labs.add(lab)
+
+
+def count_cpu_until_now(lab: str) -> None:
+    """Keep the CPU time of a lab that is about to be removed."""
+    if lab in _labs:
+        _labs.remove(lab)
+        _removed_labs_cpu_s.append(_lab_cpu_s(lab))
+
+
+def _lab_cpu_s(lab: str) -> float:
+    paths, used_s = LabPaths(lab), 0.0
+    with contextlib.suppress(OSError):
+        used_s += int((lab_cgroup(paths) / "cpu.stat").read_text().split()[1]) / 1e6
+    if daemon := Process.running(paths):
+        with contextlib.suppress(OSError):
+            ticks = Path(f"/proc/{daemon.pid}/stat").read_text().rpartition(")")[2].split()[11:15]
+            used_s += sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")
+    return used_s
+
+
+def _cpu_s() -> float:
+    return sum(os.times()[:4]) + sum(_removed_labs_cpu_s) + sum(map(_lab_cpu_s, _labs))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    item.stash.setdefault(_reports, []).append(report)
+    return report
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    # A test that starts pytest itself must not add to this run's records.
+    file, began, cpu_before_s = os.environ.pop(FILE, None), time.monotonic(), _cpu_s()
+    try:
+        return (yield)
+    finally:
+        if file and (reports := item.stash.get(_reports, [])):
+            os.environ[FILE] = file
+            decisive = min(reports, key=lambda report: ("failed", "skipped", "passed").index(report.outcome))
+            crash = getattr(decisive.longrepr, "reprcrash", None)
+            Record(
+                item.nodeid,
+                decisive.outcome,
+                round(time.monotonic() - began, 3),
+                round(max(_cpu_s() - cpu_before_s, 0.0), 3),
+                int(os.environ.get(ATTEMPT, "1")),
+                crash.message.partition("\n")[0][:200] if crash else "",
+            ).append_to(Path(file))

@@ -1,0 +1,86 @@
+"""`./run test` gives a failed test a second try and says so; what was unsafe gets none."""
+
+import pytest
+from tests.runner import plans, report, times
+from tests.runner.features import ROOT
+from tests.runner.jobs import Job, Running
+
+CONFTEST = """
+from tests.conftest import pytest_runtest_logreport, pytest_runtest_makereport, pytest_sessionfinish
+"""
+BUSY = """
+import subprocess, sys
+
+def test_in_a_child():
+    subprocess.run((sys.executable, "-c", "import time\\nwhile time.process_time() < 0.3: pass"))
+"""
+CASE = """
+import pytest
+from pathlib import Path
+from tests.support.unsafe import Unsafe
+
+def told(name):
+    with Path("asked").open("a") as asked:
+        asked.write(name + " ")
+    return Path("asked").read_text().split().count(name)
+
+@pytest.mark.lab
+def test_good():
+    told("good")
+
+@pytest.mark.lab
+def test_other():
+    if told("other") <= {fails}:
+        raise {error}
+
+def test_without_a_lab():
+    told("elsewhere")
+"""
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch):
+    """Runs a test file as a job."""
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers = lab\naddopts = -p tests.runner.times\n")
+    (tmp_path / "conftest.py").write_text(CONFTEST)
+
+    def run(tests, step):
+        (tmp_path / "test_case.py").write_text(tests)
+        job = Running(Job("case", (step,)), tmp_path, tmp_path)
+        job.thread.join()
+        return job, times.read(tmp_path / "times.jsonl")
+
+    return run
+
+
+@pytest.mark.parametrize("workers", [1, 2])
+@pytest.mark.parametrize(
+    ("fails", "error", "status", "asked"),
+    [
+        (0, "AssertionError", 0, ["good", "other"]),
+        (1, "AssertionError", 0, ["good", "other", "other"]),
+        (1, "TimeoutError", 0, ["good", "other", "other"]),
+        (2, "AssertionError", 1, ["good", "other", "other"]),
+        (1, "Unsafe('two writers')", 70, ["good", "other"]),
+    ],
+)
+def test_what_failed_is_run_once_more_by_itself_and_what_was_unsafe_is_not(
+    run, tmp_path, workers, fails, error, status, asked
+):
+    job, records = run(CASE.format(fails=fails, error=error), plans.pytest("-m", "lab", workers=workers))
+
+    log = job.log.read_text()
+    assert job.status == status, log
+    assert (tmp_path / "asked").read_text().split() == asked
+    assert report.failures(log).count("FAILURES") == min(fails, 2), "how it failed at first is told as well"
+    listed = ["test_case.py::test_other"] if fails and not status else []
+    assert [record.test for record in report.second_tries(records)] == listed
+    assert report.final(records)["test_case.py::test_other"].outcome == ("failed" if status else "passed")
+
+
+def test_the_cpu_time_of_a_test_includes_the_programs_that_it_ran(run):
+    _, (record,) = run(BUSY, plans.pytest())
+
+    assert record.cpu_s >= 0.25
+    assert record.wall_s >= 0.25
