@@ -33,6 +33,12 @@ def pytest_runtest_logreport(report: pytest.TestReport) -> None:
         _unsafe.append(report.nodeid)
 
 
+@pytest.hookimpl(optionalhook=True)
+def pytest_handlecrashitem(crashitem: str) -> None:
+    """Nobody knows what a test had found when its process died."""
+    _unsafe.append(crashitem)
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_sessionfinish(session: pytest.Session) -> None:
     if _unsafe:

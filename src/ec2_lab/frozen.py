@@ -6,7 +6,7 @@ objects, so it starts only with that image and with the version of the lab and o
 
 Simulated:
 - [assumed (AWS has nothing like it)] in a copy of a frozen region, every instance that was running boots
-  again with its id, addresses and volumes; faults are not saved
+  again with its id, addresses and volumes; of the faults only a full disk is saved
 """
 
 from __future__ import annotations

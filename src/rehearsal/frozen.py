@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import os
 import time
 from pathlib import Path
 
@@ -28,6 +29,7 @@ INPUTS = (
     "roles",
     "src/declared",
     "src/failover_agent",
+    "tools/ansible_speedups",
 )
 PREFIX = "run-"  # of the names that are ours to delete
 MAX_AGE_S = 24 * 3600  # later, a copy would begin with an overdue backup
@@ -38,7 +40,8 @@ REGIONS = frozen.FrozenRegions(LabPaths("any").frozen)
 def name_of(spec: ClusterSpec, root: Path = ROOT) -> str:
     """The name of the frozen region that this checkout would build for `spec`."""
     image = recipe.content_hash(spec.postgres or recipe.POSTGRES)
-    digest = hashlib.sha256(f"{spec} {image} {frozen.lab_version()}".encode())
+    sped_up = not spec.plain_ansible and "ANSIBLE_ACTION_PLUGINS" in os.environ
+    digest = hashlib.sha256(f"{spec.extra_vars()} {sped_up} {image} {frozen.lab_version()}".encode())
     for path in sorted(path for name in INPUTS for path in (root / name, *(root / name).rglob("*"))):
         if path.is_file() and "__pycache__" not in path.parts:
             executable = path.stat().st_mode & 0o100

@@ -18,13 +18,13 @@ from rehearsal.errors import RehearsalError
 from rehearsal.lab import Lab
 from rehearsal.recorder import Recorder
 from rehearsal.steps import TestRun
+from tests.runner.features import LABS, LOGS
 from tests.runner.times import count_cpu_of, count_cpu_until_now
 
 from .backups import back_up_what_is_due
 
 # One per test process. Never the name of a cluster that somebody works with: the tests remove it.
 LAB = f"{os.environ.get('EC2_LAB_OF_TESTS', 'tests')}-{os.environ.get('PYTEST_XDIST_WORKER', 'main')}"
-LOGS = ROOT / ".cache/tests"
 # The pace of a measurement takes a fifth of two cores, and several clusters of tests share them.
 WRITE_EVERY_S = 0.03
 
@@ -32,7 +32,7 @@ WRITE_EVERY_S = 0.03
 @contextmanager
 def fresh_lab(name: str, postgres: int = 0) -> Iterator[Lab]:
     """New, and removed afterwards. Where the building of a cluster fails, the nodes' words are printed."""
-    with _removed_afterwards(name) as lab:
+    with removed_afterwards(name) as lab:
         lab.up(sys.stderr, postgres)
         yield lab
 
@@ -41,7 +41,7 @@ def fresh_lab(name: str, postgres: int = 0) -> Iterator[Lab]:
 def copy_of(spec: ClusterSpec, lab_name: str = LAB) -> Iterator[Cluster]:
     """A healthy cluster, removed afterwards. Only the first process that asks for `spec` builds it."""
     name = _frozen(spec, lab_name)
-    with _removed_afterwards(lab_name) as lab:
+    with removed_afterwards(lab_name) as lab:
         frozen.thaw(Cluster(lab), spec, name)
         yield Cluster(lab)
 
@@ -72,8 +72,12 @@ def inventory_of(cluster: str, place: Path) -> str:
 
 
 @contextmanager
-def _removed_afterwards(name: str) -> Iterator[Lab]:
+def removed_afterwards(name: str) -> Iterator[Lab]:
+    """A lab that is not up yet, and whose CPU time counts for the test."""
     lab = Lab(name)
+    LOGS.mkdir(parents=True, exist_ok=True)
+    with LABS.open("a") as started:
+        print(name, file=started)
     try:
         lab.down()  # what a killed run of the tests left is no fresh region
         count_cpu_of(name)

@@ -6,13 +6,16 @@ import os
 import signal
 import sys
 import time
+from pathlib import Path
 from typing import NoReturn
 
+from ec2_lab.model import LabPaths
+from rehearsal.lab import Lab
+
 from . import plans, report, times
-from .features import FEATURES, ROOT, SCENARIOS, UPGRADES
+from .features import FEATURES, LABS, LOGS, ROOT, SCENARIOS, UPGRADES
 from .jobs import PYTEST, Job, Running
 
-LOGS = ROOT / ".cache/tests"
 TIMES, SECOND_TRIES = LOGS / "times.jsonl", LOGS / "second-tries.jsonl"
 PLANS = {"": plans.ci, "quick": plans.quick, "lab": plans.lab, "full": plans.full}
 PROGRESS_EVERY_S = 60
@@ -23,10 +26,11 @@ def main(words: list[str]) -> int:
     if part == "features":
         print(*(f"{feature.name:<14}{feature.about}" for feature in FEATURES.values()), sep="\n")
         return 0
-    if not part and words and not words[0].startswith("-") and not (ROOT / words[0].split("::")[0]).exists():
+    if not part and words and not words[0].startswith("-") and not is_path(words[0]):
         refuse(f"{words[0]} is no part, feature or path", "quick, lab, roles, long, full", *FEATURES)
     LOGS.mkdir(parents=True, exist_ok=True)
     TIMES.unlink(missing_ok=True)
+    LABS.unlink(missing_ok=True)
     if part == "roles":
         if unknown := [name for name in words if name not in SCENARIOS]:
             refuse(f"Molecule has no scenario {', '.join(unknown)}", *SCENARIOS)
@@ -36,13 +40,19 @@ def main(words: list[str]) -> int:
     return run(plans.of_feature(FEATURES[part]) if part in FEATURES else PLANS[part]())
 
 
+def is_path(word: str) -> bool:
+    return "tests" in Path(word).parts and (ROOT / word.split("::")[0]).exists()
+
+
 def refuse(why: str, *known: str) -> NoReturn:
     print(f"run: {why}\nHINT: there are {', '.join(known)}", file=sys.stderr)
     sys.exit(2)
 
 
 def only_pytest(part: str, words: list[str]) -> NoReturn:
-    if feature := FEATURES.get(part):
+    if part not in plans.SELECTIONS and any(map(is_path, words)):
+        selection = []  # pytest would run the paths of both
+    elif feature := FEATURES.get(part):
         paths = [*feature.unit_paths(), *feature.folder("contract"), *feature.folder("lab")]
         selection = [*paths, *feature.also.split()]
     elif part == "full":
@@ -55,10 +65,12 @@ def only_pytest(part: str, words: list[str]) -> NoReturn:
 def run(jobs: list[Job]) -> int:
     began = time.monotonic()
     print(f"running {', '.join(job.name for job in jobs)}; logs and times.jsonl: {LOGS}", flush=True)
-    running = [Running(job, LOGS, ROOT) for job in jobs]
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+    running: list[Running] = []
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):  # first: jobs inherit what is ignored
         signal.signal(number, lambda *_: [one.interrupt() for one in running])
+    running += [Running(job, LOGS, ROOT) for job in jobs]
     follow(running, began)
+    remove_labs(running)
     records = times.read(TIMES)
     for one in sorted(running, key=lambda one: bool(one.status)):  # failures last, where they are seen
         log = one.log.read_text(errors="replace")
@@ -70,6 +82,15 @@ def run(jobs: list[Job]) -> int:
     for record in report.second_tries(records):
         record.append_to(SECOND_TRIES)
     return int(bool(failed))
+
+
+def remove_labs(running: list[Running]) -> None:
+    """Those that a test process left because it died, or because pytest-xdist cut its teardown short."""
+    names = set(LABS.read_text().split()) if LABS.exists() else set()
+    names |= {"molecule" for one in running if one.job.name == "molecule"}
+    for name in names:
+        if LabPaths(name).run.exists() or LabPaths(name).disks.exists():
+            Lab(name).down()
 
 
 def follow(running: list[Running], began: float) -> None:

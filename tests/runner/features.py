@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
+LOGS = ROOT / ".cache/tests"
+LABS = LOGS / "labs.txt"  # the names of those that this run has started
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,6 +23,7 @@ from ec2_lab.model import LabPaths
 
 # Set by the runner; without the first, nothing is recorded.
 FILE, ATTEMPT = "PRIMACY_TEST_TIMES", "PRIMACY_TEST_ATTEMPT"
+DIED = "(its process died)"
 _reports = pytest.StashKey[list[pytest.TestReport]]()
 _labs: set[str] = set()
 _removed_labs_cpu_s: list[float] = []
@@ -101,3 +102,10 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
                 int(os.environ.get(ATTEMPT, "1")),
                 crash.message.partition("\n")[0][:200] if crash else "",
             ).append_to(Path(file))
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_handlecrashitem(crashitem: str) -> None:
+    """A worker that died wrote no record. pytest-xdist runs its test again, so this one has another name."""
+    if file := os.environ.get(FILE):
+        Record(f"{crashitem} {DIED}", "failed", 0.0, 0.0, error="see the log").append_to(Path(file))

@@ -19,13 +19,29 @@ from moto.core.base_backend import BackendDict
 
 class _Pickler(pickle.Pickler):
     def reducer_override(self, value: Any) -> Any:
-        """KMS keeps private keys, which cannot be pickled as they are."""
+        """For what pickle refuses, the private keys of KMS, and for what it would save only in part."""
+        if isinstance(value, dict) and _hides_items(type(value)):
+            return _empty, (type(value),), (dict(dict.items(value)), vars(value)), None, None, _fill
         if not isinstance(value, rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey):
             return NotImplemented
         encoded = value.private_bytes(
             serialization.Encoding.DER, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
         )
         return _private_key, (encoded,)
+
+
+def _hides_items(kind: type[dict[Any, Any]]) -> bool:
+    """Pickle saves what `items` gives. For a bucket's keys that is the current version of each."""
+    return kind.__module__.startswith("moto.") and kind.items is not dict.items
+
+
+def _empty(kind: type[dict[Any, Any]]) -> object:
+    return dict.__new__(kind)
+
+
+def _fill(mapping: dict[Any, Any], state: tuple[dict[Any, Any], dict[str, Any]]) -> None:
+    dict.update(mapping, state[0])
+    vars(mapping).update(state[1])
 
 
 def _private_key(encoded: bytes) -> object:

@@ -1,7 +1,7 @@
 """The process that serves a lab's objects: `python -m ec2_lab.s3 --lab NAME --objects FOLDER`.
 
-It lives in the lab's internet namespace, says `ready` when it serves, saves its state for each line on its
-standard input, and ends with that.
+It lives in the lab's internet namespace, says `ready` when it serves, and ends with its standard input.
+For each line there it saves its state, then repeats the line.
 """
 
 from __future__ import annotations
@@ -34,14 +34,14 @@ def main() -> None:
     doors = Doors(paths, given.objects)
     doors.open(S3_ADDRESS, https=443, http=80)
     print("ready", flush=True)
-    for _request in sys.stdin:  # until the daemon ends, however it does
+    for request in sys.stdin:  # until the daemon ends, however it does
         try:
             doors.save()
         except Exception:  # the daemon reports it; the buckets must stay available
             logging.exception("saving failed")
             print("failed", flush=True)
         else:
-            print("saved", flush=True)
+            print(request, end="", flush=True)
     os._exit(0)  # nobody waits for answers any more
 
 

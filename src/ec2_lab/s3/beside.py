@@ -7,6 +7,7 @@ import select
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
@@ -39,9 +40,10 @@ class Process:
     def save(self) -> None:
         """Have it write its state among the lab's disks. Raises LabError."""
         assert self._child.stdin
-        self._child.stdin.write(b"save\n")
+        request = f"{time.monotonic_ns()}\n".encode()  # a late answer to an earlier one is not this one's
+        self._child.stdin.write(request)
         self._child.stdin.flush()
-        self._expect(b"saved\n", "save its state")
+        self._expect(request, "save its state")
 
     def _expect(self, line: bytes, step: str) -> None:
         told = self._child.stdout

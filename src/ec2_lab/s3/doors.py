@@ -12,7 +12,6 @@ from cheroot.ssl.builtin import BuiltinSSLAdapter
 from cheroot.workers.threadpool import ThreadPool
 
 from ec2_lab import control
-from ec2_lab.api import moto_state
 from ec2_lab.api.history import History
 from ec2_lab.control import Wsgi
 from ec2_lab.model import LabPaths
@@ -42,10 +41,10 @@ class Doors:
         objects.mkdir(parents=True, exist_ok=True)
         content.keep_on_disk(objects)
         rights.judge_alone()
-        if paths.s3_state.exists():
-            moto_state.load(paths.s3_state)
         self._paths = paths
         self._front = Front(self._who_is, History(paths.run / "s3-history.jsonl"))
+        if paths.s3_state.exists():
+            self._front.load(paths.s3_state)
         self._servers: list[wsgi.Server] = []
 
     def open(self, address: str, *, https: int, http: int) -> None:

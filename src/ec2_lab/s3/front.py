@@ -22,6 +22,8 @@ from pathlib import Path
 from typing import Any
 from xml.sax.saxutils import escape
 
+from moto.s3.models import s3_backends
+
 from ec2_lab.api import moto_state
 from ec2_lab.api.answers import Answer, Refused
 from ec2_lab.api.history import History
@@ -75,7 +77,11 @@ class Front:
     def save(self, file: Path) -> None:
         """Write buckets and keys, between two requests. The objects' content is in files already."""
         with self._lock:
-            moto_state.save(file)
+            moto_state.save(file, s3_backends.bucket_accounts)
+
+    def load(self, file: Path) -> None:
+        """Without the buckets' owners, CreateBucket would replace a bucket with an empty one."""
+        s3_backends.bucket_accounts.update(moto_state.load(file))
 
     def _suffered(self, access_key: str, began: float) -> Caller:
         """Wait, or fail, as the lab was told to; then say who calls."""

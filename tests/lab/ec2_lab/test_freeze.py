@@ -54,6 +54,8 @@ def fill(lab):
     client(lab, "s3").create_bucket(
         Bucket="kept", CreateBucketConfiguration={"LocationConstraint": ZONE[:-1]}
     )
+    client(lab, "s3").put_bucket_versioning(Bucket="kept", VersioningConfiguration={"Status": "Enabled"})
+    client(lab, "s3").put_object(Bucket="kept", Key="word", Body=b"an older version")
     client(lab, "dynamodb").create_table(
         TableName="kept",
         KeySchema=[{"AttributeName": "id", "KeyType": "HASH"}],
@@ -106,6 +108,10 @@ def test_two_copies_have_all_that_was_frozen_and_then_go_their_own_ways(frozen):
 
     assert one.hosts() == other.hosts() == hosts
     assert read(one) == {"first"}
+    s3 = client(one, "s3")
+    assert len(s3.list_object_versions(Bucket="kept")["Versions"]) == 2
+    with pytest.raises(s3.exceptions.BucketAlreadyOwnedByYou):
+        s3.create_bucket(Bucket="kept", CreateBucketConfiguration={"LocationConstraint": ZONE[:-1]})
     write(one, "later")
     one.call("frozen", "delete", NAME)
     assert (read(one), read(other), NAME in listed(one)) == ({"later"}, {"first"}, False)

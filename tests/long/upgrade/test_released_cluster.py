@@ -21,8 +21,7 @@ from rehearsal.recorder import Recorder
 from rehearsal.steps import TestRun, switchover
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_kept, assert_one_writer, assert_safe
-from tests.lab.labs import evidence
-from tests.runner.times import count_cpu_of, count_cpu_until_now
+from tests.lab.labs import evidence, removed_afterwards
 
 pytestmark = pytest.mark.long
 
@@ -33,9 +32,9 @@ SPEC = ClusterSpec(nodes=3, mode="quorum")
 class Checkout:
     """Of the release, with what it installs for itself."""
 
-    def __init__(self, place: Path, release: str) -> None:
+    def __init__(self, place: Path, release: str, lab: Lab) -> None:
         self.place = place
-        self.lab = Lab(f"released-{release}")
+        self.lab = lab
         packed = subprocess.run(["git", "archive", release], cwd=ROOT, stdout=subprocess.PIPE, check=True)
         subprocess.run(["tar", "-x", "-C", place], input=packed.stdout, check=True)
 
@@ -53,15 +52,10 @@ class Checkout:
 
 @pytest.fixture(params=RELEASES)
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Checkout]:
-    made = Checkout(tmp_path_factory.mktemp("released"), request.param)
-    made.lab.down()
-    count_cpu_of(made.lab.name)
-    try:
+    with removed_afterwards(f"released-{request.param}") as lab:
+        made = Checkout(tmp_path_factory.mktemp("released"), request.param, lab)
         made.run("cluster", "--nodes", str(SPEC.nodes), "--mode", SPEC.mode)
         yield made
-    finally:
-        count_cpu_until_now(made.lab.name)
-        made.lab.down()
 
 
 def test_a_released_cluster_is_upgraded_node_by_node_and_may_go_back(

@@ -45,5 +45,7 @@ def test_a_change_gives_another_name_if_the_build_reads_the_file(checkout, file,
     "change",
     [{"mode": "async"}, {"postgres": 15}, {"plain_ansible": True}, {"settings": {"work_mem": "8MB"}}],
 )
-def test_another_wish_gives_another_name(change):
+def test_another_wish_gives_another_name(change, monkeypatch):
+    monkeypatch.setenv("ANSIBLE_ACTION_PLUGINS", "as ./run sets it")
+
     assert frozen.name_of(replace(SPEC, **change)) != frozen.name_of(SPEC)

@@ -6,7 +6,7 @@ from tests.runner.features import ROOT
 from tests.runner.jobs import Job, Running
 
 CONFTEST = """
-from tests.conftest import pytest_runtest_logreport, pytest_runtest_makereport, pytest_sessionfinish
+from tests.conftest import *
 """
 BUSY = """
 import subprocess, sys
@@ -77,6 +77,14 @@ def test_what_failed_is_run_once_more_by_itself_and_what_was_unsafe_is_not(
     listed = ["test_case.py::test_other"] if fails and not status else []
     assert [record.test for record in report.second_tries(records)] == listed
     assert report.final(records)["test_case.py::test_other"].outcome == ("failed" if status else "passed")
+
+
+def test_a_test_process_that_dies_fails_the_job_and_is_counted(run):
+    job, records = run(CASE.format(fails=1, error="__import__('os')._exit(1)"), plans.pytest(workers=2))
+
+    assert job.status == 70
+    failed = [test for test, record in report.final(records).items() if record.outcome == "failed"]
+    assert failed == [f"test_case.py::test_other {times.DIED}"]
 
 
 def test_the_cpu_time_of_a_test_includes_the_programs_that_it_ran(run):
