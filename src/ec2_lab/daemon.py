@@ -25,7 +25,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from ec2_lab import control
+from ec2_lab import call_lock, control
 from ec2_lab.errors import CommandFailed
 from ec2_lab.model import API_ADDRESS, DYNAMODB_ADDRESS, METADATA_ADDRESS, LabPaths
 
@@ -162,7 +162,7 @@ def serve(paths: LabPaths, image_root: Path, debian: int, ready: Callable[[], No
         endpoint = _fresh_endpoint(local.getsockname()[1])
         api.front.rights.trust(endpoint.access_key_id)
         servers = Servers()
-        servers.add(api.wsgi, local)
+        servers.add(call_lock.around(paths, api.wsgi), local)
         for address in (API_ADDRESS, DYNAMODB_ADDRESS):
             servers.add(api.at(address), wires.listen("internet", address, API_PORT))
         servers.add(api.metadata, wires.listen("router", METADATA_ADDRESS, API_PORT))

@@ -26,6 +26,7 @@ Simulated:
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import math
 import threading
@@ -39,7 +40,7 @@ from ec2_lab.api import moto_cleanup, view
 from ec2_lab.api.calls import Call
 from ec2_lab.api.moto_patches import primary
 from ec2_lab.api.worker import Worker
-from ec2_lab.errors import CommandFailed
+from ec2_lab.errors import CommandFailed, LabError
 from ec2_lab.life import ENDING, Life, Stage
 from ec2_lab.model import Power
 from ec2_lab.ports import Machines, Wires
@@ -294,8 +295,14 @@ class Engine:
             self.notice_shutdowns()
             self.settled.wait_for(self.is_settled, GRACEFUL_STOP_S)
             running = [life for life in self.lives.values() if life.stage is Stage.RUNNING]
-        for job in [life.worker.submit(partial(self._shut_down_unnoticed, life)) for life in running]:
+        for job in [life.worker.submit(partial(self._shut_down_cleanly, life)) for life in running]:
             job.result()
+
+    def _shut_down_cleanly(self, life: Life) -> None:
+        """With a hung volume the shutdown would end in a power cut, and lose what is not synced."""
+        with contextlib.suppress(LabError):  # it has none mounted
+            self.machines.free_disk(life.instance_id)
+        self._shut_down_unnoticed(life)
 
     def _shut_down_unnoticed(self, life: Life) -> None:
         life.dark = True

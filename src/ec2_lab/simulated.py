@@ -93,8 +93,9 @@ other and to the route tables' other destinations, and sends the packets that pr
 
 A frozen region holds every disk, the API's state and history, S3's buckets, and the secrets that `./run`
 made for the cluster. It lies in `/var/lib/ec2-lab/frozen` and never changes. Memory is not saved: the hosts
-of a copy boot, and a cluster starts as after a shutdown of all its nodes. If the freeze fails, the lab's
-hosts are started again.
+of a copy boot, and a cluster starts as after a shutdown of all its nodes. A host that needs over 60 s
+to shut down loses its power. The controller's API calls wait during a freeze. If it fails, the hosts are
+started again; if it is killed they stay off, and it can be run again.
 
 A copy starts only with the build of the host image and the version of the lab and of moto that saved it.
 `./run cluster` and the tests also require unchanged roles, playbooks, plugins, inventory and agent. Their

@@ -59,6 +59,17 @@ def run(cluster: Cluster) -> Iterator[TestRun]:
         yield run
 
 
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Saves copies and idle time: files with labs of their own first, those that use up a copy last."""
+
+    def turn(item: pytest.Item) -> tuple[bool, bool]:
+        shares = "shared_copy" in getattr(item, "fixturenames", ())
+        return shares, item.get_closest_marker("changes_cluster") is not None
+
+    last = {item.path: turn(item) for item in sorted(items, key=turn)}  # a file's tests stay together
+    items.sort(key=lambda item: last[item.path])
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]

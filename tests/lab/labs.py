@@ -40,13 +40,14 @@ def fresh_lab(name: str, postgres: int = 0) -> Iterator[Lab]:
 @contextmanager
 def copy_of(spec: ClusterSpec, lab_name: str = LAB) -> Iterator[Cluster]:
     """A healthy cluster, removed afterwards. Only the first process that asks for `spec` builds it."""
-    name = _frozen(spec, lab_name)
+    name = built(spec, lab_name)
     with removed_afterwards(lab_name) as lab:
         frozen.thaw(Cluster(lab), spec, name)
         yield Cluster(lab)
 
 
-def _frozen(spec: ClusterSpec, lab_name: str) -> str:
+def built(spec: ClusterSpec, lab_name: str = LAB) -> str:
+    """The name of the frozen region with this cluster, and with a first backup if it is backed up."""
     name = frozen.name_of(spec)
     LOGS.mkdir(parents=True, exist_ok=True)
     with (LOGS / f"{name}.lock").open("w") as lock:

@@ -7,6 +7,7 @@ a lost write end pytest with a status of their own (tests/conftest.py) and get n
 
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
 import subprocess
@@ -81,6 +82,8 @@ class Running:
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                process_group=0,
+                start_new_session=True,
             )
+        with contextlib.suppress(OSError):  # where the kernel groups by session, only this nice counts
+            Path(f"/proc/{self._process.pid}/autogroup").write_text(str(self.job.nice))
         return self._process.wait()

@@ -12,7 +12,7 @@ MOLECULE = ("molecule", "--base-config", ".config/molecule/config.yml")
 BUILD = "tests/lab/provisioning/test_build.py"
 # These run Ansible against the lab's API: too slow for `quick`.
 ROLE_UNITS = "tests/unit/roles"
-COMPUTES = 10  # nice
+COMPUTES, HAS_TIMEOUTS = 5, -5  # nice
 # What pytest selects where a part is given arguments.
 SELECTIONS = {"quick": "not lab and not long", "lab": "lab", "long": "long", "": "not long"}
 
@@ -36,21 +36,21 @@ def simulation(*paths: str) -> Job:
 
 
 def quick() -> list[Job]:
-    units = Job("units", (pytest("tests/unit", f"--ignore={ROLE_UNITS}", workers=3),))
+    units = Job("units", (pytest("tests/unit", f"--ignore={ROLE_UNITS}", workers=3),), COMPUTES)
     return [lint(), units, simulation("tests/sim", "tests/model")]
 
 
 def role_units() -> Job:
-    return Job("role-units", (pytest(ROLE_UNITS),), COMPUTES)
+    return Job("role-units", (pytest(ROLE_UNITS, workers=2),), COMPUTES)
 
 
 def contracts(*words: str) -> Job:
-    return Job("contracts", (pytest(*words, workers=2),))
+    return Job("contracts", (pytest(*words, workers=2),), HAS_TIMEOUTS)
 
 
-def hosts(*words: str) -> Job:
+def hosts(*words: str, workers: int = 3) -> Job:
     """The cluster is built first and once: if that fails, no other test tries again."""
-    return Job("hosts", (pytest(BUILD), pytest(*words, f"--ignore={BUILD}", workers=3)))
+    return Job("hosts", (pytest(BUILD), pytest(*words, f"--ignore={BUILD}", workers=workers)))
 
 
 def molecule(scenarios: Iterable[str]) -> Job:
@@ -60,8 +60,8 @@ def molecule(scenarios: Iterable[str]) -> Job:
 
 
 def ci() -> list[Job]:
-    on_hosts = hosts("tests/lab", "-m", "smoke")
-    return [on_hosts, contracts("tests/contract"), *quick(), role_units(), molecule(["cluster_secrets"])]
+    """Two copies keep two processors busy; a third would only cost what its idle agents take."""
+    return [hosts("tests/lab", "-m", "smoke", workers=2), contracts("tests/contract"), *quick(), role_units()]
 
 
 def lab() -> list[Job]:

@@ -93,7 +93,8 @@ class ApiServer:
                     f"instances of lab {paths.name} were started or stopped during the freeze",
                     hint="wait until the playbook or program that calls the API has ended, then freeze again",
                 )
-            moto_state.save(paths.api_state, (self.front.quotas, paths.api_history.read_text()))
+            own = (self.front.quotas, self.front.tokens, paths.api_history.read_text())
+            moto_state.save(paths.api_state, own)
 
     def close(self) -> None:
         self.front.history.close()
@@ -108,14 +109,14 @@ def build(
     """
     moto_patches.apply()
     if paths.api_state.exists():
-        quotas, earlier_calls = moto_state.load(paths.api_state)
+        quotas, tokens, earlier_calls = moto_state.load(paths.api_state)
     else:
         seed.fresh_region(debian)
-        quotas, earlier_calls = Quotas(), ""
+        quotas, tokens, earlier_calls = Quotas(), {}, ""
     engine = Engine(seed.ec2(), wires, machines, threading.RLock())
     history = History(paths.api_history, earlier_calls)
     identities = Identities(engine)
-    front = ApiFrontend(engine, history, identities, objects, quotas=quotas)
+    front = ApiFrontend(engine, history, identities, objects, quotas=quotas, tokens=tokens)
     return ApiServer(
         wsgi=front,
         metadata=metadata_app(identities),
@@ -139,7 +140,7 @@ class ApiFrontend:
     throttle: Throttle = field(default_factory=Throttle)
     quotas: Quotas = field(default_factory=Quotas)
     _past: stale_reads.Past = field(default_factory=stale_reads.Past)
-    _tokens: dict[str, tuple[str, Answer]] = field(default_factory=dict)
+    tokens: dict[str, tuple[str, Answer]] = field(default_factory=dict)
     _moto: Any = None
     store_lock: threading.Lock = field(default_factory=threading.Lock)
 
@@ -266,7 +267,7 @@ class ApiFrontend:
             return answer, []
         waits = self.engine.follow(call, self.faults.hits(faults.SLOW_STOPS, call))
         if call.action == "RunInstances" and (token := call.params.get("ClientToken")):
-            self._tokens[token] = (_fingerprint(call), answer)
+            self.tokens[token] = (_fingerprint(call), answer)
         return answer, waits
 
     def _change_later(self, call: Call, environ: dict[str, Any], late_s: float) -> Answer:
@@ -310,9 +311,9 @@ class ApiFrontend:
 
     def _remembered(self, call: Call) -> Answer | None:
         token = call.params.get("ClientToken", "")
-        if call.action != "RunInstances" or token not in self._tokens or call.flag("DryRun"):
+        if call.action != "RunInstances" or token not in self.tokens or call.flag("DryRun"):
             return None
-        fingerprint, answer = self._tokens[token]
+        fingerprint, answer = self.tokens[token]
         if fingerprint != _fingerprint(call):
             raise Refused(
                 "IdempotentParameterMismatch",

@@ -64,13 +64,14 @@ def up_from(paths: LabPaths, name: str, say: Say) -> None:
 
 def freeze(paths: LabPaths, name: str, say: Say) -> None:
     """Shut the hosts down, save the region under `name`, and remove the lab. A failure leaves it running."""
-    from ec2_lab import control
+    from ec2_lab import call_lock, control
 
     preflight.check()
     regions = FrozenRegions(paths.frozen)
-    with _alone(paths) as lock:
+    with _alone(paths) as lock, contextlib.ExitStack() as until_removed:
         about = control.call(paths, "/status")
         regions.refuse_existing(name)
+        until_removed.enter_context(call_lock.exclusive(paths))
         running = [host["id"] for host in control.call(paths, "/hosts") if host["state"] != "off"]
         try:
             say(f"shutting down {len(running)} hosts")

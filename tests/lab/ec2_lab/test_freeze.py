@@ -3,9 +3,10 @@
 import json
 import os
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 import pytest
+from botocore.exceptions import BotoCoreError, ClientError
 
 from ec2_lab.hosts.machines import device_node
 from rehearsal.aws import client
@@ -24,6 +25,7 @@ SOON_S = 120
 
 def launch(lab, subnet, name):
     client(lab).run_instances(
+        ClientToken=name,
         ImageId="ami-0d1ab0debaa000013",
         MinCount=1,
         MaxCount=1,
@@ -146,3 +148,29 @@ def test_a_freeze_that_cannot_copy_the_disks_leaves_the_lab_running_and_no_regio
 
     assert f"{NAME}-full" not in listed(one)
     assert (one.hosts(), read(one)) == (hosts, {"first"})
+
+
+def test_a_copy_can_be_frozen_again_with_a_hung_volume_while_the_controller_writes(frozen):
+    one, _, hosts = frozen
+    one.call("up", "--from", NAME)
+    one.call("frozen", "delete", NAME)
+    device, s3 = data_device(one, "db1"), client(one, "s3")
+    one.execute("db1", "sh", "-c", f"mkfs.ext4 -qF {device} && mount {device} /mnt && echo late >/root/late")
+    one.fault("disk-hang", "db1")
+
+    def overwrite():
+        with suppress(BotoCoreError, ClientError):  # until the lab is gone
+            for _ in range(100_000):
+                s3.put_object(Bucket="busy", Key="word", Body=b"whole")
+
+    s3.create_bucket(Bucket="busy", CreateBucketConfiguration={"LocationConstraint": ZONE[:-1]})
+    with ThreadPoolExecutor(1) as controller:
+        controller.submit(overwrite)
+        wait_for("an object", lambda: s3.list_objects_v2(Bucket="busy")["KeyCount"], SOON_S)
+        one.call("freeze", NAME)
+
+    one.call("up", "--from", NAME)
+    assert client(one, "s3").get_object(Bucket="busy", Key="word")["Body"].read() == b"whole"
+    assert one.execute("db1", "cat", "/root/late") == "late\n"
+    launch(one, client(one).describe_subnets()["Subnets"][0]["SubnetId"], "db1")
+    assert one.hosts() == hosts, "its client token is known, so nothing was launched"

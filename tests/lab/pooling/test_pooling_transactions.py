@@ -82,7 +82,6 @@ def served_during(cluster: Cluster, clients: int, *events: Callable[[Cluster], N
     return found
 
 
-@pytest.mark.smoke
 def test_a_switchover_lets_the_clients_wait(pooled: Cluster) -> None:
     found = served_during(pooled, CLIENTS, *[switch_over] * SWITCHOVERS)
 

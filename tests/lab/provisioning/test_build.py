@@ -2,17 +2,12 @@
 
 import pytest
 
-from tests.lab.backups import backups
-from tests.lab.conftest import SPEC
+from rehearsal import frozen
+from tests.lab.conftest import BUILT
+from tests.lab.labs import built
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.smoke]
 
 
-@pytest.mark.smoke
-def test_a_new_cluster_is_healthy_and_serves_writers_readers_and_pooled_clients(cluster):
-    status = cluster.wait_until_whole(SPEC.nodes)
-
-    assert status["mode"] == "quorum"
-    assert backups(cluster, status["holder"], "status")["last_backup"]
-    for service in ("writer", "reader", "pool"):
-        assert cluster.lab.execute(cluster.app, "psql", f"service={service}", "-XAtc", "select 1") == "1\n"
+def test_plain_ansible_builds_a_healthy_cluster_that_can_be_frozen():
+    assert frozen.is_usable(built(BUILT))

@@ -15,13 +15,14 @@ from tests.lab.labs import written_to
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.smoke
-def test_a_second_run_of_the_playbooks_changes_nothing_after_a_failover_either(
-    cluster: Cluster, tmp_path: Path
+@pytest.mark.parametrize("after_a_failover", [pytest.param(False, marks=pytest.mark.smoke), True])
+def test_a_second_run_of_the_playbooks_changes_nothing(
+    cluster: Cluster, tmp_path: Path, after_a_failover: bool
 ) -> None:
     log = tmp_path / "second.log"
-    with written_to(cluster, SPEC) as run:
-        assert_safe(power_loss(run))
+    if after_a_failover:
+        with written_to(cluster, SPEC) as run:
+            assert_safe(power_loss(run))
     cluster.wait_until_whole(SPEC.nodes)
     before = cluster.primary()
 

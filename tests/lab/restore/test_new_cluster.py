@@ -11,7 +11,7 @@ from .test_in_place import rows, target_time, write
 
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
-NEW = ClusterSpec(nodes=1, stack="agents")
+NEW = ClusterSpec(nodes=1, pooler="pgbouncer")  # so that the smoke tests also reach the other pooler
 
 
 @pytest.mark.smoke
@@ -31,3 +31,4 @@ def test_a_new_cluster_has_the_rows_of_the_target_time_and_no_later_ones(cluster
 
     assert new.wait_until_whole(NEW.nodes)["cluster"] == "copy"
     assert rows(new, "db1") == ["1 kept"]
+    assert cluster.lab.execute(new.app, "psql", "service=pool", "-XAtc", "select 1") == "1\n"

@@ -23,7 +23,7 @@ from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_kept, assert_one_writer, assert_safe
 from tests.lab.labs import evidence, removed_afterwards
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
 RELEASES = ("a42a8e5", "24e36fc")
 SPEC = ClusterSpec(nodes=3, mode="quorum")

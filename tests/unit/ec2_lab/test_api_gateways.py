@@ -2,17 +2,29 @@
 
 from __future__ import annotations
 
+import math
 from typing import Any
 
 import pytest
 from botocore.exceptions import ClientError
-from tests.unit.ec2_lab.api_fakes import until
 from tests.unit.ec2_lab.api_lab import Lab
 
+from ec2_lab.api import moto_gateways
 from ec2_lab.model import API_ADDRESS
 
 EVERYWHERE = "0.0.0.0/0"
 EC2 = "com.amazonaws.eu-central-1.ec2"
+
+
+@pytest.fixture(autouse=True)
+def held(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A gateway is `pending` or `deleting` until the test asks for `settled`, however slow the machine is."""
+    monkeypatch.setattr(moto_gateways, "CHANGING_S", math.inf)
+
+
+def settled(lab: Lab, gateway_id: str) -> str:
+    moto_gateways.CHANGING_S = 0.0
+    return state(lab, gateway_id)
 
 
 def gateway(lab: Lab) -> dict[str, Any]:
@@ -43,7 +55,7 @@ def test_a_nat_gateway_holds_address_subnet_and_internet_gateway_until_it_is_gon
     ec2.attach_internet_gateway(InternetGatewayId=way_out, VpcId=lab.vpc)
     made = gateway(lab)
     address = made["NatGatewayAddresses"][0]
-    until(lambda: state(lab, made["NatGatewayId"]) == "available")
+    assert settled(lab, made["NatGatewayId"]) == "available"
     ec2.create_route(
         RouteTableId=lab.table, DestinationCidrBlock=EVERYWHERE, NatGatewayId=made["NatGatewayId"]
     )
@@ -51,6 +63,7 @@ def test_a_nat_gateway_holds_address_subnet_and_internet_gateway_until_it_is_gon
 
     by_tag = {"Filter": [{"Name": "tag:team", "Values": ["b"]}]}
     assert ec2.describe_nat_gateways(**by_tag)["NatGateways"] == []
+    moto_gateways.CHANGING_S = math.inf
     ec2.delete_nat_gateway(NatGatewayId=made["NatGatewayId"])
 
     assert state(lab, made["NatGatewayId"]) == "deleting"
@@ -60,7 +73,7 @@ def test_a_nat_gateway_holds_address_subnet_and_internet_gateway_until_it_is_gon
         "DependencyViolation"
     )
     assert refused(ec2.delete_subnet, SubnetId=lab.subnet) == "DependencyViolation"
-    until(lambda: state(lab, made["NatGatewayId"]) == "deleted")
+    assert settled(lab, made["NatGatewayId"]) == "deleted"
     ec2.release_address(AllocationId=address["AllocationId"])
     ec2.detach_internet_gateway(InternetGatewayId=way_out, VpcId=lab.vpc)
 
@@ -68,7 +81,7 @@ def test_a_nat_gateway_holds_address_subnet_and_internet_gateway_until_it_is_gon
 def test_a_nat_gateway_without_an_internet_gateway_fails_after_it_was_made(lab: Lab) -> None:
     made = gateway(lab)["NatGatewayId"]
 
-    until(lambda: state(lab, made) == "failed")
+    assert settled(lab, made) == "failed"
 
     (found,) = lab.client("ec2").describe_nat_gateways(NatGatewayIds=[made])["NatGateways"]
     assert found["FailureCode"] == "Gateway.NotAttached"
