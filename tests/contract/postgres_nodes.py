@@ -52,6 +52,17 @@ def cgroup_name(node: str) -> str:
     return f"contract-{os.getpid()}-{node}"
 
 
+def _names_a_zombie(pid_file: Path) -> bool:
+    """PostgreSQL takes one for a running server. systemd reaps at once, this machine's init may not."""
+    with contextlib.suppress(OSError, IndexError, ValueError):
+        pid = int(pid_file.read_text().splitlines()[0])
+        if Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z":
+            with contextlib.suppress(ChildProcessError):
+                os.waitpid(pid, os.WNOHANG)
+            return True
+    return False
+
+
 class CgroupUnit:
     """A unit as systemd would hold it: a condition, a cgroup, a process that says when it is ready."""
 
@@ -70,6 +81,8 @@ class CgroupUnit:
     def start(self, timeout_s: float) -> None:
         if not self._plan.may_start.exists():
             raise PostgresFailed("condition failed", hint="the agent did not allow it")
+        pid_file = self._plan.data_dir / "postmaster.pid"
+        until(lambda: not _names_a_zombie(pid_file))
         become = f"exec setpriv --reuid={USER} --regid={USER} --init-groups"
         server = f"{self._plan.program('postgres')} -D {self._plan.data_dir}"
         enter = f"echo $$ > {self._cgroup}/cgroup.procs"
@@ -84,7 +97,6 @@ class CgroupUnit:
                 start_new_session=True,
                 env={"PATH": os.environ["PATH"], "HOME": "/var/lib/postgresql"},
             )
-        pid_file = self._plan.data_dir / "postmaster.pid"
         for left in looks(min(timeout_s, READY_S)):
             with contextlib.suppress(OSError, IndexError):
                 lines = pid_file.read_text().splitlines()
