@@ -13,13 +13,14 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 from dataclasses import dataclass
 from pathlib import Path
 
 from . import times
 
 TESTS_FAILED = 1  # pytest's status
+NICE = 5  # of a job that only computes
+_computing = threading.Semaphore(os.cpu_count() or 1)
 PYTEST = (sys.executable, "-m", "pytest")
 
 
@@ -33,7 +34,7 @@ class Step:
 class Job:
     name: str
     steps: tuple[Step, ...]
-    nice: int = 0  # jobs that only compute leave the processors to those that have timeouts
+    computes: bool = False  # such jobs leave the processors to those that build hosts or have timeouts
 
 
 class Running:
@@ -41,7 +42,7 @@ class Running:
 
     def __init__(self, job: Job, logs: Path, cwd: Path) -> None:
         self.job, self.log = job, logs / f"{job.name}.log"
-        self.status, self.wall_s = 1, 0.0
+        self.status = 1
         self._logs, self._cwd = logs, cwd
         self._process: subprocess.Popen[bytes] | None = None
         self._interrupted = False
@@ -56,9 +57,8 @@ class Running:
             os.killpg(self._process.pid, signal.SIGINT)
 
     def _run(self) -> None:
-        began = time.monotonic()
-        self.status = next((status for step in self.job.steps if (status := self._step(step))), 0)
-        self.wall_s = time.monotonic() - began
+        with _computing if self.job.computes else contextlib.nullcontext():
+            self.status = next((status for step in self.job.steps if (status := self._step(step))), 0)
 
     def _step(self, step: Step) -> int:
         if not step.second_try:
@@ -72,11 +72,12 @@ class Running:
     def _call(self, command: tuple[str, ...], attempt: int = 1) -> int:
         if self._interrupted:
             return 128 + signal.SIGINT
+        nice = str(NICE if self.job.computes else 0)
         recorded = {times.FILE: str(self._logs / "times.jsonl"), times.ATTEMPT: str(attempt)}
         with self.log.open("a") as log:
             print("$", *command, file=log, flush=True)
             self._process = subprocess.Popen(
-                ("nice", "-n", str(self.job.nice), *command),
+                ("nice", "-n", nice, *command),
                 cwd=self._cwd,
                 env=os.environ | recorded,
                 stdin=subprocess.DEVNULL,
@@ -85,5 +86,5 @@ class Running:
                 start_new_session=True,
             )
         with contextlib.suppress(OSError):  # where the kernel groups by session, only this nice counts
-            Path(f"/proc/{self._process.pid}/autogroup").write_text(str(self.job.nice))
+            Path(f"/proc/{self._process.pid}/autogroup").write_text(nice)
         return self._process.wait()

@@ -12,7 +12,6 @@ MOLECULE = ("molecule", "--base-config", ".config/molecule/config.yml")
 BUILD = "tests/lab/provisioning/test_build.py"
 # These run Ansible against the lab's API: too slow for `quick`.
 ROLE_UNITS = "tests/unit/roles"
-COMPUTES, HAS_TIMEOUTS = 5, -5  # nice
 # What pytest selects where a part is given arguments.
 SELECTIONS = {"quick": "not lab and not long", "lab": "lab", "long": "long", "": "not long"}
 
@@ -27,25 +26,27 @@ def lint() -> Job:
     commands = ("ruff check .", "ruff format --check .", "mypy", "lint-imports", "yamllint --strict .")
     # Without machines there is no inventory to ask: the controller alone is enough to check playbooks.
     playbooks = "env ANSIBLE_INVENTORY=inventory/lab/controller.yml ansible-lint --offline"
-    return Job("lint", tuple(Step(tuple(command.split())) for command in (*commands, playbooks)), COMPUTES)
+    return Job(
+        "lint", tuple(Step(tuple(command.split())) for command in (*commands, playbooks)), computes=True
+    )
 
 
 def simulation(*paths: str) -> Job:
     """No second try: the same seed fails again."""
-    return Job("simulation", (pytest(*paths, second_try=False),), COMPUTES)
+    return Job("simulation", (pytest(*paths, second_try=False),), computes=True)
 
 
 def quick() -> list[Job]:
-    units = Job("units", (pytest("tests/unit", f"--ignore={ROLE_UNITS}", workers=3),), COMPUTES)
-    return [lint(), units, simulation("tests/sim", "tests/model")]
+    units = Job("units", (pytest("tests/unit", f"--ignore={ROLE_UNITS}", workers=3),), computes=True)
+    return [units, lint(), simulation("tests/sim", "tests/model")]
 
 
 def role_units() -> Job:
-    return Job("role-units", (pytest(ROLE_UNITS, workers=2),), COMPUTES)
+    return Job("role-units", (pytest(ROLE_UNITS, workers=2),), computes=True)
 
 
 def contracts(*words: str) -> Job:
-    return Job("contracts", (pytest(*words, workers=2),), HAS_TIMEOUTS)
+    return Job("contracts", (pytest(*words, workers=2),))
 
 
 def hosts(*words: str, workers: int = 3) -> Job:
