@@ -1,7 +1,7 @@
 """One cgroup per host: its power switch (kill), its pause button (freeze), the list of all it runs.
 
-Only the unified hierarchy is used. Machines with systemd's hybrid layout have it under
-/sys/fs/cgroup/unified, pure ones at /sys/fs/cgroup.
+These are in the unified hierarchy. Machines with systemd's hybrid layout have it under
+/sys/fs/cgroup/unified, pure ones at /sys/fs/cgroup. Only `scheduling_group` uses an older one.
 """
 
 from __future__ import annotations
@@ -17,6 +17,10 @@ from pathlib import Path
 from ec2_lab.errors import CommandFailed, MachineMissing
 from ec2_lab.model import LabPaths
 
+CPU_V1 = Path("/sys/fs/cgroup/cpu")
+CPU_SHARES = 8 * 1024  # on EC2 the hosts have processors of their own, whatever the controller does
+RT_RUNTIME_US = 200_000  # a second; without any, the kernel refuses real-time priority in the group
+
 
 @functools.cache
 def unified() -> Path:
@@ -30,6 +34,25 @@ def unified() -> Path:
 
 def lab_cgroup(paths: LabPaths) -> Path:
     return unified() / "ec2-lab" / paths.name
+
+
+def scheduling_group() -> Path | None:
+    """The CPU cgroup that the hosts of all labs share on a hybrid layout; None where there can be none.
+
+    Outside of one, the kernel gives each session an equal share (autogroup) and so ignores a unit's `Nice=`:
+    beside a playbook, an agent then restarts more slowly than its lease lasts.
+    """
+    group = CPU_V1 / "ec2-lab"
+    if not (CPU_V1 / "cpu.shares").exists():
+        return None
+    try:
+        group.mkdir(exist_ok=True)
+        (group / "cpu.shares").write_text(str(CPU_SHARES))
+        if (group / "cpu.rt_runtime_us").exists():
+            (group / "cpu.rt_runtime_us").write_text(str(RT_RUNTIME_US))
+    except OSError:
+        return None
+    return group
 
 
 class HostCgroup:

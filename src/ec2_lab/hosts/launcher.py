@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ec2_lab.errors import CommandFailed, MachineMissing
-from ec2_lab.hosts.cgroups import HostCgroup, wait_until_dead
+from ec2_lab.hosts.cgroups import HostCgroup, scheduling_group, wait_until_dead
 from ec2_lab.model import LabPaths
 
 LAUNCH = Path(__file__).with_name("launch.sh")
@@ -91,7 +91,8 @@ def launch(plan: Launch) -> int:
 
 def _argv(plan: Launch) -> list[str]:
     argv = ["unshare", "--mount", "--propagation", "slave", "/bin/sh", str(LAUNCH)]
-    argv += [str(plan.cgroup.path), str(plan.root_loop), str(plan.folder), plan.lower]
+    argv += [str(plan.cgroup.path), str(scheduling_group() or "")]
+    argv += [str(plan.root_loop), str(plan.folder), plan.lower]
     argv += ["systemd-nspawn", "--quiet", "--boot", f"--directory={plan.folder / 'root'}"]
     argv += [f"--machine={plan.machine}", f"--network-namespace-path=/run/netns/{plan.netns}"]
     argv += ["--register=no", "--keep-unit", "--resolv-conf=off", "--timezone=off", "--link-journal=no"]

@@ -145,6 +145,10 @@ def test_sshd_answers_soon_after_the_boot_began(host: Hosts) -> None:
     print(f"sshd answered {time.monotonic() - began:.2f} s after the boot began")
 
 
+def test_a_unit_in_a_host_can_have_real_time_priority(host: Hosts) -> None:
+    assert shell("systemd-run --wait --quiet chrt --fifo 1 true") == 0
+
+
 def test_a_command_in_a_host_gives_its_own_exit_status(host: Hosts) -> None:
     assert shell("exit 7") == 7
     assert shell("kill -TERM $$") == 128 + 15
