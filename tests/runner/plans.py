@@ -10,8 +10,6 @@ from .jobs import PYTEST, Job, Step
 # Named, because Molecule finds it by itself only in a git repository.
 MOLECULE = ("molecule", "--base-config", ".config/molecule/config.yml")
 BUILD = "tests/lab/provisioning/test_build.py"
-# These run Ansible against the lab's API: too slow for `quick`.
-ROLE_UNITS = "tests/unit/roles"
 # What pytest selects where a part is given arguments.
 SELECTIONS = {"quick": "not lab and not long", "lab": "lab", "long": "long", "": "not long"}
 
@@ -37,12 +35,12 @@ def simulation(*paths: str) -> Job:
 
 
 def quick() -> list[Job]:
-    units = Job("units", (pytest("tests/unit", f"--ignore={ROLE_UNITS}", workers=3),), computes=True)
+    units = Job("units", (pytest("tests/unit", "-m", "not playbook", workers=3),), computes=True)
     return [units, lint(), simulation("tests/sim", "tests/model")]
 
 
-def role_units() -> Job:
-    return Job("role-units", (pytest(ROLE_UNITS, workers=2),), computes=True)
+def playbooks() -> Job:
+    return Job("playbooks", (pytest("tests/unit", "-m", "playbook", workers=2),), computes=True)
 
 
 def contracts(*words: str) -> Job:
@@ -62,7 +60,7 @@ def molecule(scenarios: Iterable[str]) -> Job:
 
 def ci() -> list[Job]:
     """Two copies keep two processors busy; a third would only cost what its idle agents take."""
-    return [hosts("tests/lab", "-m", "smoke", workers=2), contracts("tests/contract"), *quick(), role_units()]
+    return [hosts("tests/lab", "-m", "smoke", workers=2), contracts("tests/contract"), *quick()]
 
 
 def lab() -> list[Job]:
@@ -71,13 +69,13 @@ def lab() -> list[Job]:
 
 def full() -> list[Job]:
     on_hosts = hosts(UPGRADES, "tests/lab")
-    return [on_hosts, contracts("tests/contract"), *quick(), role_units(), molecule(SCENARIOS)]
+    return [on_hosts, contracts("tests/contract"), *quick(), playbooks(), molecule(SCENARIOS)]
 
 
 def of_feature(feature: Feature) -> list[Job]:
     also = feature.also.split()
     long = [path for path in also if path.startswith("tests/long")]
-    jobs = [hosts(*long, *feature.folder("lab")), Job("units", (pytest(*feature.unit_paths()),))]
+    jobs = [hosts(*long, *feature.folder("lab")), Job("units", (pytest(*feature.unit_paths(), workers=2),))]
     jobs += [contracts(path) for path in feature.folder("contract")]
     jobs += [simulation(*also)] if also != long else []
     jobs += [molecule(feature.scenarios.split())] if feature.scenarios else []

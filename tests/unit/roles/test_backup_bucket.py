@@ -15,6 +15,8 @@ from tests.unit.ec2_lab.test_api_rights import Node, allow, deny
 from tests.unit.roles.region import ROOT, Region
 from tests.unit.roles.test_preflight_account import Controller
 
+pytestmark = pytest.mark.playbook
+
 BUCKET = "primacy-primacy-123456789012-eu-central-1"
 BACKED_UP = {"primacy_backup": True}
 

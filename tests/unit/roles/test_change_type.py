@@ -14,6 +14,8 @@ from ec2_lab.api import rules
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
 
+pytestmark = pytest.mark.playbook
+
 
 def change(region: Region, instance: str, wanted: str) -> None:
     region.play(

@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.playbook
+
 ROLE = Path(__file__).parents[3] / "roles/teardown"
 PLAY = f"""
 - hosts: all

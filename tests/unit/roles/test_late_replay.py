@@ -11,6 +11,8 @@ from typing import Any
 
 import pytest
 
+pytestmark = pytest.mark.playbook
+
 ROOT = Path(__file__).parents[3]
 PLAY = """
 - hosts: localhost

@@ -12,6 +12,8 @@ from tests.unit.ec2_lab.api_lab import VIP
 from tests.unit.roles.named_vpc import EVERYWHERE, ZONES, Before
 from tests.unit.roles.region import PlayFailed, Region, empty_region
 
+pytestmark = pytest.mark.playbook
+
 
 @pytest.fixture
 def region(tmp_path: Path) -> Iterator[Region]:

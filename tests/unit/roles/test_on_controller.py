@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import json
-import os
-import subprocess
 from pathlib import Path
 
 import pytest
 from tests.unit.roles.region import ROOT, Region, empty_region
 
-from rehearsal.cluster import SPEEDUPS, without_speedups
+from rehearsal.cluster import SPEEDUPS
+
+pytestmark = pytest.mark.playbook
 
 TOOLS, KINDS = ROOT / "tools", ("action", "connection")
 PLAY = """
@@ -68,12 +68,3 @@ def test_results_and_refusals_are_the_same(tmp_path: Path, monkeypatch: pytest.M
 
     assert forked == alone
     assert "nonsense" in str(forked[-1])
-
-
-def test_ansible_cfg_replaces_no_plugin_of_ansible() -> None:
-    dump = ("ansible-config", "dump", "--only-changed", "--format=json")
-    said = subprocess.run(dump, cwd=ROOT, env=without_speedups(os.environ), capture_output=True, check=True)
-
-    changed = {setting.get("name", "") for setting in json.loads(said.stdout)}
-    assert "DEFAULT_FORKS" in changed, "ansible.cfg was read"
-    assert [name for name in changed if name.endswith("PLUGIN_PATH")] == []

@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.playbook
+
 ROOT = Path(__file__).parents[3]
 MODULES = 6
 PLAY = """

@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.playbook
+
 ROOT = Path(__file__).parents[3]
 PAGE = ROOT / "docs/pgpool-rds.md"
 

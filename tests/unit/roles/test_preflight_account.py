@@ -18,6 +18,8 @@ import pytest
 from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 from tests.unit.ec2_lab.test_api_rights import Node, allow, deny, refusal
 
+pytestmark = pytest.mark.playbook
+
 PROGRAM = Path(__file__).parents[3] / "roles/preflight/files/account"
 TUNNEL = '-o ProxyCommand="aws ec2-instance-connect open-tunnel --instance-id i-0"'
 QUOTA = "L-1216C47A"

@@ -14,6 +14,8 @@ from tests.unit.ec2_lab.api_lab import VIP, fresh_lab
 from tests.unit.roles.named_vpc import EVERYWHERE, ZONES, Before
 from tests.unit.roles.test_preflight_account import Controller
 
+pytestmark = pytest.mark.playbook
+
 
 class Fitting(Before):
     """With what preflight is asked about it."""

@@ -5,7 +5,10 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import pytest
 from tests.unit.roles.region import empty_region
+
+pytestmark = pytest.mark.playbook
 
 
 def test_a_policy_that_was_changed_stays(tmp_path: Path) -> None:

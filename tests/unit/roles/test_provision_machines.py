@@ -10,6 +10,8 @@ import pytest
 from tests.unit.ec2_lab.api_fakes import until
 from tests.unit.roles.region import Region, empty_region
 
+pytestmark = pytest.mark.playbook
+
 DB = {"name": "db1", "role": "db", "az": "eu-central-1a"}
 NAT = {"name": "nat-a", "role": "nat", "az": "eu-central-1a"}
 TYPES = {"db": "t3.medium", "nat": "t3.nano", "app": "t3.small"}

@@ -9,6 +9,8 @@ from typing import Any
 import pytest
 from tests.unit.roles.region import Region, empty_region
 
+pytestmark = pytest.mark.playbook
+
 ZONES = ["eu-central-1a", "eu-central-1b"]
 ISOLATE = {"method": "isolate"}
 

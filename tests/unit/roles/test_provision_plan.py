@@ -9,6 +9,10 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import pytest
+
+pytestmark = pytest.mark.playbook
+
 ROLES = Path(__file__).parents[3] / "roles"
 PLAY = """
 - hosts: localhost

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from tests.unit.roles.region import empty_region
+
+pytestmark = pytest.mark.playbook
 
 
 def test_a_vpc_goes_although_a_node_was_cut_off_in_it(tmp_path: Path) -> None:

@@ -15,6 +15,8 @@ from tests.unit.roles.region import ROOT, PlayFailed, Region, empty_region
 
 from ec2_lab.api import rules
 
+pytestmark = pytest.mark.playbook
+
 PLAYBOOK = ROOT / "playbooks/verify_account.yml"
 PROGRAM = ROOT / "playbooks/files/verify_account"
 WHERE = {"primacy_region": "eu-central-1", "primacy_azs": ["eu-central-1a"]}

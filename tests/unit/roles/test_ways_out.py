@@ -5,9 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 from tests.unit.roles.region import Region, empty_region
 
 from ec2_lab.model import API_ADDRESS
+
+pytestmark = pytest.mark.playbook
 
 ZONES = ["eu-central-1a", "eu-central-1b"]
 # Nodes in the first zone alone; the second one goes out through it.
