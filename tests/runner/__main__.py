@@ -65,10 +65,10 @@ def only_pytest(part: str, words: list[str]) -> NoReturn:
 def run(jobs: list[Job]) -> int:
     began = time.monotonic()
     print(f"running {', '.join(job.name for job in jobs)}; logs and times.jsonl: {LOGS}", flush=True)
-    running: list[Running] = []
+    running = [Running(job, LOGS, ROOT) for job in jobs]
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):  # first: jobs inherit what is ignored
         signal.signal(number, lambda *_: [one.interrupt() for one in running])
-    running += [Running(job, LOGS, ROOT) for job in jobs]
+    Running.start(running)
     follow(running, began)
     remove_labs(running)
     records = times.read(TIMES)
@@ -101,13 +101,13 @@ def follow(running: list[Running], began: float) -> None:
         print(f"{report.minutes(time.monotonic() - began):>6}  {words}", flush=True)
 
     while left:
-        left[0].thread.join(2)
+        left[0].ended.wait(2)
         records = times.read(TIMES)
         for record in records[seen:]:
             if record.outcome == "failed":
                 say(f"failed, try {record.attempt}: {record.test}")
         seen = len(records)
-        for one in [one for one in left if not one.thread.is_alive()]:
+        for one in [one for one in left if one.ended.is_set()]:
             left.remove(one)
             say(f"{one.job.name} {'FAILED' if one.status else 'passed'}")
         if left and time.monotonic() - said_at >= PROGRESS_EVERY_S:

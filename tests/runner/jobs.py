@@ -28,6 +28,7 @@ PYTEST = (sys.executable, "-m", "pytest")
 class Step:
     command: tuple[str, ...]
     second_try: bool = False  # only for pytest
+    alone: bool = False  # begins when all other jobs have ended; for one job of a run at most
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,8 +48,15 @@ class Running:
         self._process: subprocess.Popen[bytes] | None = None
         self._interrupted = False
         self.log.write_text("")
-        self.thread = threading.Thread(target=self._run)
-        self.thread.start()
+        self.ended = threading.Event()
+        self._others: list[Running] = []
+
+    @staticmethod
+    def start(jobs: list[Running]) -> None:
+        for job in jobs:
+            job._others = [other for other in jobs if other is not job]
+        for job in jobs:
+            threading.Thread(target=job._run).start()
 
     def interrupt(self) -> None:
         """As Ctrl-C does, so that fixtures remove their labs."""
@@ -57,10 +65,15 @@ class Running:
             os.killpg(self._process.pid, signal.SIGINT)
 
     def _run(self) -> None:
-        with _computing if self.job.computes else contextlib.nullcontext():
-            self.status = next((status for step in self.job.steps if (status := self._step(step))), 0)
+        try:
+            with _computing if self.job.computes else contextlib.nullcontext():
+                self.status = next((status for step in self.job.steps if (status := self._step(step))), 0)
+        finally:
+            self.ended.set()
 
     def _step(self, step: Step) -> int:
+        for other in self._others if step.alone else ():
+            other.ended.wait()
         if not step.second_try:
             return self._call(step.command)
         command = (*step.command, "-o", f"cache_dir={self._logs}/cache-{self.job.name}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 
 from .features import SCENARIOS, UPGRADES, Feature
 from .jobs import PYTEST, Job, Step
@@ -47,9 +48,14 @@ def contracts(*words: str) -> Job:
     return Job("contracts", (pytest(*words, workers=2),))
 
 
-def hosts(*words: str, workers: int = 3) -> Job:
-    """The cluster is built first and once: if that fails, no other test tries again."""
-    return Job("hosts", (pytest(BUILD), pytest(*words, f"--ignore={BUILD}", workers=workers)))
+def hosts(*words: str, alone: bool = False) -> Job:
+    """The cluster is built first and once: if that fails, no other test tries again.
+
+    A cluster with writing clients takes up to half a processor just to run. With more than two at a time, or
+    with Molecule beside them for long, little is left for the playbooks, and everything takes longer.
+    """
+    tests = pytest(*words, f"--ignore={BUILD}", workers=2)
+    return Job("hosts", (pytest(BUILD), replace(tests, alone=alone)))
 
 
 def molecule(scenarios: Iterable[str]) -> Job:
@@ -59,16 +65,15 @@ def molecule(scenarios: Iterable[str]) -> Job:
 
 
 def ci() -> list[Job]:
-    """Two copies keep two processors busy; a third would only cost what its idle agents take."""
-    return [hosts("tests/lab", "-m", "smoke", workers=2), contracts("tests/contract"), *quick()]
+    return [hosts("tests/lab", "-m", "smoke"), contracts("tests/contract"), *quick()]
 
 
 def lab() -> list[Job]:
-    return [hosts("tests/lab"), contracts("tests/contract", "-m", "lab"), molecule(SCENARIOS)]
+    return [hosts("tests/lab", alone=True), contracts("tests/contract", "-m", "lab"), molecule(SCENARIOS)]
 
 
 def full() -> list[Job]:
-    on_hosts = hosts(UPGRADES, "tests/lab")
+    on_hosts = hosts(UPGRADES, "tests/lab", alone=True)
     return [on_hosts, contracts("tests/contract"), *quick(), playbooks(), molecule(SCENARIOS)]
 
 

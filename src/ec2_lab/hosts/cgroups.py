@@ -18,7 +18,7 @@ from ec2_lab.errors import CommandFailed, MachineMissing
 from ec2_lab.model import LabPaths
 
 CPU_V1 = Path("/sys/fs/cgroup/cpu")
-CPU_SHARES = 8 * 1024  # on EC2 the hosts have processors of their own, whatever the controller does
+CPU_SHARES = 4 * 1024  # on EC2 the hosts have processors of their own, whatever the controller does
 RT_RUNTIME_US = 200_000  # a second; without any, the kernel refuses real-time priority in the group
 
 

@@ -48,7 +48,8 @@ def run(tmp_path, monkeypatch):
     def run(tests, step):
         (tmp_path / "test_case.py").write_text(tests)
         job = Running(Job("case", (step,)), tmp_path, tmp_path)
-        job.thread.join()
+        Running.start([job])
+        job.ended.wait()
         return job, times.read(tmp_path / "times.jsonl")
 
     return run
