@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ec2_lab.errors import CommandFailed, LabError, NoSuchHost
-from ec2_lab.hosts.cgroups import HostCgroup
+from ec2_lab.hosts.cgroups import HostCgroup, scheduling_group
 from ec2_lab.model import LabPaths
 
 CLONE_NEWNS, CLONE_NEWCGROUP, CLONE_NEWUTS = 0x00020000, 0x02000000, 0x04000000
@@ -48,7 +48,7 @@ def run_in(paths: LabPaths, host: str, argv: Sequence[str]) -> int:
     program may have threads; the forked child only makes system calls before it executes `argv`.
     """
     cgroup, init = _running(paths, host)
-    procs = os.open(_procs_of(cgroup), os.O_WRONLY | os.O_CLOEXEC)
+    procs = [os.open(file, os.O_WRONLY | os.O_CLOEXEC) for file in _procs_of(cgroup)]
     inside, outside = os.pidfd_open(init), os.pidfd_open(os.getpid())
     try:
         # A pid namespace is entered by children only; ours is put back at once.
@@ -60,7 +60,7 @@ def run_in(paths: LabPaths, host: str, argv: Sequence[str]) -> int:
         finally:
             _setns(outside, CLONE_NEWPID)
     finally:
-        for fd in (procs, inside, outside):
+        for fd in (*procs, inside, outside):
             os.close(fd)
     return _wait(child)
 
@@ -75,16 +75,20 @@ def command_in(paths: LabPaths, host: str, argv: Sequence[str]) -> list[str]:
     return [
         *("env", "-i", *(f"{name}={value}" for name, value in _environment().items())),
         *("nsenter", f"--pid=/proc/{init}/ns/pid"),
-        *("sh", "-c", 'echo 0 >"$0" && exec "$@"', str(_procs_of(cgroup))),
+        *(
+            word
+            for file in _procs_of(cgroup)
+            for word in ("sh", "-c", 'echo 0 >"$0" && exec "$@"', str(file))
+        ),
         *("nsenter", *(f"--{kind}=/proc/{init}/ns/{file}" for kind, file in kinds.items())),
         *("env", "--chdir=/root", "--unset=PWD", *argv),
     ]
 
 
-def _procs_of(cgroup: HostCgroup) -> Path:
-    """A process that writes 0 into this file belongs to the host."""
+def _procs_of(cgroup: HostCgroup) -> list[Path]:
+    """A process that writes 0 into these files belongs to the host."""
     (cgroup.path / CGROUP).mkdir(exist_ok=True)
-    return cgroup.path / CGROUP / "cgroup.procs"
+    return [group / "cgroup.procs" for group in (cgroup.path / CGROUP, scheduling_group()) if group]
 
 
 def unix_stream(paths: LabPaths, host: str, path: str, timeout_s: float) -> socket.socket:
@@ -146,11 +150,12 @@ def tunnel(paths: LabPaths, host: str, port: int) -> None:
                 raise
 
 
-def _become(procs: int, inside: int, argv: Sequence[str]) -> None:
+def _become(procs: list[int], inside: int, argv: Sequence[str]) -> None:
     """In the child: join the host, then turn into the program. Never returns."""
     status = CANNOT_EXECUTE
     try:
-        os.write(procs, b"0")  # first of all, so that whatever hits the host from here on hits us
+        for file in procs:  # first of all, so that whatever hits the host from here on hits us
+            os.write(file, b"0")
         _setns(inside, CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWNET | CLONE_NEWCGROUP)
         os.chdir("/root")
         os.execvpe(argv[0], list(argv), _environment())  # noqa: S606 -- an argument list, that is the point

@@ -35,15 +35,21 @@ class Recorder:
     """
 
     def __init__(
-        self, lab: Lab, app: str, nodes: dict[str, str], pooled: bool = False, every_s: float = INTERVAL_S
+        self,
+        lab: Lab,
+        app: str,
+        nodes: dict[str, str],
+        pooled: bool = False,
+        every_s: float = INTERVAL_S,
+        connect_s: float = CONNECT_S,
     ) -> None:
         """`nodes` maps node names to addresses; app is the host the clients run on. `pooled`: another
         client comes through the pooler."""
         first = first_id()
-        streams = [("writer", "service=writer", every_s, first, CONNECT_S)]
+        streams = [("writer", "service=writer", every_s, first, connect_s)]
         for number, (node, address) in enumerate(sorted(nodes.items()), start=1):
             dsn = f"service=writer host={address} target_session_attrs=any"
-            streams.append((node, dsn, DIRECT_INTERVAL_S, first + number * IDS_PER_STREAM, CONNECT_S))
+            streams.append((node, dsn, DIRECT_INTERVAL_S, first + number * IDS_PER_STREAM, connect_s))
         if pooled:
             first += (len(nodes) + 1) * IDS_PER_STREAM
             streams.append((POOL, "service=pool", every_s, first, POOLED_CONNECT_S))

@@ -27,6 +27,8 @@ from .backups import back_up_what_is_due
 LAB = f"{os.environ.get('EC2_LAB_OF_TESTS', 'tests')}-{os.environ.get('PYTEST_XDIST_WORKER', 'main')}"
 # The pace of a measurement takes a fifth of two cores, and several clusters of tests share them.
 WRITE_EVERY_S = 0.03
+# On a busy machine no login fits into a measurement's half second, and the attempts keep it busy.
+CONNECT_S = 3.0
 
 
 @contextmanager
@@ -95,7 +97,8 @@ def removed_afterwards(name: str) -> Iterator[Lab]:
 def written_to(cluster: Cluster, spec: ClusterSpec) -> Iterator[TestRun]:
     """The cluster, whole, with clients writing."""
     cluster.wait_until_whole(spec.nodes)
-    with Recorder(cluster.lab, cluster.app, cluster.nodes(), every_s=WRITE_EVERY_S) as recorder:
+    nodes = cluster.nodes()
+    with Recorder(cluster.lab, cluster.app, nodes, every_s=WRITE_EVERY_S, connect_s=CONNECT_S) as recorder:
         yield TestRun(cluster, recorder, spec.nodes, print, spec.profile, cluster.mode())
 
 

@@ -36,6 +36,7 @@ def lab_cgroup(paths: LabPaths) -> Path:
     return unified() / "ec2-lab" / paths.name
 
 
+@functools.cache
 def scheduling_group() -> Path | None:
     """The CPU cgroup that the hosts of all labs share on a hybrid layout; None where there can be none.
 
