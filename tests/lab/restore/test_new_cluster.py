@@ -3,6 +3,7 @@
 import pytest
 
 from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.waiting import wait_for
 from tests.lab.backups import archive_all_wal
 from tests.lab.conftest import SPEC
 from tests.lab.labs import inventory_of
@@ -12,6 +13,21 @@ from .test_in_place import rows, target_time, write
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 NEW = ClusterSpec(nodes=1, pooler="pgbouncer")  # so that the smoke tests also reach the other pooler
+
+
+def cut_ssh_during_the_restore(lab):
+    """Resets SSH under the task that waits, as an Instance Connect Endpoint does after an hour.
+
+    Returns the connections that were reset: none if no restore is running.
+    """
+
+    def on_db1(script):
+        return lab.execute("db1", "sh", "-c", script, check=False)
+
+    if not on_db1("systemctl -q is-active primacy-restore && systemctl kill -s STOP primacy-restore && echo"):
+        return []
+    wait_for("a task that waits", lambda: on_db1("grep -lzx timeout /proc/*/cmdline"), 60)
+    return on_db1("ss -HK sport = :22; systemctl kill -s CONT primacy-restore").splitlines()
 
 
 @pytest.mark.smoke
@@ -27,8 +43,16 @@ def test_a_new_cluster_has_the_rows_of_the_target_time_and_no_later_ones(cluster
     new = Cluster(cluster.lab, inventory=inventory_of("copy", tmp_path))
 
     words = ("-e", f"restore_cluster=primacy restore_to='{target}' primacy_secrets_dir={tmp_path}/secrets")
-    new.play("restore.yml", NEW, print, tmp_path / "restore.log", *words)
+    cut = []
 
+    def on_task(name):
+        print(name)
+        if name.startswith("restore : Wait") and not cut:
+            cut.extend(cut_ssh_during_the_restore(cluster.lab))
+
+    new.play("restore.yml", NEW, on_task, tmp_path / "restore.log", *words)
+
+    assert cut
     assert new.wait_until_whole(NEW.nodes)["cluster"] == "copy"
     assert rows(new, "db1") == ["1 kept"]
     assert cluster.lab.execute(new.app, "psql", "service=pool", "-XAtc", "select 1") == "1\n"
