@@ -1,5 +1,5 @@
 ---
-# The repository is an Ansible collection as well: docs/install.md.
+# The repository is an Ansible collection as well: docs/getting-started/install.md.
 namespace: primacy
 name: primacy
 version: 0.1.0 # as in pyproject.toml

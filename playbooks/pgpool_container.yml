@@ -1,6 +1,6 @@
 ---
 # pgpool-II as a container image, in front of Amazon RDS, Aurora, any PostgreSQL that others keep available, or a cluster of
-# ours (docs/pgpool-rds.md). Takes the settings of pgpool_rds.yml, touches no host, and writes the folder that the image is
+# ours (docs/how-to/pgpool-for-rds.md). Takes the settings of pgpool_rds.yml, touches no host, and writes the folder that the image is
 # built from.
 - name: Write what the image is built from
   hosts: localhost
@@ -27,7 +27,7 @@
           '{{ pgpool_writer | default('') }}', pgpool_readers {{ pgpool_readers | default([]) }}, pgpool_server_ca
           '{{ pgpool_server_ca | default('') }}'. Expected are the name that clients connect to, the writer's name, a list of
           `host` and `weight`, and the file of the authority that signed the databases' certificates. Nothing was written.
-          HINT: docs/pgpool-rds.md has an example.
+          HINT: docs/how-to/pgpool-for-rds.md has an example.
 
     - name: Make the authority and the certificate
       ansible.builtin.include_role:

@@ -1,5 +1,5 @@
 ---
-# pgpool-II in front of Amazon RDS, Aurora or any PostgreSQL that others keep available (docs/pgpool-rds.md).
+# pgpool-II in front of Amazon RDS, Aurora or any PostgreSQL that others keep available (docs/how-to/pgpool-for-rds.md).
 # On hosts of the group pool. Needs no cluster of ours, and changes nothing on the databases.
 - name: Make the certificates that clients see
   hosts: localhost
@@ -30,7 +30,7 @@
           DatabaseNotNamed: the group pool has {{ primacy_pool_hosts | length }} hosts, pgpool_writer is
           '{{ pgpool_writer | default('') }}', pgpool_readers {{ pgpool_readers | default([]) }}, pgpool_server_ca
           '{{ pgpool_server_ca | default('') }}'. Expected are a host, a name, a list of `host` and `weight`, and the file of the
-          authority that signed the databases' certificates. Nothing was changed. HINT: docs/pgpool-rds.md has an example.
+          authority that signed the databases' certificates. Nothing was changed. HINT: docs/how-to/pgpool-for-rds.md has an example.
 
     - name: Make the authority and the hosts' certificates
       ansible.builtin.include_role:

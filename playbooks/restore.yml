@@ -1,5 +1,5 @@
 ---
-# A new cluster with another's data, as it was at a moment: docs/backup.md.
+# A new cluster with another's data, as it was at a moment: docs/how-to/backup-and-pitr.md.
 #   -e restore_cluster=NAME [-e restore_to=2026-12-24T16:05:00Z]
 # With `--tags plan` it says what it would do, and changes nothing.
 - name: See what can be restored

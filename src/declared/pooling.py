@@ -58,7 +58,7 @@ def _lines(variable: str, settings: Settings, write: Callable[[object, str], str
             hint = "write it as the manual does, such as client_idle_timeout."
             raise Refused("SettingRefused", f"{variable} names '{name}', which is no setting.", hint)
         if re.fullmatch(_OF_THE_ROLES[variable], str(name)):
-            hint = "leave it out; docs/pooling.md says what decides it."
+            hint = "leave it out; docs/how-to/pooling.md says what decides it."
             raise Refused("SettingNotYours", f"{variable} names {name}, which the role sets.", hint)
         found.append(f"{name} = {write(value, f'{variable}.{name}')}")
     return found

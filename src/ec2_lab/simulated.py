@@ -1,6 +1,6 @@
 """What of AWS the lab simulates, collected from the modules that do it.
 
-    python -m ec2_lab.simulated > docs/lab.md
+    python -m ec2_lab.simulated > docs/reference/simulated-aws.md
 
 A module lists its behaviours in its docstring, one a bullet: `- [kind] behaviour <source>`. `documented`
 means that AWS says so at the source named; `assumed` that we believe it.
@@ -23,7 +23,7 @@ _BULLET = re.compile(r"\[(?P<kind>[^]]+)\] (?P<behaviour>.+?)(?: <(?P<source>[^<
 PAGE = """\
 # The lab: an EC2 region on one Linux machine
 
-This page is made by `python -m ec2_lab.simulated > docs/lab.md`.
+This page is made by `python -m ec2_lab.simulated > docs/reference/simulated-aws.md`.
 
     controller ── ec2-lab, Ansible, any AWS client
         │ http://127.0.0.1:PORT                     │ Unix socket, root only: faults, hosts, history

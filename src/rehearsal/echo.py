@@ -15,7 +15,7 @@ import time
 
 from rehearsal.attempts import first_of
 
-OPTIONS = (  # those of `service=writer`, as docs/connect.md advises
+OPTIONS = (  # those of `service=writer`, as docs/how-to/connect.md advises
     (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
     (socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 1),
     (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, 1),

@@ -165,7 +165,7 @@ def missed(measured: Sequence[Measured]) -> list[str]:
 
 
 def as_part(measured: Sequence[Measured], command: str, nodes: int) -> str:
-    """What one command writes into docs/benchmarks.md."""
+    """What one command writes into docs/reference/benchmarks.md."""
     versions, mode = measured[0].versions, measured[0].mode
     machine = f"{os.cpu_count()} cores, kernel {versions['kernel']}, {versions['host']}"
     lines = [

@@ -93,7 +93,7 @@ class Request:
         words += ["--calm"] if self.only == tuple(DISTURBANCES) else [f"--only {name}" for name in self.only]
         words += [f"--pooler {self.pooler}"] if self.pooler else []
         words += [f"--{name}" for name in self.series]
-        return " ".join([*words, "--page docs/benchmarks.md"])
+        return " ".join([*words, "--page docs/reference/benchmarks.md"])
 
     def runs_of(self, name: str) -> int:
         return self.runs if self.only or name not in LONG else min(self.runs, LONG_RUNS_MAX)

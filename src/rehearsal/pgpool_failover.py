@@ -138,7 +138,7 @@ TITLE = "pgpool's own failover, with the settings of its manual"
 PART = f"""
 ## {TITLE}
 
-Made by `./run cluster --nodes 3` and `python -m rehearsal.pgpool_failover --page docs/benchmarks.md`
+Made by `./run cluster --nodes 3` and `python -m rehearsal.pgpool_failover --page docs/reference/benchmarks.md`
 on {{day}}, one run each: {{cores}} cores with a load average of {{load:.0f}}, pgpool-II 4.6, PostgreSQL 17.
 
 For {NOBODY_NEW_S:.0f} s of heavy queries the primary lets nobody new in, and commits still come. Then its

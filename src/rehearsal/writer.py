@@ -6,7 +6,7 @@ there and started with `python3 -c`. It ends when its standard input ends.
 Each stream is one client with one connection and at most one write on its way. `via` is a name
 for the report, the rest a libpq connection string. A client without a connection makes several
 attempts at a time and takes the first that comes (`attempts`); TCP gives up for it on a server
-that does not even acknowledge packets, by what `service=writer` says (docs/connect.md). An id
+that does not even acknowledge packets, by what `service=writer` says (docs/how-to/connect.md). An id
 without an answer is neither acknowledged nor lost.
 
 Output, one JSON array per line:  [via, id, sent, received, node, timeline]

@@ -1,4 +1,4 @@
-"""The table of planted bugs in docs/simulation.md, made from the mutants and the seeds that caught them."""
+"""The table of planted bugs in docs/development/simulation.md, made from the mutants and the seeds that caught them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.sim.mutants import caught, load, names
 
-PAGE = Path(__file__).parents[2] / "docs" / "simulation.md"
+PAGE = Path(__file__).parents[2] / "docs/development/simulation.md"
 BEGIN, END = "<!-- planted: begin -->\n", "<!-- planted: end -->\n"
 
 

@@ -1,4 +1,4 @@
-"""The part of docs/simulation.md that says which seeds were run, where, and what they showed."""
+"""The part of docs/development/simulation.md that says which seeds were run, where, and what they showed."""
 
 from __future__ import annotations
 
@@ -26,6 +26,6 @@ def part(first: int, seeds: int, failed: Sequence[int], took_s: float) -> str:
     return (
         f"Seeds {first} to {first + seeds - 1}: {len(failed)} with anomalies{which},"
         f" in {took_s / 60:.1f} minutes.\n"
-        f"Made by `./run sim --seeds {seeds} --seed {first} --page docs/simulation.md`\n"
+        f"Made by `./run sim --seeds {seeds} --seed {first} --page docs/development/simulation.md`\n"
         f"on {time.strftime('%Y-%m-%d', time.gmtime())}: {machine}."
     )

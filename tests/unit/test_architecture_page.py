@@ -1,4 +1,4 @@
-"""Whoever looks for a line finds its folder in docs/architecture.md: each has one short row."""
+"""Whoever looks for a line finds its folder in docs/concepts/architecture.md: each has one short row."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ MOST_WORDS = 14
 
 def rows() -> dict[Path, str]:
     """What is said of each folder that has a row."""
-    text = (ROOT / "docs/architecture.md").read_text().split("\n## Where to find a line\n")[1]
+    text = (ROOT / "docs/concepts/architecture.md").read_text().split("\n## Where to find a line\n")[1]
     found: dict[Path, str] = {}
     for line in text.split("\n## ")[0].splitlines():
         if line.startswith("| `"):
@@ -54,7 +54,7 @@ def test_every_module_says_what_it_does() -> None:
 
 
 def test_where_to_add_something_names_files_that_exist() -> None:
-    text = (ROOT / "docs/architecture.md").read_text().split("\n## Where do I add …\n")[1].split("\n## ")[0]
+    text = (ROOT / "docs/concepts/architecture.md").read_text().split("\n## Where do I add …\n")[1].split("\n## ")[0]
     named = re.findall(r"`((?:core|runtime|errors|cli|roles|tests)/[\w./]+)`", text)
 
     assert named

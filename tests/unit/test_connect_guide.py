@@ -19,9 +19,9 @@ SOCKET_OPTIONS = {
 
 
 def advised() -> dict[str, str]:
-    """The table of docs/connect.md, by parameter."""
+    """The table of docs/how-to/connect.md, by parameter."""
     found = {}
-    for line in (ROOT / "docs/connect.md").read_text().splitlines():
+    for line in (ROOT / "docs/how-to/connect.md").read_text().splitlines():
         if line.startswith("| `"):
             names, values = line.split("|")[1:3]
             for name, value in zip(re.findall(r"`(\w+)`", names), values.split(","), strict=True):
@@ -57,7 +57,7 @@ def test_the_kernel_of_our_application_hosts_gives_up_as_the_guide_says() -> Non
     defaults = yaml.safe_load((ROOT / "roles/app_host/defaults/main.yml").read_text())
     advice = f"`net.ipv4.tcp_retries2={defaults['app_host_tcp_retries2']}`"
 
-    assert advice in (ROOT / "docs/connect.md").read_text()
+    assert advice in (ROOT / "docs/how-to/connect.md").read_text()
 
 
 def test_the_page_of_measurements_names_how_its_client_gives_up() -> None:

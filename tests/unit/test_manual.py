@@ -80,6 +80,6 @@ def test_every_metric_to_alert_on_is_shown() -> None:
     shown = set(re.findall(r"^primacy_\w+", text, re.MULTILINE))
     settings = {one["name"] for one in json.loads((ROOT / "src/failover_agent/settings.json").read_text())}
 
-    told = set(re.findall(r"primacy_\w+", (ROOT / "docs/monitoring.md").read_text()))
+    told = set(re.findall(r"primacy_\w+", (ROOT / "docs/how-to/monitoring.md").read_text()))
 
     assert told - shown - settings == set()

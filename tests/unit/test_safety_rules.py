@@ -1,4 +1,4 @@
-"""Every rule number that is cited has its section in docs/safety-rules.md, and what that names exists."""
+"""Every rule number that is cited has its section in docs/development/safety-rules.md, and what that names exists."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
-PAGE = ROOT / "docs/safety-rules.md"
+PAGE = ROOT / "docs/development/safety-rules.md"
 AGENT = ROOT / "src/failover_agent"
 # Whoever cites a rule does it in text. `S3` is AWS's, too; it has a section either way.
 CITING = ("src", "roles", "plugins", "playbooks", "molecule", "inventory", "tests", "docs")

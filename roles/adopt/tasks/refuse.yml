@@ -12,5 +12,5 @@
       else 'no data at ' ~ adopt__path }}
       {%- for server in adopt__found.servers %}, and a server with {{ server.data_dir }} runs there as pid {{ server.pid }} under
       {{ server.unit or 'no unit' }}{% endfor %}. Nothing was changed. HINT: to begin the cluster with it set
-      postgresql_adopt_host: {{ inventory_hostname }} (docs/adopt-and-remove.md); otherwise move it away.
+      postgresql_adopt_host: {{ inventory_hostname }} (docs/how-to/adopt-and-remove.md); otherwise move it away.
   when: not adopt__found.agent

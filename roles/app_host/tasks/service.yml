@@ -17,6 +17,6 @@
     entries:
       - path: /etc/sysctl.d/70-primacy-client.conf
         content: |
-          # Written by Primacy; docs/connect.md says what it is for.
+          # Written by Primacy; docs/how-to/connect.md says what it is for.
           -net.ipv4.tcp_retries2 = {{ app_host_tcp_retries2 }}
   notify: Apply how soon TCP gives up

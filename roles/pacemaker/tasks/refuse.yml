@@ -13,7 +13,7 @@
     fail_msg: >-
       ReleaseTooOld: {{ inventory_hostname }} runs {{ pacemaker__release.stdout }}; ha_stack pacemaker needs Pacemaker 3, which
       Debian has since 13. Nothing was changed on it. HINT: set ha_stack to agents, or replace the hosts one after the other by
-      machines with Debian 13 (docs/maintenance.md, "Replace a node").
+      machines with Debian 13 (docs/how-to/maintenance.md, "Replace a node").
 
 - name: Have two nodes a host for their third vote?
   ansible.builtin.assert:

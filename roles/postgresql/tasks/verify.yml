@@ -29,7 +29,7 @@
       {{ inventory_hostname }}: {{ postgresql__live.stdout_lines | select('match', 'restart:') | join(', ')
       | replace('restart: ', '') }} will take effect when PostgreSQL is restarted;
       nothing was restarted. HINT: the standbys first, one by one, then switch over; see 'Change a PostgreSQL setting'
-      in docs/maintenance.md.
+      in docs/how-to/maintenance.md.
   when: "'restart:' in postgresql__live.stdout | default('')"
 
 # A standby that is restarted before comes up as the primary runs: no harm, and nothing won.
@@ -38,5 +38,5 @@
     msg: >-
       {{ inventory_hostname }}: {{ postgresql__live.stdout_lines | select('match', 'lower:') | join(', ')
       | replace('lower: ', '') }} will become lower when the primary was restarted in place, and then this node;
-      nothing was restarted. HINT: 'Raise or lower max_connections' in docs/maintenance.md has the commands.
+      nothing was restarted. HINT: 'Raise or lower max_connections' in docs/how-to/maintenance.md has the commands.
   when: "'lower:' in postgresql__live.stdout | default('')"

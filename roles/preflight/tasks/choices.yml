@@ -13,7 +13,7 @@
     quiet: true
     fail_msg: >-
       ModeMissing: primacy_mode is '{{ preflight_mode }}'; there are 'async', 'quorum' and 'strict'.
-      HINT: quorum loses no acknowledged write; async may lose the last ones in a failover (docs/synchronous-modes.md).
+      HINT: quorum loses no acknowledged write; async may lose the last ones in a failover (docs/concepts/durability.md).
 
 - name: Is the profile one that exists?
   ansible.builtin.assert:
@@ -29,7 +29,7 @@
     quiet: true
     fail_msg: >-
       WayOutUnknown: primacy_way_out is '{{ preflight_way_out }}'; there are 'nat-instances', 'nat-gateway' and 'endpoints'.
-      HINT: docs/nat-instances.md says what each costs and what is lost with it.
+      HINT: docs/how-to/networking.md says what each costs and what is lost with it.
 
 - name: Is the port for checks free?
   ansible.builtin.assert:

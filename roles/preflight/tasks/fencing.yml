@@ -11,7 +11,7 @@
     fail_msg: >-
       FencingMissing: primacy_fencing is {{ preflight_fencing }}, expected method none, stop-instance or isolate,
       when_unanswered promote or wait, undo person or automatic, timeout_s in seconds.
-      HINT: see docs/fencing.md; without primacy_fencing nobody is fenced, and the gate alone keeps one writer.
+      HINT: see docs/concepts/fencing.md; without primacy_fencing nobody is fenced, and the gate alone keeps one writer.
 
 # A network ACL is a subnet's. app1 stands in the last zone, and the NAT instances have subnets of their own.
 - name: Has every node a subnet of its own, where its subnet is to be cut off?

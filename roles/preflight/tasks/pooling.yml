@@ -5,7 +5,7 @@
     quiet: true
     fail_msg: >-
       PoolerUnknown: primacy_pooler is '{{ preflight_pooler }}'; there are 'pgpool', 'pgbouncer' and 'none'.
-      HINT: docs/pooling.md says which to take.
+      HINT: docs/how-to/pooling.md says which to take.
 
 - name: Is the pooler's port free?
   ansible.builtin.assert:

@@ -6,7 +6,7 @@
     quiet: true
     fail_msg: >-
       RestoreRefused: restore_cluster is empty. Nothing was changed. HINT: -e restore_cluster=NAME, the cluster whose backups are to
-      be restored (docs/backup.md).
+      be restored (docs/how-to/backup-and-pitr.md).
 
 - name: Is there no cluster of this inventory yet?
   ansible.builtin.assert:

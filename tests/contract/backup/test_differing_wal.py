@@ -15,7 +15,7 @@ FAILED = "select last_failed_wal from pg_stat_archiver"
 
 
 def test_the_runbooks_commands_let_archiving_go_on() -> None:
-    page = (ROOT / "docs" / "runbook.md").read_text().split("## WAL that differs")[1].split("\n## ")[0]
+    page = (ROOT / "docs/how-to/runbook.md").read_text().split("## WAL that differs")[1].split("\n## ")[0]
     look, remove = PRINTED.findall(page)
     with archived_server() as server:
         server.ask("insert into rows values (2)")

@@ -55,7 +55,7 @@ def hosts(cluster: Cluster, names: dict[str, str]) -> str:
 
 
 def inventory(place: Path, host: str) -> Path:
-    """As docs/pgpool-rds.md has it."""
+    """As docs/how-to/pgpool-for-rds.md has it."""
     settings = {
         "pgpool_writer": WRITER,
         "pgpool_readers": [{"host": HEAVY, "weight": 3}, {"host": LIGHT}],

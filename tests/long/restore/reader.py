@@ -1,4 +1,4 @@
-"""Somebody who copies commands from docs/backup.md, and puts in only his own names and moments."""
+"""Somebody who copies commands from docs/how-to/backup-and-pitr.md, and puts in only his own names and moments."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 from rehearsal.cluster import ROOT, Cluster
 from rehearsal.copies import RESTORE_S
 
-PAGE = re.sub(r" \\\n +", " ", (ROOT / "docs/backup.md").read_text())
+PAGE = re.sub(r" \\\n +", " ", (ROOT / "docs/how-to/backup-and-pitr.md").read_text())
 PRINTED = set(re.findall(r"^ {4,}(?:(?:[\d*]+ +){5})?((?:failoverctl|ansible-playbook|cd) .*)", PAGE, re.M))
 MOMENT = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d")
 

@@ -27,7 +27,7 @@ def checkout(tmp_path_factory):
         ("plugins/filter/cidr.py", True),
         ("src/failover_agent/config.py", True),
         ("requirements-node.lock", True),
-        ("docs/backup.md", False),
+        ("docs/how-to/backup-and-pitr.md", False),
         ("src/failover_agent/__pycache__/config.pyc", False),
     ],
 )

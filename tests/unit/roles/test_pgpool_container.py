@@ -1,4 +1,4 @@
-"""What an image of pgpool is built from, written with the inventory that docs/pgpool-rds.md shows."""
+"""What an image of pgpool is built from, written with the inventory that docs/how-to/pgpool-for-rds.md shows."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 pytestmark = pytest.mark.playbook
 
 ROOT = Path(__file__).parents[3]
-PAGE = ROOT / "docs/pgpool-rds.md"
+PAGE = ROOT / "docs/how-to/pgpool-for-rds.md"
 
 
 @pytest.fixture(scope="module")

@@ -212,7 +212,7 @@ def test_a_python_without_the_packages_is_told_how_to_get_them() -> None:
 
 
 def test_the_guide_lists_the_rights_that_are_asked_for() -> None:
-    guide = (PROGRAM.parents[3] / "docs/real-account.md").read_text()
+    guide = (PROGRAM.parents[3] / "docs/getting-started/first-aws-cluster.md").read_text()
     listed = (PROGRAM / "caller.py").read_text().partition("SIMULATOR")[0]
 
     for action in re.findall(r'"([A-Z]\w+)"', listed):

@@ -9,19 +9,19 @@ primacy_public_cidrs: [10.0.1.0/24, 10.0.2.0/24, 10.0.3.0/24] # used where a NAT
 primacy_node_count: 3
 primacy_vip_writer: 172.16.52.1
 primacy_vip_reader: 172.16.52.2 # leads to standbys
-primacy_check_port: 0 # 8010 lets proxies and monitors ask who is primary (docs/haproxy.md)
+primacy_check_port: 0 # 8010 lets proxies and monitors ask who is primary (docs/how-to/haproxy.md)
 
 ha_stack: pgpool
 postgresql_wal_level: replica # logical for subscriptions and change data capture; a change needs a restart
 # primacy_mode: async, quorum or strict; unsaid: quorum from three nodes on, async below
 primacy_profile: balanced
 
-primacy_backup: false # true: to S3, with all of its WAL (docs/backup.md)
+primacy_backup: false # true: to S3, with all of its WAL (docs/how-to/backup-and-pitr.md)
 
 primacy_app_database: app
 primacy_app_user: app
 
-# 14 vCPUs with three nodes; a new account may run 5. See "Quotas" in docs/real-account.md.
+# 14 vCPUs with three nodes; a new account may run 5. See "Quotas" in docs/getting-started/first-aws-cluster.md.
 primacy_instance_types: {db: m7i.large, app: t3.small, nat: t3.micro}
 primacy_data_volume_gib: 100
 primacy_kms_key: create # of all volumes; empty: the account's default EBS key; or a key's ARN

@@ -9,14 +9,14 @@ primacy_public_cidrs: [10.0.1.0/24, 10.0.2.0/24, 10.0.3.0/24] # used where a NAT
 primacy_node_count: 2
 primacy_vip_writer: 172.16.52.1
 primacy_vip_reader: 172.16.52.2 # leads to standbys
-primacy_check_port: 8010 # for HAProxy (docs/haproxy.md)
+primacy_check_port: 8010 # for HAProxy (docs/how-to/haproxy.md)
 
 ha_stack: pgpool
 postgresql_wal_level: logical # change data capture is rehearsed, too
 # primacy_mode: async, quorum or strict; unsaid: quorum from three nodes on, async below
 primacy_profile: balanced
 
-primacy_backup: false # true: to S3, with all of its WAL (docs/backup.md)
+primacy_backup: false # true: to S3, with all of its WAL (docs/how-to/backup-and-pitr.md)
 
 primacy_app_database: app
 primacy_app_user: app

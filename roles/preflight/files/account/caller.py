@@ -166,6 +166,6 @@ def _missing(action: str, arn: str) -> Problem:
         action,
         f"not allowed to {arn}",
         "allowed to whoever runs the playbooks",
-        "Have it allowed, or name another profile: export AWS_PROFILE=NAME. docs/real-account.md has"
+        "Have it allowed, or name another profile: export AWS_PROFILE=NAME. docs/getting-started/first-aws-cluster.md has"
         " the whole list.",
     )

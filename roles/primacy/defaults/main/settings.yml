@@ -18,7 +18,7 @@ primacy_fencing: >-
 primacy_pooler: "{{ 'pgpool' if ha_stack | default('pgpool') == 'pgpool' else 'none' }}"
 # The others are for agents, people, and clients that come without a pooler.
 primacy_pool_connections: "{{ (postgresql_max_connections | default(200, true) | int - 20) * 3 // 4 }}"
-# Backups in S3 (docs/backup.md).
+# Backups in S3 (docs/how-to/backup-and-pitr.md).
 primacy_backup: false
 primacy_backup_bucket: create
 primacy_backup_kms_key: ""
