@@ -30,6 +30,5 @@ build_ignore:
   - requirements.lock
   - run
   - src/ec2_lab
-  - src/rehearsal
   - tests
   - tools

@@ -13,7 +13,7 @@ from ansible.errors import AnsibleFilterError
 SOURCE = str(Path(__file__).resolve().parents[2] / "src")
 sys.path.insert(0, SOURCE)
 try:
-    from declared import Refused, conf, databases, hba, roles, sizes
+    from primacy.inventory import Refused, conf, databases, hba, roles, sizes
 finally:
     sys.path.remove(SOURCE)
 

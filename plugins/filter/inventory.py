@@ -16,7 +16,7 @@ ROOT = Path(__file__).resolve().parents[2]
 SOURCE = str(ROOT / "src")
 sys.path.insert(0, SOURCE)
 try:
-    from declared import inventory
+    from primacy.inventory import variables as inventory
 finally:
     sys.path.remove(SOURCE)
 

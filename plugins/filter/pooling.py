@@ -14,7 +14,7 @@ from ansible.errors import AnsibleFilterError
 SOURCE = str(Path(__file__).resolve().parents[2] / "src")
 sys.path.insert(0, SOURCE)
 try:
-    from declared import Refused, pooling
+    from primacy.inventory import Refused, pooling
 finally:
     sys.path.remove(SOURCE)
 

@@ -13,10 +13,10 @@ from typing import Annotated, Any, Literal
 import yaml
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field, ValidationError, model_validator
 
-from failover_agent.core import fencing as fences
-from failover_agent.core import liveness
-from failover_agent.core.health import Limits
+from failover_agent.core.failover import fencing as fences
 from failover_agent.core.model import LeadsTo, Mode, Timings
+from failover_agent.core.monitoring import liveness
+from failover_agent.core.monitoring.health import Limits
 from failover_agent.core.timings import impossible, with_overrides
 from failover_agent.errors import ConfigRefused
 

@@ -12,25 +12,25 @@ from pathlib import Path
 from typing import Any
 
 from failover_agent.adapters.aws import client as aws
+from failover_agent.adapters.aws.egress import Ec2WayOut
 from failover_agent.adapters.aws.fencing import IsolateSubnet, StopInstance
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
 from failover_agent.adapters.aws.route_tables import Ec2RouteTables
-from failover_agent.adapters.aws.way_out import Ec2WayOut
 from failover_agent.adapters.http.checks import Checks
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.peers import HttpPeers, client_context
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.addresses import DummyAddresses
 from failover_agent.adapters.linux.clock import SystemClock
+from failover_agent.adapters.linux.connection_reset import TcpClients
 from failover_agent.adapters.linux.files import JsonNotebook, TokenFile
 from failover_agent.adapters.linux.gate import NftGate
 from failover_agent.adapters.linux.pooler import UnitPooler
 from failover_agent.adapters.linux.systemd import NotifySupervisor, SystemdUnit, Unit
-from failover_agent.adapters.linux.tickles import TcpClients
 from failover_agent.adapters.pacemaker.attributes import PacemakerTools
 from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan
 from failover_agent.adapters.probes.monitor import NodeProbes
-from failover_agent.adapters.udp.pulses import UdpPulses
+from failover_agent.adapters.udp.heartbeats import UdpPulses
 from failover_agent.config import Config, MemberPart
 from failover_agent.core.model import Endpoint, Member
 from failover_agent.errors import AlreadyRunning, CannotListen

@@ -22,9 +22,9 @@ from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.gate_table import GatePlan, table_text
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan
-from failover_agent.checkup.host import look_again
-from failover_agent.core import lsn
 from failover_agent.core.model import Server
+from failover_agent.core.replication import lsn
+from failover_agent.doctor.host import look_again
 from failover_agent.errors import PostgresFailed
 from tests.support.certificates import Authority
 

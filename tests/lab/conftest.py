@@ -12,7 +12,7 @@ from contextlib import ExitStack
 import pytest
 
 from rehearsal.cluster import Cluster, ClusterSpec
-from rehearsal.steps import TestRun
+from rehearsal.scenarios.steps import TestRun
 
 from .labs import copy_of, evidence, written_to
 

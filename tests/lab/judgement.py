@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from rehearsal.clients.history import double, lost
+from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import Cluster
-from rehearsal.disturbances import DisturbanceResult
-from rehearsal.history import double, lost
-from rehearsal.recorder import Recorder
-from rehearsal.steps import StepResult
+from rehearsal.scenarios.disturbances import DisturbanceResult
+from rehearsal.scenarios.steps import StepResult
 from tests.support.unsafe import Unsafe
 
 

@@ -13,11 +13,11 @@ from pathlib import Path
 
 from ec2_lab.model import LabPaths
 from rehearsal import frozen
+from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import ROOT, Cluster, ClusterSpec
 from rehearsal.errors import RehearsalError
 from rehearsal.lab import Lab
-from rehearsal.recorder import Recorder
-from rehearsal.steps import TestRun
+from rehearsal.scenarios.steps import TestRun
 from tests.runner.features import LABS, LOGS
 from tests.runner.times import count_cpu_of, count_cpu_until_now
 

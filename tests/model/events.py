@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cache
 
-from failover_agent.core import quorum as q
+from failover_agent.core.failover.seals import Seal, Sealed, why_not_claim
 from failover_agent.core.model import Holder, LeaseItem, SyncSet
-from failover_agent.core.seals import Seal, Sealed, why_not_claim
+from failover_agent.core.replication import quorum as q
 from tests.model.state import (
     NOBODY,
     NODES,

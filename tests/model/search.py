@@ -6,7 +6,7 @@ from collections import deque
 from dataclasses import dataclass
 from typing import TypeVar
 
-from failover_agent.core import quorum as q
+from failover_agent.core.replication import quorum as q
 from tests.model.events import successors
 from tests.model.state import NUMBER, SETS, Bounds, Item, Primary, Rules, State, begin, lost
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import NamedTuple, TypeVar
 
-from failover_agent.core import quorum as q
+from failover_agent.core.replication import quorum as q
 
 T = TypeVar("T")
 

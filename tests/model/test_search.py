@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from failover_agent.core import quorum as q
+from failover_agent.core.replication import quorum as q
 from tests.model.search import exhaust, find_loss
 from tests.model.state import NUMBER, Bounds, Rules
 

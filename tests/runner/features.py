@@ -53,11 +53,11 @@ FEATURES = {
         Feature(
             "endpoints",
             "virtual IPs, readers, HAProxy and application hosts",
-            "**/test_endpoints.py **/test_carriers.py **/test_router.py **/test_tickles.py",
+            "**/test_endpoints.py **/test_*router.py **/test_connection_reset.py",
             "app_host",
         ),
         Feature(
-            "nat", "NAT instances and their failover", "**/test_nat.py **/test_way*_out.py", "nat_instance"
+            "nat", "NAT instances and their failover", "**/test_nat.py **/test_egress*.py", "nat_instance"
         ),
         Feature(
             "pooling",
@@ -85,7 +85,7 @@ FEATURES = {
             "roles",
             "preflight cluster_secrets provision file_set host_base default teardown",
         ),
-        Feature("databases", "roles, databases, extensions and settings", "declared", "postgresql"),
+        Feature("databases", "roles, databases, extensions and settings", "inventory", "postgresql"),
         Feature(
             "scaling",
             "more or fewer nodes, other instance types",

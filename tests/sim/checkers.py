@@ -9,7 +9,7 @@ import itertools
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from failover_agent.core.promises import anybody_may_claim
+from failover_agent.core.lease.promises import anybody_may_claim
 from tests.sim.history import Ack, ClaimLanded, FenceSeen, History, LeaseWrite, Promotion
 from tests.sim.pause_checks import (
     nobody_takes_over_while_paused,

@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from failover_agent.core.model import ServerState
-from failover_agent.core.quorum import NOBODY, CommitQuorum
+from failover_agent.core.replication.quorum import NOBODY, CommitQuorum
 from tests.sim.host import Host, Session
 from tests.sim.wal import Wal
 

@@ -1,11 +1,11 @@
-"""The port's sealing part over a simulated PostgreSQL: step by step as `adapters.postgres.sealing` (F2)."""
+"""The port's sealing part over a simulated PostgreSQL: step by step as `adapters.postgres.replication.sealing` (F2)."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import ServerState
-from failover_agent.core.seals import Position
 from tests.sim.host import Host
 from tests.sim.replay import Replaying
 from tests.sim.synchronous import failed

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING
 
 from failover_agent import killpoints
 from failover_agent.core.model import ServerState
-from failover_agent.core.orders import Impossible
+from failover_agent.core.requests import Impossible
 from failover_agent.errors import AgentError
 from tests.sim.backlogs import Backlogs
+from tests.sim.egress import NatFaults
 from tests.sim.faults_network import NetworkFaults, Undo
 from tests.sim.faults_together import Together
 from tests.sim.host import Host
@@ -20,10 +21,9 @@ from tests.sim.pacemaker import Stacks
 from tests.sim.pausing import Pauses
 from tests.sim.profiles import Profiles
 from tests.sim.tails import Tails
-from tests.sim.ways_out import NatFaults
 from tests.sim.write_faults import WriteFaults
-from tests.support.orders import give
-from tests.support.way_back import IN_A_RESTORE
+from tests.support.in_place_restore import IN_A_RESTORE
+from tests.support.requests import give
 
 if TYPE_CHECKING:
     from tests.sim.world import World

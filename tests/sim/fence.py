@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, TypeVar
 
-from failover_agent.core.fencing import OFF, Fencing
+from failover_agent.core.failover.fencing import OFF, Fencing
 from failover_agent.core.model import Unknown
 from tests.sim.history import FenceSeen
 from tests.sim.host import Host

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from failover_agent.cli.version import own_version
-from rehearsal import page
+from rehearsal.benchmarks import page
 
 NAME = "seeds"
 

@@ -5,14 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from failover_agent.core.liveness import LIMITS
 from failover_agent.core.model import Endpoint
+from failover_agent.core.monitoring.liveness import LIMITS
 from failover_agent.core.timings import PROFILES
 from failover_agent.runtime.agent import Agent, Ports, Settings
+from failover_agent.runtime.egress.watch import NoWayOut
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.pacemaker.orders import NoPacemaker
-from failover_agent.runtime.way_out.watch import NoWayOut
+from failover_agent.runtime.pacemaker.requests import NoPacemaker
+from tests.sim.egress import SimWayOut
 from tests.sim.fence import SimFence
+from tests.sim.heartbeats import SimPulses
 from tests.sim.history import Death
 from tests.sim.host import Host
 from tests.sim.pacemaker import SimPacemakerTools
@@ -26,10 +28,8 @@ from tests.sim.ports import (
     SimToken,
     SimWorkers,
 )
-from tests.sim.pulses import SimPulses
 from tests.sim.readers import READER
 from tests.sim.sched import Actor
-from tests.sim.ways_out import SimWayOut
 
 if TYPE_CHECKING:
     from tests.sim.world import World

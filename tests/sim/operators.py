@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from failover_agent.core.model import Mode
 from tests.sim.history import ModeOrdered
 from tests.sim.host import Host
-from tests.support.orders import give
+from tests.support.requests import give
 
 if TYPE_CHECKING:
     from tests.sim.world import World

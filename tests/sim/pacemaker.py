@@ -14,14 +14,14 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from failover_agent.core.fencing import Fencing, Membership
+from failover_agent.core.failover.fencing import Fencing, Membership
+from failover_agent.core.failover.pacemaker import FOLLOWED_S, NEVER
 from failover_agent.core.model import ServerState, Unknown
-from failover_agent.core.pacemaker import FOLLOWED_S, NEVER
-from failover_agent.runtime.pacemaker.orders import DONE, NOT_RUNNING, Answer
+from failover_agent.runtime.pacemaker.requests import DONE, NOT_RUNNING, Answer
 from tests.sim.history import Ack
 from tests.sim.host import Host
 from tests.sim.sched import Actor
-from tests.support.orders import give
+from tests.support.requests import give
 
 if TYPE_CHECKING:
     from tests.sim.faults import Faults

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from tests.sim.history import PauseOrdered
 from tests.sim.host import Host
-from tests.support.orders import give
+from tests.support.requests import give
 
 if TYPE_CHECKING:
     from tests.sim.faults import Faults

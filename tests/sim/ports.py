@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING, TypeVar
 
 from failover_agent.adapters.linux.gate import NftGate
 from failover_agent.adapters.linux.gate_table import GatePlan
-from failover_agent.core.liveness import Readings, Volume, watched
+from failover_agent.core.failover.seals import Seal, Sealed, counts_as_heard
+from failover_agent.core.lease.promises import Promise
+from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
     Absent,
     LeaseItem,
@@ -20,10 +22,8 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.orders import Order
-from failover_agent.core.promises import Promise
-from failover_agent.core.relay import RouteChange
-from failover_agent.core.seals import Seal, Sealed, counts_as_heard
+from failover_agent.core.monitoring.liveness import Readings, Volume, watched
+from failover_agent.core.requests import Order
 from failover_agent.errors import AgentError
 from tests.sim.host import Host
 from tests.sim.readers import READER

@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from failover_agent.core.failover.promotion import Beginning
 from failover_agent.core.model import Server, ServerState, SyncSet, Unknown
-from failover_agent.core.promotion import Beginning
-from failover_agent.core.quorum import NOBODY, at_start
-from failover_agent.core.slots import Change, SlotsSeen
+from failover_agent.core.replication.quorum import NOBODY, at_start
+from failover_agent.core.replication.slots import Change, SlotsSeen
 from failover_agent.errors import LeaseMovedOn, PostgresFailed, RewindNotBegun
 from failover_agent.ports import Progress
 from tests.sim import wal as w

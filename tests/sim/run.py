@@ -12,8 +12,8 @@ from types import ModuleType
 
 import failover_agent.runtime
 from failover_agent.core.model import LeaseItem, ServerState
-from failover_agent.core.quorum import of_item
-from failover_agent.core.sync_choice import Standby, choose
+from failover_agent.core.replication.quorum import of_item
+from failover_agent.core.replication.sync_choice import Standby, choose
 from failover_agent.core.timings import BLIP_S
 from tests.sim.checkers import Anomaly, judge
 from tests.sim.faults import Faults

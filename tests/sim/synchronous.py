@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from failover_agent.core.model import ServerState, Unknown
-from failover_agent.core.quorum import CommitQuorum, SyncSeen, waits
+from failover_agent.core.replication.quorum import CommitQuorum, SyncSeen, waits
 from failover_agent.errors import PostgresFailed
 from tests.sim.commits import Commits, Sender
 from tests.sim.host import Host

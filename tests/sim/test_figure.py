@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from rehearsal.page import BEGIN, END
+from rehearsal.benchmarks.page import BEGIN, END
 from tests.sim import figure
 from tests.sim.docs import PAGE
 

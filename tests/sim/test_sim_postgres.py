@@ -9,9 +9,9 @@ from typing import TypeVar
 
 import pytest
 
+from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Holder, LeaseItem, ServerState, SyncSet
-from failover_agent.core.quorum import NOBODY, CommitQuorum, SyncSeen, waits
-from failover_agent.core.seals import Position
+from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, SyncSeen, waits
 from failover_agent.errors import PostgresFailed
 from failover_agent.runtime.quorum.seals import INCARNATION, NOTE
 from tests.sim import wal as w

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Server, ServerState
-from failover_agent.core.seals import Position
 from failover_agent.errors import PostgresFailed
 from tests.sim.backlogs import MIB
 from tests.sim.test_sim_postgres import Trio

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from failover_agent.core import suspicion
+from failover_agent.core.lease import suspicion
 from tests.sim.docs import PAGE, with_table
 from tests.sim.hunt import begin_worker, catches, run_all
 from tests.sim.mutants import DoesNotFit, Mutant, caught, load, mutated, names

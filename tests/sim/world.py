@@ -14,7 +14,8 @@ import random
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from failover_agent.core.lease_writes import schema_version, with_stack
+from failover_agent.core.lease.lease_writes import schema_version, with_stack
+from failover_agent.core.lease.promises import Promise
 from failover_agent.core.model import (
     Absent,
     Holder,
@@ -28,25 +29,24 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.promises import Promise
-from failover_agent.core.quorum import NOBODY, show
-from failover_agent.core.sync_choice import acknowledgements
+from failover_agent.core.replication.quorum import NOBODY, show
+from failover_agent.core.replication.sync_choice import acknowledgements
 from failover_agent.core.timings import PROFILES
 from failover_agent.errors import PostgresFailed
 from tests.sim import claims, pacemaker, profiles, readers
 from tests.sim import wal as w
 from tests.sim.clients import Client, Reader
+from tests.sim.egress import SHARE, WaysOut
 from tests.sim.fence import fencing_of
+from tests.sim.heartbeats import DEAF
 from tests.sim.history import Ack, History, LeaseWrite, Mistake, Promised, Promotion, shown
 from tests.sim.host import Host, Session
 from tests.sim.life import VIP, Life
 from tests.sim.network import Network
 from tests.sim.postgres import SimPostgres
 from tests.sim.promises import Promises
-from tests.sim.pulses import DEAF
 from tests.sim.replication import Receiver
 from tests.sim.sched import Scheduler
-from tests.sim.ways_out import SHARE, WaysOut
 from tests.sim.windows import Windows
 from tests.support.memory import MemoryLeaseStore
 

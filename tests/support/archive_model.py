@@ -8,10 +8,10 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.holes import Backup
-from failover_agent.core import lsn
-from failover_agent.core.archive import Line
-from failover_agent.core.history import parse_history
+from failover_agent.backup.wal_gaps import Backup
+from failover_agent.core.backup.archive import Line
+from failover_agent.core.replication import lsn
+from failover_agent.core.replication.history import parse_history
 from failover_agent.restore.planner import plan
 from failover_agent.restore.wal_records import Record
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from failover_agent.core.copying import Source
 from failover_agent.core.model import ServerState
+from failover_agent.core.replication.copying import Source
 from failover_agent.errors import PostgresFailed
 from failover_agent.ports import Progress
 from tests.support.memory_postgres import Disk

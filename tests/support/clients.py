@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from failover_agent.core.tickles import Connection
+from failover_agent.core.network.connection_reset import Connection
 from failover_agent.errors import ClientsNotTold
 
 

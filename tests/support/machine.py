@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from failover_agent.core.liveness import Readings, Volume
+from failover_agent.core.monitoring.liveness import Readings, Volume
 from failover_agent.errors import GateFailed
 
 if TYPE_CHECKING:

@@ -8,7 +8,9 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from failover_agent.core.archive import Unarchived
+from failover_agent.core.backup.archive import Unarchived
+from failover_agent.core.failover.promotion import Beginning
+from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import (
     Fork,
     Server,
@@ -16,10 +18,8 @@ from failover_agent.core.model import (
     SyncSet,
     Unknown,
 )
-from failover_agent.core.promotion import Beginning
-from failover_agent.core.quorum import NOBODY, at_start
-from failover_agent.core.rejoin import Way, choose_way
-from failover_agent.core.seals import Position
+from failover_agent.core.replication.quorum import NOBODY, at_start
+from failover_agent.core.replication.rejoin import Way, choose_way
 from failover_agent.errors import AgentError, LeaseMovedOn, PostgresFailed, RewindNotBegun
 from failover_agent.ports import Progress
 from tests.support.slots import MemorySlots

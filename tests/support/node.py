@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 
 from failover_agent.runtime.agent import Agent
 from tests.support.clients import TheirKernels
+from tests.support.egress import NodePulses, NodeStore
 from tests.support.machine import Dummy, HandProbes, KernelGate, Pages, Token
 from tests.support.memory_postgres import MemoryPostgres
 from tests.support.pacemaker import HeardPacemaker
-from tests.support.ways import NodePulses, NodeStore
 
 
 @dataclass

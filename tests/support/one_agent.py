@@ -16,7 +16,7 @@ import yaml
 from click.testing import CliRunner, Result
 
 from failover_agent.cli import ctl
-from failover_agent.core.orders import PATH
+from failover_agent.core.requests import PATH
 from tests.unit.test_config import GOOD
 
 Plain = dict[str, Any]

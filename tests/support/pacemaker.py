@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from failover_agent.core.fencing import Membership
+from failover_agent.core.failover.fencing import Membership
 from failover_agent.core.model import Unknown
 from failover_agent.errors import PacemakerSilent
 

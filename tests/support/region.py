@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 from failover_agent.core.model import Unknown
-from failover_agent.core.nat import Nat, NatsSeen, Table
+from failover_agent.core.network.nat import Nat, NatsSeen, Table
 
 
 @dataclass(slots=True)

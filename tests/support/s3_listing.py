@@ -22,7 +22,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 import zstandard
 
-from failover_agent.backup.holes import name_of
+from failover_agent.backup.wal_gaps import name_of
 from tests.support.certificates import Authority
 
 _ENTRY = (

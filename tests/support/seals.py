@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
+from failover_agent.core.failover.seals import Seal, Sealed
+from failover_agent.core.lease.promises import Promise
+from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import LeaseItem, NodeReport, Unknown, Version, WriteOutcome
-from failover_agent.core.orders import Order
-from failover_agent.core.promises import Promise
-from failover_agent.core.relay import RouteChange
-from failover_agent.core.seals import Seal, Sealed
+from failover_agent.core.requests import Order
 from failover_agent.errors import PeerRefused
 
 

@@ -5,9 +5,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from failover_agent.core.archiving import Archiving
+from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.model import Unknown
-from failover_agent.core.slots import AdvanceSlot, Change, CreateSlot, DropSlot, RetainedWal, Slot, SlotsSeen
+from failover_agent.core.replication.slots import (
+    AdvanceSlot,
+    Change,
+    CreateSlot,
+    DropSlot,
+    RetainedWal,
+    Slot,
+    SlotsSeen,
+)
 from failover_agent.errors import PostgresFailed
 from tests.support.waiting import Waiting
 

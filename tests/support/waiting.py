@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Unknown
-from failover_agent.core.quorum import NOBODY, CommitQuorum, SyncSeen
-from failover_agent.core.seals import Position
+from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, SyncSeen
 from failover_agent.errors import PostgresFailed
 
 

@@ -12,21 +12,21 @@ from collections.abc import Callable, Collection, Mapping
 from types import MappingProxyType
 
 from failover_agent import killpoints
-from failover_agent.core.fencing import OFF, Fencing
+from failover_agent.core.failover.fencing import OFF, Fencing
 from failover_agent.core.model import Endpoint, LeaseItem, Member, Mode, ServerState, Timings
 from failover_agent.core.timings import PROFILES
 from failover_agent.runtime.agent import Agent, Ports, Settings
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.lease.no_pulses import NoPulses
+from failover_agent.runtime.lease.no_heartbeats import NoPulses
 from tests.support.backup_copies import LastBackup, MemoryCopies
+from tests.support.egress import NodePeers, NodePulses, NodeRoutes, NodeStore
 from tests.support.fence import Cloud, NodeFence
+from tests.support.in_place_restore import MemoryWayBack
 from tests.support.inline import Inline
 from tests.support.machine import Dummy, HandClock, HandProbes, KernelGate, Pages, Systemd, Token
 from tests.support.memory import MemoryLeaseStore
 from tests.support.memory_postgres import Disk, MemoryPostgres
 from tests.support.node import Node, WellPooler
-from tests.support.way_back import MemoryWayBack
-from tests.support.ways import NodePeers, NodePulses, NodeRoutes, NodeStore
 
 VIP = "172.16.52.1"
 WRITER = Endpoint("writer", VIP, 5432)

@@ -54,7 +54,12 @@ def test_every_module_says_what_it_does() -> None:
 
 
 def test_where_to_add_something_names_files_that_exist() -> None:
-    text = (ROOT / "docs/concepts/architecture.md").read_text().split("\n## Where do I add …\n")[1].split("\n## ")[0]
+    text = (
+        (ROOT / "docs/concepts/architecture.md")
+        .read_text()
+        .split("\n## Where do I add …\n")[1]
+        .split("\n## ")[0]
+    )
     named = re.findall(r"`((?:core|runtime|errors|cli|roles|tests)/[\w./]+)`", text)
 
     assert named

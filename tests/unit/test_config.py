@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from failover_agent.config import Config, load, parse
-from failover_agent.core.fencing import Fencing
+from failover_agent.core.failover.fencing import Fencing
 from failover_agent.errors import ConfigRefused
 
 GOOD: dict[str, Any] = {

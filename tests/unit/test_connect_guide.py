@@ -8,7 +8,8 @@ from pathlib import Path
 
 import yaml
 
-from rehearsal import echo, page
+from rehearsal.benchmarks import page
+from rehearsal.clients import echo
 
 ROOT = Path(__file__).parents[2]
 SOCKET_OPTIONS = {

@@ -13,7 +13,7 @@ import pytest
 from failover_agent.adapters.http import metrics
 from failover_agent.backup import record
 from failover_agent.cli.ctl import main
-from failover_agent.core.archiving import Archiving
+from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.model import NodeReport, Server, ServerState, SyncProgress
 from failover_agent.pool_watch import waiting
 

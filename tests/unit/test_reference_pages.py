@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from failover_agent.core.alarms import ALARMS
 from failover_agent.core.model import ServerState
+from failover_agent.core.monitoring.alarms import ALARMS
 from failover_agent.core.rules import RULES
 from failover_agent.errors import every_error
 from failover_agent.runtime.status import MEMBER_STATES

@@ -15,7 +15,7 @@ EXCEPTIONS: dict[str, str] = {}
 
 def sources() -> dict[str, str]:
     """By path. Fails where a folder has none: a limit that nothing is held to would look kept."""
-    found = {folder: sorted((HERE / folder).rglob("*.py")) for folder in ("src", "tests")}
+    found = {folder: sorted((HERE / folder).rglob("*.py")) for folder in ("src", "tools", "tests")}
     assert all(found.values())
     return {str(p.relative_to(HERE)): p.read_text() for paths in found.values() for p in paths}
 

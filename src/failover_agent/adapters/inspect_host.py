@@ -16,8 +16,8 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import serialization
 
-from failover_agent.core.diagnostics import certificate_unfit
 from failover_agent.core.model import Member, NodeReport
+from failover_agent.core.monitoring.diagnostics import certificate_unfit
 from failover_agent.errors import PeerSilent
 from failover_agent.json_values import NotUnderstood, decode
 

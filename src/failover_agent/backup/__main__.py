@@ -10,13 +10,13 @@ import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from failover_agent.backup import checks, proving, schedule, settings
+from failover_agent.backup import checks, restore_test, schedule, settings
 from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.checks import Check, Checks
-from failover_agent.backup.ledger import Ledger
-from failover_agent.backup.making import Ended, Making, NotAllowed, Permission
+from failover_agent.backup.markers import Ledger
 from failover_agent.backup.record import Record
 from failover_agent.backup.repository import Repository
+from failover_agent.backup.runner import Ended, Making, NotAllowed, Permission
 from failover_agent.backup.settings import Settings
 from failover_agent.errors import AgentError, BackupRuns
 
@@ -37,7 +37,7 @@ def main() -> None:
     try:
         known = settings.load(asked.settings)
         if asked.begin_proof is not None:
-            json.dump(proving.begin(known, asked.begin_proof), sys.stdout)
+            json.dump(restore_test.begin(known, asked.begin_proof), sys.stdout)
         elif asked.instead:
             INSTEAD[asked.instead][0](known)
         else:
@@ -79,7 +79,7 @@ def drop_ledger(known: Settings) -> None:
 
 def end_proof(known: Settings) -> None:
     """Raises LedgerFailed and BackupFailed."""
-    json.dump(proving.end(known, json.load(sys.stdin)), sys.stdout)
+    json.dump(restore_test.end(known, json.load(sys.stdin)), sys.stdout)
 
 
 # What it does instead of a backup that is due.

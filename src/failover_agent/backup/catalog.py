@@ -8,11 +8,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from failover_agent.backup import holes, schedule
-from failover_agent.backup.holes import USUAL_SEGMENT, Backup, Hole
+from failover_agent.backup import schedule
+from failover_agent.backup import wal_gaps as holes
+from failover_agent.backup.wal_gaps import USUAL_SEGMENT, Backup, Hole
 from failover_agent.backup.window import Window
-from failover_agent.core import lsn
-from failover_agent.core.archive import Line
+from failover_agent.core.backup.archive import Line
+from failover_agent.core.replication import lsn
 from failover_agent.errors import RestoreRefused
 
 _BACKUP = re.compile(r"^(\d{8}-\d{6}F(?:_\d{8}-\d{6}[DI])?)=(\{.*\})$", re.MULTILINE)

@@ -12,15 +12,15 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
-from failover_agent.backup import checks, holes
+from failover_agent.backup import checks, wal_gaps
 from failover_agent.backup.catalog import BackupInfo, Catalog, parse_backup_info
 from failover_agent.backup.checks import Check, Checks
-from failover_agent.backup.holes import Restorable
 from failover_agent.backup.named import NamedBackups
 from failover_agent.backup.settings import Settings
 from failover_agent.backup.storage import Storage, open_storage
-from failover_agent.core.archive import Line
-from failover_agent.core.history import gone_back_from, parse_history, restored_timeline
+from failover_agent.backup.wal_gaps import Restorable
+from failover_agent.core.backup.archive import Line
+from failover_agent.core.replication.history import gone_back_from, parse_history, restored_timeline
 from failover_agent.errors import BackupFailed
 from failover_agent.restore import wal_records
 from failover_agent.restore.archived_wal import ArchivedWal, Reader
@@ -59,7 +59,7 @@ class Repository:
         for timeline, text in histories.items():
             lines[timeline] = Line(timeline, tuple((fork.timeline, fork.lsn) for fork in parse_history(text)))
         line = lines[max(lines)] if lines else None
-        usable = [b.first_wal for b in info.backups if line and holes.is_on(line, b)]
+        usable = [b.first_wal for b in info.backups if line and wal_gaps.is_on(line, b)]
         first = (min if whole else max)(usable, key=lambda name: name[8:], default="")
         wanted = [name for name in directories if whole or (first and name[8:] >= first[8:16])]
         archived, stored = self._segments(archive, wanted)
@@ -78,10 +78,10 @@ class Repository:
             system_identifier=info.system_identifier,
             major_version=info.major_version,
         )
-        if len(holes.segment_sizes(info.backups)) != 1 and archived:
+        if len(wal_gaps.segment_sizes(info.backups)) != 1 and archived:
             with contextlib.suppress(ImportError):  # a controller without zstandard does not read the WAL
                 return replace(catalog, segment_bytes=len(self._segment(archived[max(archived)])))
-        return replace(catalog, segment_bytes=holes.segment_bytes(info.backups))
+        return replace(catalog, segment_bytes=wal_gaps.segment_bytes(info.backups))
 
     def reader(self, catalog: Catalog, progress: Callable[[str], None] = lambda _: None) -> Reader:
         """How the planner reads this repository's WAL."""
@@ -100,7 +100,7 @@ class Repository:
         if catalog.line is None:
             return Restorable(None, None, ())
         wal = ArchivedWal(catalog, catalog.line, self.reader(catalog))
-        return holes.restorable(wal.ranges, wal.backups, wal.line, wal.last_time_before, wal.segment_bytes)
+        return wal_gaps.restorable(wal.ranges, wal.backups, wal.line, wal.last_time_before, wal.segment_bytes)
 
     def checks(self) -> Checks:
         found = (self._storage.read(self._check_path(kind)) for kind in (checks.READ, checks.RESTORED))

@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from failover_agent.backup.checks import Check
-from failover_agent.backup.holes import Backup, Hole, is_closed_by, is_on
+from failover_agent.backup.wal_gaps import Backup, Hole, is_closed_by, is_on
 from failover_agent.backup.window import DAY_S, Window
-from failover_agent.core.archive import Line
+from failover_agent.core.backup.archive import Line
 
 FULL_EVERY_S = 7 * DAY_S
 CHANGES_EVERY_S = 6 * 3600

@@ -23,9 +23,9 @@ from failover_agent.restore.targets import BACKUP_NAME
 
 if TYPE_CHECKING:
     from failover_agent.backup.checks import Check
-    from failover_agent.backup.holes import Backup
     from failover_agent.backup.named import NamedBackups
     from failover_agent.backup.settings import Settings
+    from failover_agent.backup.wal_gaps import Backup
 
 KINDS = {"full": "full", "incr": "incremental", "diff": "differential"}
 WIDTH = 100  # a backup's label is long, and people copy it
@@ -172,8 +172,8 @@ def list_all(_path: Path, as_json: bool) -> None:
 @report_errors
 def create(path: Path, name: str | None, hurry: bool, as_json: bool) -> None:
     """Back up now what changed; with NAME all, as a snapshot that you alone delete. On the primary."""
-    from failover_agent.backup.making import Making, NotAllowed, Permission
     from failover_agent.backup.repository import Repository
+    from failover_agent.backup.runner import Making, NotAllowed, Permission
 
     words = f"create {_checked(name)}" if name else "create"
     known = _settings_of_primary(path, words)

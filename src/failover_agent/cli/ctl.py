@@ -287,7 +287,7 @@ def print_gate_table(path: Path) -> None:
 @report_errors
 def adopt_data(path: Path, system_identifier: str) -> None:
     """Make the data directory ready to be a cluster's first; for the playbooks."""
-    from failover_agent.adapters.postgres import adopt
+    from failover_agent.adapters.postgres.rebuild import adopt
     from failover_agent.wiring import postgres_plan
 
     made = adopt.prepare(postgres_plan(configuration.load(path)), system_identifier)

@@ -15,8 +15,8 @@ from rich.table import Table
 
 from failover_agent import config as configuration
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.checkup import checks
 from failover_agent.cli.table import show_problems
+from failover_agent.doctor import checks
 from failover_agent.errors import AgentError, ConfigRefused
 from failover_agent.runtime.doctor import Finding, Result, examine, problems
 from failover_agent.runtime.threads import Threads

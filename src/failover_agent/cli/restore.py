@@ -17,8 +17,8 @@ from failover_agent import config as configuration
 from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.cli.output import confirm, json_option, print_json, report_errors
 from failover_agent.cli.table import in_bytes
-from failover_agent.core import lsn
-from failover_agent.core.restoring import forward_command
+from failover_agent.core.backup.restoring import forward_command
+from failover_agent.core.replication import lsn
 from failover_agent.errors import AgentError, BackupElsewhere, NoAgent, RestoreFailed, RestoreRefused
 from failover_agent.restore import targets, times
 
@@ -117,7 +117,7 @@ def _delayed_standbys(control: ControlClient, cluster: Mapping[str, Any]) -> Ite
 
 
 def _told(plan: Plan, now_us: int) -> dict[str, Any]:
-    from failover_agent.backup.holes import Backup
+    from failover_agent.backup.wal_gaps import Backup
 
     told: dict[str, Any] = {
         "to": times.show(plan.until_us()),

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 from importlib.resources import files
 
-from failover_agent.core.alarms import ALARMS
+from failover_agent.core.monitoring.alarms import ALARMS
 from failover_agent.core.rules import RULES
 from failover_agent.errors import NameNotKnown, every_error
 from failover_agent.runtime.status import MEMBER_STATES

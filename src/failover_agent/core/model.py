@@ -11,9 +11,9 @@ from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Literal
 
-from failover_agent.core.archiving import Archiving
-from failover_agent.core.health import WELL, Health
-from failover_agent.core.slots import NOTHING_TOLD, RetainedWal
+from failover_agent.core.backup.archiving import Archiving
+from failover_agent.core.monitoring.health import WELL, Health
+from failover_agent.core.replication.slots import NOTHING_TOLD, RetainedWal
 from failover_agent.errors import AgentError
 
 Mode = Literal["async", "quorum", "strict"]

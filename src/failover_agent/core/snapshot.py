@@ -5,9 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from failover_agent.core.archiving import Archiving
-from failover_agent.core.fencing import NOTHING_KNOWN, OFF, Fences, Fencing
-from failover_agent.core.health import BALANCED, WELL, Health, Limits
+from failover_agent.core.backup.archiving import Archiving
+from failover_agent.core.backup.restoring import Restoring
+from failover_agent.core.failover.fencing import NOTHING_KNOWN, OFF, Fences, Fencing
+from failover_agent.core.failover.promotion import PromotionStatus
+from failover_agent.core.failover.seals import NOTHING_GATHERED, Gathered
+from failover_agent.core.lease.promises import ActivePromise
 from failover_agent.core.model import (
     IN_PLACE,
     LeaseItem,
@@ -22,11 +25,8 @@ from failover_agent.core.model import (
     Told,
     Unknown,
 )
-from failover_agent.core.promises import ActivePromise
-from failover_agent.core.promotion import PromotionStatus
-from failover_agent.core.restoring import Restoring
-from failover_agent.core.seals import NOTHING_GATHERED, Gathered
-from failover_agent.core.slots import NOTHING_TOLD, RetainedWal
+from failover_agent.core.monitoring.health import BALANCED, WELL, Health, Limits
+from failover_agent.core.replication.slots import NOTHING_TOLD, RetainedWal
 
 
 @dataclass(frozen=True, slots=True)

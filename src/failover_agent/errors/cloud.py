@@ -53,7 +53,7 @@ class NoWayOut(Ec2Unreachable):
     remedy = "Start the NAT instances, then run `site.yml`. If they run, EC2's API is away: wait."
 
 
-# The store, and the lease in it. `core/promises.py` lists which of them are answers: the others count as
+# The store, and the lease in it. `core/lease/promises.py` lists which of them are answers: the others count as
 # silence, in which the primary may go on by promises.
 
 

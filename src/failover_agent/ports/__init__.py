@@ -11,8 +11,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Protocol
 
-from failover_agent.core.fencing import Membership
-from failover_agent.core.liveness import Readings
+from failover_agent.core.failover.fencing import Membership
+from failover_agent.core.failover.seals import Seal, Sealed
+from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer
+from failover_agent.core.lease.promises import Promise
+from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
     Absent,
     LeaseItem,
@@ -22,13 +25,10 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.nat import NatsSeen
-from failover_agent.core.orders import Order
-from failover_agent.core.promises import Promise
-from failover_agent.core.pulses import Pulse, PulseAnswer
-from failover_agent.core.relay import RouteChange
-from failover_agent.core.seals import Seal, Sealed
-from failover_agent.core.tickles import Connection
+from failover_agent.core.monitoring.liveness import Readings
+from failover_agent.core.network.connection_reset import Connection
+from failover_agent.core.network.nat import NatsSeen
+from failover_agent.core.requests import Order
 from failover_agent.ports.postgres import BackupCopies, Postgres, Progress, WayBack
 
 __all__ = [
@@ -292,7 +292,7 @@ class Peers(Protocol):
 
 
 class Pulses(Protocol):
-    """Questions of the holder that are small enough to come several times a second (`core.pulses`)."""
+    """Questions of the holder that are small enough to come several times a second (`core.lease.heartbeats`)."""
 
     def begin(
         self,

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Protocol
 
-from failover_agent.core.archive import Unarchived
-from failover_agent.core.copying import Source
-from failover_agent.core.late_replay import Replayed
+from failover_agent.core.backup.archive import Unarchived
+from failover_agent.core.backup.restoring import Restoring
+from failover_agent.core.failover.promotion import Beginning
+from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Server, SyncSet, Unknown
-from failover_agent.core.promotion import Beginning
-from failover_agent.core.quorum import CommitQuorum, SyncSeen
-from failover_agent.core.restoring import Restoring
-from failover_agent.core.seals import Position
-from failover_agent.core.slots import Change, SlotsSeen
+from failover_agent.core.replication.copying import Source
+from failover_agent.core.replication.delayed_standby import Replayed
+from failover_agent.core.replication.quorum import CommitQuorum, SyncSeen
+from failover_agent.core.replication.slots import Change, SlotsSeen
 
 Progress = Callable[[str], None]
 
@@ -179,7 +179,7 @@ class Postgres(Protocol):
         """What a running server shows of its slots and of the WAL it keeps."""
 
     def change_slots(self, changes: Sequence[Change]) -> None:
-        """Carry out what `core.slots.plan` asks for, in order.
+        """Carry out what `core.replication.slots.plan` asks for, in order.
 
         Raises PostgresFailed at the first that fails; those before it are done.
         """

@@ -6,10 +6,10 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import groupby
 
-from failover_agent.backup import holes
+from failover_agent.backup import wal_gaps
 from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.holes import Backup
-from failover_agent.core.archive import Line
+from failover_agent.backup.wal_gaps import Backup
+from failover_agent.core.backup.archive import Line
 from failover_agent.restore.wal_records import Record
 
 # Returns the records that begin in the first of these consecutive segments (`wal_records.read`).
@@ -22,15 +22,17 @@ CACHED_SEGMENTS = 8
 class ArchivedWal:
     def __init__(self, catalog: Catalog, line: Line, read: Reader) -> None:
         self.line, self.segment_bytes = line, catalog.segment_bytes
-        self.ranges = holes.wal_ranges(catalog.archived, line, self.segment_bytes)
+        self.ranges = wal_gaps.wal_ranges(catalog.archived, line, self.segment_bytes)
         self.numbers = [number for found in self.ranges for number in found]
-        self.backups = sorted((b for b in catalog.backups if holes.is_on(line, b)), key=lambda b: b.end_lsn)
+        self.backups = sorted(
+            (b for b in catalog.backups if wal_gaps.is_on(line, b)), key=lambda b: b.end_lsn
+        )
         self._read = read
         self._cache: dict[int, Sequence[Record]] = {}
 
     def name(self, number: int) -> str:
-        return holes.name_of(
-            holes.timeline_of(self.line, number, self.segment_bytes), number, self.segment_bytes
+        return wal_gaps.name_of(
+            wal_gaps.timeline_of(self.line, number, self.segment_bytes), number, self.segment_bytes
         )
 
     def timeline_at(self, lsn: int) -> int:

@@ -15,8 +15,8 @@ from pathlib import Path
 
 from failover_agent.backup import settings
 from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.holes import Backup
 from failover_agent.backup.repository import Repository
+from failover_agent.backup.wal_gaps import Backup
 from failover_agent.errors import AgentError
 from failover_agent.restore import planner
 from failover_agent.restore.plan import backup_takes_s

@@ -19,8 +19,8 @@ from pathlib import Path
 from typing import Any
 
 from failover_agent.adapters.linux import files, programs
-from failover_agent.core import lsn
-from failover_agent.core.restoring import Restoring
+from failover_agent.core.backup.restoring import Restoring
+from failover_agent.core.replication import lsn
 from failover_agent.errors import PostgresFailed, RestoreFailed
 
 Ask = Callable[[str], tuple[Any, ...] | None]  # runs a statement; raises PostgresFailed

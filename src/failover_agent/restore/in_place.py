@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Any
 
 from failover_agent.adapters.linux import programs
-from failover_agent.backup.making import SESSION, Making, NotAllowed, Permission
 from failover_agent.backup.repository import Repository
+from failover_agent.backup.runner import SESSION, Making, NotAllowed, Permission
 from failover_agent.backup.settings import Settings
-from failover_agent.core.restoring import from_plain
+from failover_agent.core.backup.restoring import from_plain
 from failover_agent.errors import RestoreRefused
 from failover_agent.restore import planner, targets
 from failover_agent.restore.executor import Executor

@@ -22,11 +22,11 @@ import psycopg
 from psycopg import conninfo, sql
 
 from failover_agent.adapters.linux import files, programs
-from failover_agent.adapters.postgres import on_disk, timelines
+from failover_agent.adapters.postgres.data_dir import on_disk, timelines
 from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.settings import Settings
-from failover_agent.core.restoring import Restoring
+from failover_agent.core.backup.restoring import Restoring
 from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
 from failover_agent.restore import planner, targets, times
 from failover_agent.restore.executor import Executor, Position

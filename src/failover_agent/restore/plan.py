@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from failover_agent.backup.holes import Backup
+from failover_agent.backup.wal_gaps import Backup
 from failover_agent.errors import RestoreRefused
 from failover_agent.restore.targets import Target
 from failover_agent.restore.times import show
@@ -51,7 +51,7 @@ class Plan:
         return []
 
     def fields(self) -> dict[str, Any]:
-        """For `core.restoring.Restoring`, which the executor works from."""
+        """For `core.backup.restoring.Restoring`, which the executor works from."""
         base = {"backup": self.base.label} if isinstance(self.base, Backup) else {"by": self.base.name}
         return base | {
             "until": show(self.until_us()),

@@ -11,10 +11,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from failover_agent.backup import holes
+from failover_agent.backup import wal_gaps
 from failover_agent.backup.catalog import Catalog, NamedBackup
-from failover_agent.backup.holes import Backup
-from failover_agent.core import lsn
+from failover_agent.backup.wal_gaps import Backup
+from failover_agent.core.replication import lsn
 from failover_agent.restore.archived_wal import ArchivedWal, Reader
 from failover_agent.restore.plan import DelayedStandby, Plan, Refusal
 from failover_agent.restore.targets import Target
@@ -57,11 +57,11 @@ def newest_backup(catalog: Catalog) -> Backup | str:
     """The backup that a new standby starts from, or why there is none. It streams what is not archived."""
     if catalog.line is None:
         return "the archive has no WAL"
-    backups = [backup for backup in catalog.backups if holes.is_on(catalog.line, backup)]
+    backups = [backup for backup in catalog.backups if wal_gaps.is_on(catalog.line, backup)]
     if not backups:
         return f"there is no backup in the history of timeline {catalog.line.timeline}"
     backup = max(backups, key=lambda b: b.end_lsn)
-    gap = next((hole for hole in catalog.holes() if not holes.is_closed_by(hole, backup)), None)
+    gap = next((hole for hole in catalog.holes() if not wal_gaps.is_closed_by(hole, backup)), None)
     return f"the archive lacks WAL from {gap.first} to {gap.last}" if gap else backup
 
 
@@ -279,7 +279,7 @@ class _Planner:
         backup = named.backup
         if target.timeline not in (0, backup.timeline):
             raise _Refused(f"that backup is of timeline {backup.timeline}", replace(target, timeline=0))
-        end = _end_of(backup, holes.segment_bytes([backup], self._catalog.segment_bytes))
+        end = _end_of(backup, wal_gaps.segment_bytes([backup], self._catalog.segment_bytes))
         return Plan(target, backup, backup.timeline, "current", (), *end, repository=named.path)
 
 

@@ -14,9 +14,9 @@ from typing import Any
 
 from failover_agent.adapters.aws.bucket import Bucket, region_of
 from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.holes import Backup
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.settings import Settings
+from failover_agent.backup.wal_gaps import Backup
 from failover_agent.errors import RestoreRefused
 from failover_agent.restore import planner, targets, times
 from failover_agent.restore.plan import Plan, Refusal

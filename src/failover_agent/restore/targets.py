@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
-from failover_agent.core import lsn
+from failover_agent.core.replication import lsn
 from failover_agent.errors import RestoreRefused
 from failover_agent.restore import times
 

@@ -10,6 +10,11 @@ import threading
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
+from failover_agent.core.failover.promotion import PromotionStatus
+from failover_agent.core.failover.seals import Seal, Sealed
+from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer
+from failover_agent.core.lease.promises import Promise
+from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
     LEASE_SCHEMA_VERSION,
     LeaseItem,
@@ -21,20 +26,15 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.orders import OnlyHere, Order
-from failover_agent.core.problems import problems
-from failover_agent.core.promises import Promise
-from failover_agent.core.promotion import PromotionStatus
-from failover_agent.core.pulses import Pulse, PulseAnswer
-from failover_agent.core.relay import RouteChange
-from failover_agent.core.seals import Seal, Sealed
+from failover_agent.core.monitoring.problems import problems
+from failover_agent.core.requests import OnlyHere, Order
 from failover_agent.errors import AgentError
 from failover_agent.runtime import archive
 from failover_agent.runtime.assembly import build_context
-from failover_agent.runtime.carriers import Carriers
 from failover_agent.runtime.commands.command import Asked
 from failover_agent.runtime.commands.registry import command_for
 from failover_agent.runtime.context import AgentContext, Ports, Settings
+from failover_agent.runtime.endpoint_router import Carriers
 from failover_agent.runtime.endpoints import Router
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.loop import Loop

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from failover_agent.core.archive import (
+from failover_agent.core.backup.archive import (
     Line,
     is_of_today,
     is_streamed,

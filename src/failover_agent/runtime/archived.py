@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from failover_agent.core.archive import is_segment
+from failover_agent.core.backup.archive import is_segment
 from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.snapshot import Snapshot
 

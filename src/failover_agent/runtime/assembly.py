@@ -8,7 +8,10 @@ from dataclasses import replace
 
 from failover_agent.core.model import Holder
 from failover_agent.runtime.actions.promotions import Promotions
+from failover_agent.runtime.connection_reset import Tickles
 from failover_agent.runtime.context import AgentContext, Ports, Settings
+from failover_agent.runtime.egress.records import RepairNotes
+from failover_agent.runtime.egress.watch import WayOutWatch
 from failover_agent.runtime.fencing.fence import Fencer
 from failover_agent.runtime.fencing.records import FenceNotes
 from failover_agent.runtime.fencing.unfence import Unfencer
@@ -21,18 +24,15 @@ from failover_agent.runtime.lease.reads import Readers
 from failover_agent.runtime.lease.relay import Relay, RelayedRoutes, RelayedStore
 from failover_agent.runtime.lease.saved import Identity
 from failover_agent.runtime.pacemaker.fence import FenceForPacemaker
-from failover_agent.runtime.pacemaker.orders import Orders
+from failover_agent.runtime.pacemaker.requests import Orders
 from failover_agent.runtime.quorum.collect_seals import Campaign
 from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
 from failover_agent.runtime.quorum.sync_set import Synchroniser
 from failover_agent.runtime.restores import Restores
+from failover_agent.runtime.role_maintenance import Upkeep
 from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.threads import Workers
-from failover_agent.runtime.tickles import Tickles
-from failover_agent.runtime.upkeep import Upkeep
-from failover_agent.runtime.way_out.records import RepairNotes
-from failover_agent.runtime.way_out.watch import WayOutWatch
 
 
 def _claimants(settings: Settings) -> tuple[str, ...]:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import threading
 from dataclasses import dataclass, field
 
-from failover_agent.core.fencing import OFF, Fencing
-from failover_agent.core.health import BALANCED, Limits
+from failover_agent.core.failover.fencing import OFF, Fencing
 from failover_agent.core.model import Endpoint, Member, Mode, PeerReport, Timings, Unknown
-from failover_agent.core.nat import WayOutKind
-from failover_agent.core.sync_choice import MOST_MEMBERS
+from failover_agent.core.monitoring.health import BALANCED, Limits
+from failover_agent.core.network.nat import WayOutKind
+from failover_agent.core.replication.sync_choice import MOST_MEMBERS
 from failover_agent.errors import AgentError
 from failover_agent.ports import (
     Addresses,
@@ -35,28 +35,28 @@ from failover_agent.ports import (
 from failover_agent.runtime.actions.promotions import Promotions
 from failover_agent.runtime.archived import LastArchived
 from failover_agent.runtime.commands.pending import Pending
+from failover_agent.runtime.connection_reset import NoClients, Tickles
+from failover_agent.runtime.egress.watch import NoWayOut, WayOutWatch
 from failover_agent.runtime.fencing.fence import Fencer, NoFencing
 from failover_agent.runtime.fencing.unfence import Unfencer
 from failover_agent.runtime.health import HealthMonitor, NoProbes
 from failover_agent.runtime.jobs import Jobs
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import Keeper
-from failover_agent.runtime.lease.no_pulses import NoPulses
+from failover_agent.runtime.lease.no_heartbeats import NoPulses
 from failover_agent.runtime.lease.reads import Readers
 from failover_agent.runtime.lease.relay import Relay, RelayedStore
 from failover_agent.runtime.pacemaker.fence import FenceForPacemaker
-from failover_agent.runtime.pacemaker.orders import NoPacemaker, Orders
+from failover_agent.runtime.pacemaker.requests import NoPacemaker, Orders
 from failover_agent.runtime.quorum.collect_seals import Campaign
 from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
 from failover_agent.runtime.quorum.sync_set import Synchroniser
 from failover_agent.runtime.restores import NoWayBack, Restores
+from failover_agent.runtime.role_maintenance import Upkeep
 from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.stream_first import StreamFirst
 from failover_agent.runtime.threads import Workers
-from failover_agent.runtime.tickles import NoClients, Tickles
-from failover_agent.runtime.upkeep import Upkeep
-from failover_agent.runtime.way_out.watch import NoWayOut, WayOutWatch
 
 
 class NoPooler:

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from failover_agent.core import diagnostics
 from failover_agent.core.model import Endpoint, Unknown
+from failover_agent.core.monitoring import diagnostics
 from failover_agent.errors import AgentError
 from failover_agent.runtime.context import AgentContext
 

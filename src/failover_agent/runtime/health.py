@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from failover_agent.core import liveness
-from failover_agent.core.health import Health, Limits
-from failover_agent.core.liveness import HealthHistory, Readings
 from failover_agent.core.model import Server, ServerState, Unknown
+from failover_agent.core.monitoring import liveness
+from failover_agent.core.monitoring.health import Health, Limits
+from failover_agent.core.monitoring.liveness import HealthHistory, Readings
 from failover_agent.ports import Clock, Probes
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import Keeper

@@ -6,15 +6,15 @@ import threading
 from dataclasses import replace
 
 from failover_agent.core.facts.peers import WRONG_PRIMARY_S, i_start_for_somebody_else
-from failover_agent.core.late_replay import replays_late_first
+from failover_agent.core.failover.promotion import PromotionStatus
+from failover_agent.core.lease.heartbeats import Pulse
+from failover_agent.core.lease.suspicion import expires_at, is_suspected, suspects_after_s
 from failover_agent.core.model import LeaseItem, LeaseSeen, PeerReport, Server, ServerState, Unknown
-from failover_agent.core.promotion import PromotionStatus
-from failover_agent.core.pulses import Pulse
+from failover_agent.core.replication.delayed_standby import replays_late_first
 from failover_agent.core.snapshot import Snapshot
-from failover_agent.core.suspicion import expires_at, is_suspected, suspects_after_s
 from failover_agent.errors import AgentError
 from failover_agent.runtime.context import HALF_REWOUND, AgentContext
-from failover_agent.runtime.lease.heard_pulses import HeardPulses
+from failover_agent.runtime.lease.received_heartbeats import HeardPulses
 
 AHEAD_S = 0.1  # a look that is to end when the primary counts as missed begins this long before
 EDGE_S = 0.001  # beyond a moment, so that no rounding lies before it

@@ -5,8 +5,8 @@ from __future__ import annotations
 import threading
 from typing import NoReturn
 
-from failover_agent.core.late_replay import Replayed
-from failover_agent.core.restoring import Restoring, from_plain
+from failover_agent.core.backup.restoring import Restoring, from_plain
+from failover_agent.core.replication.delayed_standby import Replayed
 from failover_agent.errors import BackupsOff, RestoreRefused
 from failover_agent.ports import Clock, Notebook, Progress
 from failover_agent.runtime.journal import Journal

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import threading
 
-from failover_agent.core.archiving import Archiving
+from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.facts.peers import serving_holder
-from failover_agent.core.logical_loss import logical_slots_at_risk
+from failover_agent.core.failover.logical_loss import logical_slots_at_risk
 from failover_agent.core.model import Server, ServerState, Unknown
-from failover_agent.core.slots import (
+from failover_agent.core.replication.slots import (
     NOTHING_TOLD,
     AdvanceSlot,
     Change,

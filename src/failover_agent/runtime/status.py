@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import dataclasses
 
-from failover_agent.core.late_replay import replays_late_first
-from failover_agent.core.lsn import show
 from failover_agent.core.model import (
     LeaseItem,
     Member,
@@ -16,8 +14,10 @@ from failover_agent.core.model import (
     Unknown,
     ZoneLed,
 )
-from failover_agent.core.rejoin import Way, choose_way
-from failover_agent.core.slots import NOTHING_TOLD, lost_by_promotion
+from failover_agent.core.replication.delayed_standby import replays_late_first
+from failover_agent.core.replication.lsn import show
+from failover_agent.core.replication.rejoin import Way, choose_way
+from failover_agent.core.replication.slots import NOTHING_TOLD, lost_by_promotion
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.endpoints import Router
 from failover_agent.runtime.observe import Observer

@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.postgres.control import DRAIN_S
-from failover_agent.adapters.postgres.on_disk import segment_name
-from failover_agent.core.archive import is_segment, unarchived
-from failover_agent.core.archiving import Archiving
+from failover_agent.adapters.postgres.data_dir.on_disk import segment_name
+from failover_agent.adapters.postgres.server.control import DRAIN_S
+from failover_agent.core.backup.archive import is_segment, unarchived
+from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.model import ServerState
-from failover_agent.core.slots import SlotsSeen
+from failover_agent.core.replication.slots import SlotsSeen
 from tests.contract.failover.test_killed_starts import killed_at
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, all_received, look, two_nodes, until

@@ -16,9 +16,9 @@ import pytest
 
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
-from failover_agent.core import lsn
-from failover_agent.core.archive import Line, why_not_archive, why_not_back_up, why_not_restore
+from failover_agent.core.backup.archive import Line, why_not_archive, why_not_back_up, why_not_restore
 from failover_agent.core.model import Holder, LeaseItem, NodeReport, Server, ServerState
+from failover_agent.core.replication import lsn
 from failover_agent.core.snapshot import HeldLease
 from tests.contract.namespaces import node_with_neighbours
 from tests.contract.postgres_nodes import USER, Node, certificates, make_node, newest_bin_dir, until

@@ -15,8 +15,8 @@ from click.testing import CliRunner
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.backup import __main__ as program
-from failover_agent.backup import proving, settings
-from failover_agent.backup.ledger import Ledger
+from failover_agent.backup import restore_test, settings
+from failover_agent.backup.markers import Ledger
 from failover_agent.backup.settings import Settings
 from failover_agent.cli import ctl
 from failover_agent.restore import times
@@ -133,12 +133,12 @@ def test_a_random_moment_is_named_and_a_copy_judged(server: Server, known: Setti
     server.ask("select pg_switch_wal()")
     as_postgres("pgbackrest", f"--config={server.config}", f"--stanza={CLUSTER}", "check")
 
-    asked = proving.begin(known, "")
+    asked = restore_test.begin(known, "")
     at = times.parse(asked["moment"], 0) / 1e6
     rows = server.ask(asked["ledger"]).splitlines()
     then = [row for row in rows if int(row.split()[0]) / 1e6 <= at]
     assert 1 < len(then) < len(ledger.rows())
 
     told = {"moment": asked["moment"], "is_random": True, "began": time.time(), "wrong": ""}
-    assert proving.end(known, {**told, "ledger": "\n".join(then)})["wrong"] == ""
-    assert "missing" in str(proving.end(known, {**told, "ledger": "\n".join(then[1:])})["wrong"])
+    assert restore_test.end(known, {**told, "ledger": "\n".join(then)})["wrong"] == ""
+    assert "missing" in str(restore_test.end(known, {**told, "ledger": "\n".join(then[1:])})["wrong"])

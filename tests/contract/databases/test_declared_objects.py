@@ -12,7 +12,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from declared import databases, roles
+from primacy.inventory import databases, roles
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 
 MODULE = Path(__file__).parents[3] / "plugins/modules/declared_objects.py"

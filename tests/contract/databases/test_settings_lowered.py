@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.postgres.on_disk import REQUIRED
+from failover_agent.adapters.postgres.data_dir.on_disk import REQUIRED
 from failover_agent.core.model import ServerState
 from failover_agent.errors import PostgresFailed
 from tests.contract.namespaces import entered

@@ -9,12 +9,13 @@ import pytest
 from psycopg import pq
 
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.postgres import initdb_and_clone, session
-from failover_agent.adapters.postgres.logins import prove_login
+from failover_agent.adapters.postgres.access import session
+from failover_agent.adapters.postgres.access.logins import prove_login
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER
+from failover_agent.adapters.postgres.rebuild import initdb_and_clone
 from failover_agent.adapters.probes.sessions import SessionProbe
 from failover_agent.core.model import ServerState
-from failover_agent.core.quorum import SyncSeen, waits
+from failover_agent.core.replication.quorum import SyncSeen, waits
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, empty_nodes, look, taken, until
 

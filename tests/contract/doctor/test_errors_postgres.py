@@ -10,11 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.adapters.postgres import initdb_and_clone, on_disk
-from failover_agent.adapters.postgres.logins import prove_login
+from failover_agent.adapters.postgres.access.logins import prove_login
+from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
-from failover_agent.core import diagnostics
+from failover_agent.adapters.postgres.rebuild import initdb_and_clone
 from failover_agent.core.model import Holder, LeaseItem, LeaseSeen, Member, Server, ServerState, Unknown
+from failover_agent.core.monitoring import diagnostics
 from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.core.timings import PROFILES

@@ -15,8 +15,8 @@ from failover_agent.core.model import Unknown
 from failover_agent.errors import ApiRefused, RouteDidNotMove
 from failover_agent.ports import RouteTables
 from tests.contract.moto_server import MotoServer, administrator, client
+from tests.support.egress import NodeRoutes
 from tests.support.machine import HandClock
-from tests.support.ways import NodeRoutes
 
 VIP = "172.16.52.1"
 IMAGE = "ami-0d1ab0debaa000013"

@@ -13,7 +13,7 @@ import psycopg
 import pytest
 import yaml
 
-from failover_agent.adapters.postgres import process
+from failover_agent.adapters.postgres.server import process
 from tests.contract.postgres_nodes import Node, unanswered, until
 
 from .test_agents import World, world  # noqa: F401  # a fixture is asked for by its name

@@ -16,6 +16,8 @@ from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.peers import HttpPeers, client_context
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.clock import SystemClock
+from failover_agent.core.lease.promises import Promise
+from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
     Fork,
     Holder,
@@ -33,15 +35,13 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.orders import Order
-from failover_agent.core.promises import Promise
-from failover_agent.core.relay import RouteChange
+from failover_agent.core.requests import Order
 from failover_agent.errors import PeerRefused
 from failover_agent.ports import Clock, Peers
 from tests.support.certificates import Authority
+from tests.support.egress import NodePeers
 from tests.support.machine import HandClock
 from tests.support.seals import SealsNothing
-from tests.support.ways import NodePeers
 
 ME = "db1"
 ADDRESSES = {"db1": "127.0.0.1", "db2": "127.0.0.2", "db3": "127.0.0.3"}

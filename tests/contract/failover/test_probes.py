@@ -15,13 +15,13 @@ import psycopg
 import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.postgres import process
+from failover_agent.adapters.postgres.server import process
 from failover_agent.adapters.probes.disk import BALLAST
 from failover_agent.adapters.probes.monitor import NodeProbes
-from failover_agent.core import liveness
-from failover_agent.core.health import Health, Limits, Renewals
-from failover_agent.core.liveness import FULL_BYTES, HealthHistory
 from failover_agent.core.model import Server, ServerState
+from failover_agent.core.monitoring import liveness
+from failover_agent.core.monitoring.health import Health, Limits, Renewals
+from failover_agent.core.monitoring.liveness import FULL_BYTES, HealthHistory
 from failover_agent.errors import PostgresFailed
 from tests.contract.namespaces import node_with_neighbours
 from tests.contract.postgres_nodes import (

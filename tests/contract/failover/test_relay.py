@@ -17,6 +17,8 @@ from failover_agent.adapters.http.peers import HttpPeers, client_context
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.systemd import looks
+from failover_agent.core.lease.promises import Promise
+from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
     Absent,
     Holder,
@@ -31,8 +33,6 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.promises import Promise
-from failover_agent.core.relay import RouteChange
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.relay import Relay, RelayedRoutes, RelayedStore

@@ -16,9 +16,9 @@ import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.systemd import looks
-from failover_agent.adapters.postgres.control import DRAIN_S, IMMEDIATE_S
+from failover_agent.adapters.postgres.server.control import DRAIN_S, IMMEDIATE_S
 from failover_agent.core.model import ServerState
-from failover_agent.core.quorum import NOBODY, waits
+from failover_agent.core.replication.quorum import NOBODY, waits
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, taken, two_nodes, until
 

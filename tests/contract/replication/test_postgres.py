@@ -12,10 +12,11 @@ import pytest
 
 from failover_agent import killpoints
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.postgres import diverged, on_disk
-from failover_agent.core import lsn
+from failover_agent.adapters.postgres.data_dir import on_disk
+from failover_agent.adapters.postgres.rebuild import diverged
+from failover_agent.core.failover.promotion import Beginning
 from failover_agent.core.model import Server, ServerState, Unknown
-from failover_agent.core.promotion import Beginning
+from failover_agent.core.replication import lsn
 from failover_agent.errors import DataDirectoryRefused, LeaseMovedOn, PostgresFailed, RewindNotBegun
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, all_received, empty_nodes, look, until

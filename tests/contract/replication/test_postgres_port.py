@@ -16,9 +16,9 @@ import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.systemd import looks
-from failover_agent.checkup.host import look_again
+from failover_agent.core.failover.promotion import Beginning
 from failover_agent.core.model import Server, ServerState
-from failover_agent.core.promotion import Beginning
+from failover_agent.doctor.host import look_again
 from failover_agent.errors import LeaseMovedOn
 from failover_agent.ports import Clock, Postgres
 from tests.contract.namespaces import entered

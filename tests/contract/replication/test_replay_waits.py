@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.adapters.postgres import on_disk
+from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.core.model import ServerState
 from failover_agent.errors import PostgresFailed
 from tests.contract.namespaces import entered

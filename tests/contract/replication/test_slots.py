@@ -11,7 +11,7 @@ import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.core.model import ServerState
-from failover_agent.core.slots import (
+from failover_agent.core.replication.slots import (
     CreateSlot,
     DropSlot,
     SlotsSeen,

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from failover_agent import killpoints
-from failover_agent.core.copying import Source
 from failover_agent.core.model import Server, ServerState
+from failover_agent.core.replication.copying import Source
 from failover_agent.errors import PostgresFailed
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, until

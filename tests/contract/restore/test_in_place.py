@@ -19,8 +19,8 @@ from failover_agent import killpoints
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.settings import Settings
+from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.model import ServerState
-from failover_agent.core.restoring import Restoring
 from failover_agent.errors import PostgresFailed, RestoreRefused
 from failover_agent.restore import in_place, planner, targets, times
 from failover_agent.restore.plan import Refusal

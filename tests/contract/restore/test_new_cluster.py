@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.backup import ledger, proof
-from failover_agent.backup.ledger import Ledger
+from failover_agent.backup import markers, restore_check
+from failover_agent.backup.markers import Ledger
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.settings import Settings
 from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
@@ -103,7 +103,7 @@ def test_a_time_that_the_archive_does_not_reach_is_refused_and_status_names_one_
     repository = Repository(Settings(CLUSTER, 7, config=str(server.config)))
     found = repository.restorable(repository.look(whole=True))
 
-    restore(server, "copy", {"time": proof.show(found.earliest)})
+    restore(server, "copy", {"time": restore_check.show(found.earliest)})
     assert found.latest < times.parse(now(server)["time"], 0) / 1e6
 
 
@@ -161,11 +161,11 @@ def test_a_restore_test_has_the_markers_as_they_were_and_reads_every_row(server,
     notes.note()
     server.pgbackrest("check")
 
-    told = restore(server, "copy", then, proof={"ledger": ledger.READ, "limit_s": 60})
+    told = restore(server, "copy", then, proof={"ledger": markers.READ, "limit_s": 60})
 
-    restored = ledger.parse(told["ledger"])
+    restored = markers.parse(told["ledger"])
     assert (told["unread"], len(restored)) == ([], 3)
-    assert proof.differences(notes.rows(), restored, times.parse(then["time"], 0) / 1e6) == ""
+    assert restore_check.differences(notes.rows(), restored, times.parse(then["time"], 0) / 1e6) == ""
 
 
 def test_an_earlier_backup_stands_in_for_one_that_lacks_a_file_and_the_first_has_none(server, marks):

@@ -4,7 +4,7 @@ import re
 
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.settings import Settings
-from failover_agent.core import lsn
+from failover_agent.core.replication import lsn
 from failover_agent.restore import times
 from failover_agent.restore.archived_wal import ArchivedWal
 from tests.contract.archived_server import CLUSTER, archived_server, as_postgres

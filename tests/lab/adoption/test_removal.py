@@ -12,7 +12,7 @@ import pytest
 
 from rehearsal.cluster import Cluster
 from rehearsal.errors import BuildFailed
-from rehearsal.steps import TestRun
+from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for
 from tests.lab.backups import BACKUP_S
 from tests.lab.conftest import SPEC

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from rehearsal.cluster import Cluster
-from rehearsal.steps import TestRun
+from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for
 from tests.lab.backups import BACKUP_S, backups
 from tests.lab.conftest import SPEC

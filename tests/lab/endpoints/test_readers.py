@@ -9,7 +9,7 @@ from contextlib import contextmanager
 import pytest
 
 from rehearsal.cluster import Cluster
-from rehearsal.steps import TestRun
+from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import assert_all_there, assert_one_writer, own_standby, reads_from

@@ -11,9 +11,9 @@ from dataclasses import replace
 
 import pytest
 
-from rehearsal.faults import cut_off, host_paused
-from rehearsal.sealing import replay_blocked
-from rehearsal.steps import StepResult, TestRun
+from rehearsal.scenarios.faults import cut_off, host_paused
+from rehearsal.scenarios.sealing import replay_blocked
+from rehearsal.scenarios.steps import StepResult, TestRun
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import assert_in_order, assert_safe
 

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import pytest
 
-from rehearsal.disturbances import disturb
-from rehearsal.steps import TestRun
+from rehearsal.scenarios.disturbances import disturb
+from rehearsal.scenarios.steps import TestRun
 from tests.lab.judgement import assert_kept
 
 pytestmark = pytest.mark.lab

@@ -11,8 +11,8 @@ from functools import partial
 import pytest
 
 from rehearsal.cluster import Cluster
-from rehearsal.faults import agent_ended, postmaster_killed
-from rehearsal.steps import TestRun, result, wait_for_another
+from rehearsal.scenarios.faults import agent_ended, postmaster_killed
+from rehearsal.scenarios.steps import TestRun, result, wait_for_another
 from rehearsal.waiting import wait_for, wait_until
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import assert_in_order, assert_safe

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
-from rehearsal.faults import disk_full, storage_hung
-from rehearsal.steps import StepResult, TestRun
+from rehearsal.scenarios.faults import disk_full, storage_hung
+from rehearsal.scenarios.steps import StepResult, TestRun
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import assert_in_order, assert_safe
 

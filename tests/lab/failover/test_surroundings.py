@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from rehearsal.aws import client
+from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import Cluster
-from rehearsal.faults import api_fault
 from rehearsal.lab import Lab
-from rehearsal.recorder import Recorder
-from rehearsal.steps import StepResult, TestRun, result, switchover
+from rehearsal.scenarios.faults import api_fault
+from rehearsal.scenarios.steps import StepResult, TestRun, result, switchover
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import assert_safe

@@ -8,8 +8,8 @@ from contextlib import contextmanager
 import pytest
 
 from rehearsal.cluster import Cluster
-from rehearsal.faults import postmaster_killed
-from rehearsal.steps import TestRun, power_loss, switchover
+from rehearsal.scenarios.faults import postmaster_killed
+from rehearsal.scenarios.steps import TestRun, power_loss, switchover
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import assert_in_order, assert_safe

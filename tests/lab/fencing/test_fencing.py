@@ -9,10 +9,10 @@ from contextlib import contextmanager
 import pytest
 
 from rehearsal.cluster import Cluster
-from rehearsal.faults import frozen_agent
 from rehearsal.lab import Lab
-from rehearsal.phases import Phase, read_phases
-from rehearsal.steps import TestRun, power_loss, result, wait_for_another
+from rehearsal.scenarios.faults import frozen_agent
+from rehearsal.scenarios.phases import Phase, read_phases
+from rehearsal.scenarios.steps import TestRun, power_loss, result, wait_for_another
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 from tests.lab.fences import (

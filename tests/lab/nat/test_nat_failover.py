@@ -8,8 +8,8 @@ import pytest
 
 from rehearsal.aws import nat_of
 from rehearsal.cluster import Cluster
-from rehearsal.disturbances import disturb, problems_told
-from rehearsal.steps import TestRun
+from rehearsal.scenarios.disturbances import disturb, problems_told
+from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_kept
 

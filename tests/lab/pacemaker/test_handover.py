@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from rehearsal.steps import power_loss
+from rehearsal.scenarios.steps import power_loss
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import assert_safe
 from tests.lab.labs import written_to

@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from rehearsal.cluster import Cluster, ClusterSpec
-from rehearsal.faults import cut_off, disk_full, frozen_agent, postmaster_killed, storage_hung
-from rehearsal.steps import StepResult, TestRun, give_power_back, power_loss, wait_for_another
+from rehearsal.scenarios.faults import cut_off, disk_full, frozen_agent, postmaster_killed, storage_hung
+from rehearsal.scenarios.steps import StepResult, TestRun, give_power_back, power_loss, wait_for_another
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
 from tests.lab.labs import copy_of, written_to

@@ -8,8 +8,8 @@ from functools import partial
 
 import pytest
 
+from rehearsal.clients.program import text_of
 from rehearsal.cluster import Cluster
-from rehearsal.program import text_of
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import own_standby, reads_from

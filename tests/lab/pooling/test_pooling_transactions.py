@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
+from rehearsal.clients.program import Program
 from rehearsal.cluster import Cluster
-from rehearsal.program import Program
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 

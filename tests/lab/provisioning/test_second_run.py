@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from rehearsal.cluster import Cluster
-from rehearsal.steps import power_loss
+from rehearsal.scenarios.steps import power_loss
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import assert_safe
 from tests.lab.labs import written_to

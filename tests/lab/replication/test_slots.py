@@ -10,9 +10,9 @@ from functools import partial
 
 import pytest
 
-from failover_agent.core.slots import slot_name
+from failover_agent.core.replication.slots import slot_name
 from rehearsal.cluster import Cluster
-from rehearsal.steps import TestRun, power_loss, result, wait_for_another
+from rehearsal.scenarios.steps import TestRun, power_loss, result, wait_for_another
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 from tests.lab.judgement import assert_safe

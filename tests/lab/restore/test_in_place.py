@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
+from rehearsal.benchmarks.copies import PYTHON
 from rehearsal.cluster import ROOT, Cluster
-from rehearsal.copies import PYTHON
 from rehearsal.waiting import wait_for
 from tests.lab.backups import back_up_what_is_due, backups
 from tests.lab.conftest import SPEC

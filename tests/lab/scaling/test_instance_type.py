@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from rehearsal.history import longest_gap
-from rehearsal.steps import TestRun
+from rehearsal.clients.history import longest_gap
+from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 from tests.lab.fences import instance

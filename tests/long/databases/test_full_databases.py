@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from rehearsal.cluster import Cluster, ClusterSpec
-from rehearsal.faults import cut_off, postmaster_killed
-from rehearsal.steps import StepResult, TestRun, power_loss, switchover
+from rehearsal.scenarios.faults import cut_off, postmaster_killed
+from rehearsal.scenarios.steps import StepResult, TestRun, power_loss, switchover
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_safe
 from tests.lab.labs import fresh_lab, written_to

@@ -15,11 +15,11 @@ from pathlib import Path
 import pytest
 
 from rehearsal.aws import client
+from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import Cluster, ClusterSpec
-from rehearsal.disturbances import DisturbanceResult, watch
 from rehearsal.errors import BuildFailed
-from rehearsal.recorder import Recorder
-from rehearsal.steps import TestRun
+from rehearsal.scenarios.disturbances import DisturbanceResult, watch
+from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for
 from tests.lab.fences import instance
 from tests.lab.judgement import assert_kept

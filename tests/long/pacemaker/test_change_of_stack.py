@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
+from rehearsal.benchmarks.copies import RESTORE_S, Copy
+from rehearsal.clients.history import longest_gap
 from rehearsal.cluster import ROOT, Cluster, ClusterSpec
-from rehearsal.copies import RESTORE_S, Copy
 from rehearsal.errors import BuildFailed
-from rehearsal.history import longest_gap
-from rehearsal.steps import TestRun, give_power_back, power_loss
+from rehearsal.scenarios.steps import TestRun, give_power_back, power_loss
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
 from tests.lab.labs import fresh_lab, written_to

@@ -7,8 +7,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from rehearsal.benchmarks.copies import RESTORE_S
 from rehearsal.cluster import ROOT, Cluster
-from rehearsal.copies import RESTORE_S
 
 PAGE = re.sub(r" \\\n +", " ", (ROOT / "docs/how-to/backup-and-pitr.md").read_text())
 PRINTED = set(re.findall(r"^ {4,}(?:(?:[\d*]+ +){5})?((?:failoverctl|ansible-playbook|cd) .*)", PAGE, re.M))

@@ -15,11 +15,11 @@ from typing import Any
 
 import pytest
 
+from rehearsal.benchmarks.copies import Copy, said
+from rehearsal.clients.history import Ack
 from rehearsal.cluster import Cluster, ClusterSpec
-from rehearsal.copies import Copy, said
-from rehearsal.faults import cut_off, postmaster_killed
-from rehearsal.history import Ack
-from rehearsal.steps import StepResult, TestRun, power_loss
+from rehearsal.scenarios.faults import cut_off, postmaster_killed
+from rehearsal.scenarios.steps import StepResult, TestRun, power_loss
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_safe
 from tests.lab.labs import fresh_lab, written_to

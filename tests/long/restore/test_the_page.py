@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from rehearsal.aws import client
+from rehearsal.benchmarks.copies import RESTORE_S
 from rehearsal.cluster import Cluster
-from rehearsal.copies import RESTORE_S
 from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for, wait_until
 from tests.lab.backups import archive_all_wal, back_up_what_is_due, backups

@@ -17,11 +17,11 @@ import pytest
 from ec2_lab.hosts.cgroups import scheduling_group
 from ec2_lab.image import mirror, recipe
 from ec2_lab.image.builder import WHEEL_FOLDER
+from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import ROOT, Cluster, ClusterSpec, without_speedups
-from rehearsal.disturbances import DisturbanceResult, watch
 from rehearsal.lab import Lab
-from rehearsal.recorder import Recorder
-from rehearsal.steps import TestRun, switchover
+from rehearsal.scenarios.disturbances import DisturbanceResult, watch
+from rehearsal.scenarios.steps import TestRun, switchover
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_kept, assert_one_writer, assert_safe
 from tests.lab.labs import evidence, removed_afterwards

@@ -10,7 +10,7 @@ import pytest
 
 from ec2_lab.image.recipe import DEBIAN_OF
 from rehearsal.cluster import Cluster, ClusterSpec
-from rehearsal.steps import TestRun
+from rehearsal.scenarios.steps import TestRun
 from tests.lab.labs import fresh_lab, written_to
 
 LAB = os.environ.get("EC2_LAB_OF_TESTS", "versions")

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from rehearsal.cluster import Cluster, ClusterSpec
-from rehearsal.faults import cut_off
-from rehearsal.steps import TestRun, power_loss, switchover
+from rehearsal.scenarios.faults import cut_off
+from rehearsal.scenarios.steps import TestRun, power_loss, switchover
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
 from tests.support.copying import lose_data
 from tests.support.releases import CHANGED_VERSION, another_release

@@ -1,4 +1,4 @@
-from failover_agent.core import suspicion
+from failover_agent.core.lease import suspicion
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

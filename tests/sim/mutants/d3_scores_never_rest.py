@@ -1,4 +1,4 @@
-from failover_agent.core import pacemaker
+from failover_agent.core.failover import pacemaker
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

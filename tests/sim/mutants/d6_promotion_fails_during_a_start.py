@@ -1,4 +1,4 @@
-from failover_agent.runtime.pacemaker.orders import Orders
+from failover_agent.runtime.pacemaker.requests import Orders
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

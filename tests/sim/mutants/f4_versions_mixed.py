@@ -1,4 +1,4 @@
-from failover_agent.core import seals
+from failover_agent.core.failover import seals
 from failover_agent.runtime.quorum.collect_seals import _which
 from tests.sim.mutants import Mutant
 

@@ -1,4 +1,4 @@
-from failover_agent.core import fencing
+from failover_agent.core.failover import fencing
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

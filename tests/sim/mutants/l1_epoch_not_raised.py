@@ -1,4 +1,4 @@
-from failover_agent.core import lease_writes
+from failover_agent.core.lease import lease_writes
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

@@ -1,4 +1,5 @@
-from failover_agent.core import claiming, suspicion
+from failover_agent.core.failover import claiming
+from failover_agent.core.lease import suspicion
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

@@ -1,4 +1,4 @@
-from failover_agent.core import promises
+from failover_agent.core.lease import promises
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

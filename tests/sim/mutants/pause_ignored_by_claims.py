@@ -1,4 +1,4 @@
-from failover_agent.core import pausing
+from failover_agent.core.failover import pausing
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

@@ -1,5 +1,5 @@
-from failover_agent.core import endpoints
-from failover_agent.runtime.carriers import Carriers
+from failover_agent.core.network import endpoints
+from failover_agent.runtime.endpoint_router import Carriers
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

@@ -1,4 +1,4 @@
-from failover_agent.core import claiming
+from failover_agent.core.failover import claiming
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

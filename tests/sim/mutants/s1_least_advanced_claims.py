@@ -1,4 +1,4 @@
-from failover_agent.core import seals
+from failover_agent.core.failover import seals
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

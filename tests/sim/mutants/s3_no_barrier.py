@@ -1,4 +1,4 @@
-from failover_agent.core import quorum
+from failover_agent.core.replication import quorum
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

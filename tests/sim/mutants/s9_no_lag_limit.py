@@ -1,4 +1,4 @@
-from failover_agent.core import election
+from failover_agent.core.failover import election
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

@@ -1,4 +1,4 @@
-from failover_agent.core import nat
+from failover_agent.core.network import nat
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

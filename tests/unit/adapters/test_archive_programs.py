@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tests.unit.adapters.http.test_door import FakeAgent
+from tests.unit.adapters.http.test_listeners import FakeAgent
 
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters.linux import time_sync
-from failover_agent.core.clock_rate import CHRONY, TimeSync
+from failover_agent.core.lease.clock_rate import CHRONY, TimeSync
 from failover_agent.errors import ClockRateUnbound
 
 

@@ -10,11 +10,11 @@ from tests.support.s3_listing import BACKUP_INFO, archive_of, served
 
 from failover_agent.adapters.aws.bucket import Bucket
 from failover_agent.backup.catalog import parse_backup_info
-from failover_agent.backup.holes import Hole, is_on, name_of
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.settings import Settings
 from failover_agent.backup.storage import LocalStorage
-from failover_agent.core.archive import Line
+from failover_agent.backup.wal_gaps import Hole, is_on, name_of
+from failover_agent.core.backup.archive import Line
 from failover_agent.errors import BackupFailed
 
 

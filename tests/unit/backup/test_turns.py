@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from tests.unit.adapters.http.test_door import FakeAgent
+from tests.unit.adapters.http.test_listeners import FakeAgent
 
 from failover_agent.adapters import archive
 from failover_agent.adapters.http.handlers import App
@@ -18,13 +18,13 @@ from failover_agent.adapters.http.server import HttpServers
 from failover_agent.backup.__main__ import note, take_turn
 from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.checks import Check, Checks
-from failover_agent.backup.holes import Backup, name_of
-from failover_agent.backup.making import Making, NotAllowed, Permission, label_zone
 from failover_agent.backup.record import Record
+from failover_agent.backup.runner import Making, NotAllowed, Permission, label_zone
 from failover_agent.backup.settings import Settings
+from failover_agent.backup.wal_gaps import Backup, name_of
 from failover_agent.backup.window import Window
-from failover_agent.core.archive import Line
-from failover_agent.core.history import gone_back_from
+from failover_agent.core.backup.archive import Line
+from failover_agent.core.replication.history import gone_back_from
 from failover_agent.errors import LedgerFailed
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 from tests.unit.core.test_rules import MINE
 
-from failover_agent.core.archive import (
+from failover_agent.core.backup.archive import (
     Line,
     Unarchived,
     is_streamed,

@@ -8,9 +8,9 @@ from tests.unit.core.test_rules import DB1, DB2, DB3, NOW, PRIMARY, STANDBY, fol
 
 from failover_agent.core import snapshot as a
 from failover_agent.core.facts.peers import STARTING_WAIT_S
+from failover_agent.core.failover.seals import Gathered, Seal, Sealed
 from failover_agent.core.model import Fork, Holder, LeaseItem, LeaseSeen, Server, ServerState, SyncSet
 from failover_agent.core.rules import decide
-from failover_agent.core.seals import Gathered, Seal, Sealed
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.core.timings import PROFILES
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.core.clock_rate import CHRONY, TimeSync, limits, unbound
+from failover_agent.core.lease.clock_rate import CHRONY, TimeSync, limits, unbound
+from failover_agent.core.lease.suspicion import expires_at, valid_until
 from failover_agent.core.model import Holder, LeaseItem, LeaseSeen, Timings
-from failover_agent.core.suspicion import expires_at, valid_until
 from failover_agent.core.timings import DRIFT_PPM, GATE_LATENCY_S, OSCILLATOR_PPM, PROFILES, complaints
 
 WRITTEN = (Path(__file__).parents[3] / "roles/host_base/files/chrony.conf").read_text()

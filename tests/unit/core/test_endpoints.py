@@ -6,7 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from failover_agent.core.endpoints import (
+from failover_agent.core.lease.reads import open_without_agent_s
+from failover_agent.core.model import Endpoint, LeadsTo, NodeReport, Server, ServerState, Unknown
+from failover_agent.core.monitoring.health import Health
+from failover_agent.core.network.endpoints import (
     CALM_S,
     SETTLING_S,
     Candidate,
@@ -20,9 +23,6 @@ from failover_agent.core.endpoints import (
     remember,
     why_not,
 )
-from failover_agent.core.health import Health
-from failover_agent.core.model import Endpoint, LeadsTo, NodeReport, Server, ServerState, Unknown
-from failover_agent.core.reads import open_without_agent_s
 from failover_agent.core.timings import PROFILES
 
 NOW, PATIENCE_S = 1000.0, 2.0

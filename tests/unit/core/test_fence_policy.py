@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from tests.unit.core.test_rules import ITEM, MINE, NOW, STANDBY, STOPPED, serving
 
-from failover_agent.core import lease_writes
 from failover_agent.core import snapshot as a
-from failover_agent.core.fencing import Fences, Fencing, unfenced_after_claim, waited_for
+from failover_agent.core.failover.fencing import Fences, Fencing, unfenced_after_claim, waited_for
+from failover_agent.core.lease import lease_writes
 from failover_agent.core.model import Holder, LeaseItem, LeaseSeen, Server
 from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import HeldLease

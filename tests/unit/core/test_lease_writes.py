@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from failover_agent.core.lease_writes import claim, release, renewal, switched, with_pause
+from failover_agent.core.lease.lease_writes import claim, release, renewal, switched, with_pause
 from failover_agent.core.model import Holder, LeaseItem, Mode, Server, ServerState, SyncSet
-from failover_agent.core.quorum import NOBODY, at_start, waits
+from failover_agent.core.replication.quorum import NOBODY, at_start, waits
 
 A, B = Holder("a", "i-a", "n1"), Holder("b", "i-b", "n2")
 STANDBY = Server(ServerState.STANDBY, "s1", 1, 1000)

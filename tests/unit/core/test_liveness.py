@@ -7,8 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from failover_agent.core.health import Limits, Renewals
-from failover_agent.core.liveness import (
+from failover_agent.core.lease.near_miss import BOUNDS, add, share_used
+from failover_agent.core.model import Server, ServerState, Unknown
+from failover_agent.core.monitoring.health import Limits, Renewals
+from failover_agent.core.monitoring.liveness import (
     FULL_BYTES,
     LIMITS,
     ROOM_BYTES,
@@ -28,8 +30,6 @@ from failover_agent.core.liveness import (
     stuck_s,
     watched,
 )
-from failover_agent.core.model import Server, ServerState, Unknown
-from failover_agent.core.near_miss import BOUNDS, add, share_used
 from failover_agent.core.timings import PROFILES
 
 PRIMARY = Server(ServerState.PRIMARY, received_lsn=1000)

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from failover_agent.core.model import Unknown
-from failover_agent.core.nat import (
+from failover_agent.core.network.nat import (
     FORGET_S,
     SURE_S,
     TURN_S,

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 from tests.unit.core.test_rules import ITEM
 
-from failover_agent.core.diagnostics import PacemakerSeen, pacemaker_is_able
 from failover_agent.core.model import Unknown
+from failover_agent.core.monitoring.diagnostics import PacemakerSeen, pacemaker_is_able
 from failover_agent.errors import PacemakerSilent, PacemakerUnable
 
 DECIDES = ITEM.but(stack="pacemaker", schema_version=4)

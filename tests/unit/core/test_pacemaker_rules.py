@@ -21,8 +21,8 @@ from tests.unit.core.test_rules import (
 )
 
 from failover_agent.core import snapshot as a
+from failover_agent.core.failover.pacemaker import HEARD_S, HOLDS, NEVER, OFFERED, follows, score, why_not
 from failover_agent.core.model import LeaseItem, LeaseSeen, Role, Server, ServerState, SyncSet, Told, Unknown
-from failover_agent.core.pacemaker import HEARD_S, HOLDS, NEVER, OFFERED, follows, score, why_not
 from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import HeldLease, Snapshot
 

@@ -25,13 +25,13 @@ from tests.unit.core.test_rules import (
 from tests.unit.core.test_rules_liveness import FULL, HUNG, STUCK, heir, primary
 
 from failover_agent.core import snapshot as a
-from failover_agent.core.accepted_loss import refusal, waits_for
+from failover_agent.core.failover.accepted_loss import refusal, waits_for
+from failover_agent.core.failover.pausing import why_not_write_here
+from failover_agent.core.failover.seals import Gathered, Seal, Sealed
+from failover_agent.core.lease.promises import ActivePromise, Promise
 from failover_agent.core.model import Holder, LeaseItem, LeaseSeen, Server, SyncSet, Unknown
-from failover_agent.core.pausing import why_not_write_here
-from failover_agent.core.problems import problems
-from failover_agent.core.promises import ActivePromise, Promise
+from failover_agent.core.monitoring.problems import problems
 from failover_agent.core.rules import decide
-from failover_agent.core.seals import Gathered, Seal, Sealed
 from failover_agent.core.snapshot import HeldLease, Snapshot
 from failover_agent.errors import FailoverPaused
 

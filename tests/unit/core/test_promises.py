@@ -6,8 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from failover_agent.core.model import Holder, LeaseItem, SyncSet, TooNew, Unknown
-from failover_agent.core.promises import (
+from failover_agent.core.lease.promises import (
     ActivePromise,
     MemberStanding,
     Promise,
@@ -23,6 +22,7 @@ from failover_agent.core.promises import (
     to_ask,
     why_not_promise,
 )
+from failover_agent.core.model import Holder, LeaseItem, SyncSet, TooNew, Unknown
 from failover_agent.core.timings import CLOCK_RATE_ERROR, PROFILES
 from failover_agent.errors import LeaseUnreadable, StoreTableMissing, StoreUnreachable
 

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from failover_agent.core.model import Unknown
-from failover_agent.core.promotion import (
+from failover_agent.core.failover.promotion import (
     Beginning,
     OwnPromotion,
     Promotion,
@@ -12,6 +11,7 @@ from failover_agent.core.promotion import (
     standing,
     to_note,
 )
+from failover_agent.core.model import Unknown
 
 BEGAN = Beginning(2, 500, "a")
 OWN = OwnPromotion(7, 1, BEGAN)

@@ -9,8 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover_agent.core import lsn
-from failover_agent.core.election import Candidate, elect
+from failover_agent.core.failover.election import Candidate, elect
 from failover_agent.core.model import (
     Fork,
     Holder,
@@ -19,7 +18,8 @@ from failover_agent.core.model import (
     ServerState,
     Unknown,
 )
-from failover_agent.core.rejoin import Way, choose_way, last_shared
+from failover_agent.core.replication import lsn
+from failover_agent.core.replication.rejoin import Way, choose_way, last_shared
 from failover_agent.core.timings import PROFILES, complaints
 
 ITEM = LeaseItem("c", "s1", Holder("db0", "i-0", "n"), 3, "t", 6, 2, 1000)

@@ -13,7 +13,7 @@ from dataclasses import replace
 import pytest
 
 from failover_agent.core.model import SyncSet, Unknown
-from failover_agent.core.quorum import (
+from failover_agent.core.replication.quorum import (
     NOBODY,
     AwaitBarrier,
     Barrier,

@@ -8,7 +8,7 @@ from tests.unit.core.test_rules import MINE, NOW, STANDBY, following
 
 from failover_agent.core import snapshot as a
 from failover_agent.core.facts.node import REPLAY_FIRST_BYTES, REPLAY_STILL_S
-from failover_agent.core.fencing import Fencing
+from failover_agent.core.failover.fencing import Fencing
 from failover_agent.core.model import Holder, LeaseSeen
 from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import HeldLease

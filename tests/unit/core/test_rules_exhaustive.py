@@ -33,8 +33,12 @@ from tests.unit.core.test_rules_liveness import HEIR_STANDS_BY
 from tests.unit.core.test_slot_rules import BY_SLOT, DB1_KEEPS
 
 from failover_agent.core import snapshot as a
-from failover_agent.core.fencing import Fencing
-from failover_agent.core.health import Health
+from failover_agent.core.backup.restoring import Restoring
+from failover_agent.core.failover.fencing import Fencing
+from failover_agent.core.failover.promotion import PromotionStatus
+from failover_agent.core.failover.seals import Gathered, Seal, Sealed
+from failover_agent.core.lease.promises import ActivePromise, Promise
+from failover_agent.core.lease.reads import reads_until
 from failover_agent.core.model import (
     Holder,
     LeaseItem,
@@ -47,13 +51,9 @@ from failover_agent.core.model import (
     TooNew,
     Unknown,
 )
-from failover_agent.core.promises import ActivePromise, Promise
-from failover_agent.core.promotion import PromotionStatus
-from failover_agent.core.reads import reads_until
-from failover_agent.core.restoring import Restoring
+from failover_agent.core.monitoring.health import Health
 from failover_agent.core.rules import RULES, decide
 from failover_agent.core.rules.rule import Decision
-from failover_agent.core.seals import Gathered, Seal, Sealed
 from failover_agent.core.snapshot import HeldLease, Snapshot, SwitchoverOrder
 
 UNNAMED: LeaseItem = ITEM.but(system_identifier="")

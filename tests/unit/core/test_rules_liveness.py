@@ -19,9 +19,9 @@ from tests.unit.core.test_rules import (
 )
 
 from failover_agent.core import snapshot as a
-from failover_agent.core.health import Health, Limits
-from failover_agent.core.liveness import IDLE_BYTES, ROOM_BYTES
 from failover_agent.core.model import PeerReport, Server, ServerState
+from failover_agent.core.monitoring.health import Health, Limits
+from failover_agent.core.monitoring.liveness import IDLE_BYTES, ROOM_BYTES
 from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import HeldLease
 

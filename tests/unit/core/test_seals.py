@@ -6,8 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from failover_agent.core.model import Holder, LeaseItem, LeaseSeen, NodeReport, SyncSet, Unknown
-from failover_agent.core.seals import (
+from failover_agent.core.failover.seals import (
     Heard,
     Seal,
     Sealed,
@@ -20,6 +19,7 @@ from failover_agent.core.seals import (
     why_not_claim,
     why_not_seal,
 )
+from failover_agent.core.model import Holder, LeaseItem, LeaseSeen, NodeReport, SyncSet, Unknown
 from failover_agent.core.timings import PROFILES, gate_margin_s
 
 ITEM = LeaseItem(

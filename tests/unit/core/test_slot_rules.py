@@ -9,8 +9,8 @@ from tests.unit.core.test_rules import DB1, JUST_SEEN, NOW, PRIMARY, STANDBY, fo
 from failover_agent.core import snapshot as a
 from failover_agent.core.facts.slots import SLOT_DOUBT_S, SLOT_TAKEN_S, WAL_GONE_S
 from failover_agent.core.model import PeerReport
+from failover_agent.core.replication.slots import RetainedWal, Slot
 from failover_agent.core.rules import decide
-from failover_agent.core.slots import RetainedWal, Slot
 
 MINE = Slot("primacy_db2", 450)
 

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover_agent.core.slots import (
+from failover_agent.core.replication.slots import (
     AdvanceSlot,
     Change,
     CreateSlot,

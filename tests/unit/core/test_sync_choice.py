@@ -7,10 +7,10 @@ import itertools
 
 import pytest
 
-from failover_agent.core import sync_choice
 from failover_agent.core.model import Mode
-from failover_agent.core.quorum import NOBODY, CommitQuorum, waits
-from failover_agent.core.sync_choice import Choice, Standby, acknowledgements
+from failover_agent.core.replication import sync_choice
+from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, waits
+from failover_agent.core.replication.sync_choice import Choice, Standby, acknowledgements
 
 LEAVE_AFTER_S = 5.0
 choose = functools.partial(

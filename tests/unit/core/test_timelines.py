@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from failover_agent.core.election import Candidate, elect, on_the_line, unfit
-from failover_agent.core.lease_writes import FORKS_KEPT, claim, release, renewal
+from failover_agent.core.failover.election import Candidate, elect, on_the_line, unfit
+from failover_agent.core.lease.lease_writes import FORKS_KEPT, claim, release, renewal
 from failover_agent.core.model import Fork, Holder, LeaseItem, Server, ServerState
 
 HOLDER = Holder("db2", "i-2", "n")

@@ -11,7 +11,9 @@ from rehearsal.cluster import ROOT
 
 
 def test_the_page_is_up_to_date() -> None:
-    assert (ROOT / "docs/reference/simulated-aws.md").read_text() == simulated.page(), "python -m ec2_lab.simulated > docs/reference/simulated-aws.md"
+    assert (ROOT / "docs/reference/simulated-aws.md").read_text() == simulated.page(), (
+        "python -m ec2_lab.simulated > docs/reference/simulated-aws.md"
+    )
 
 
 def test_every_room_of_the_lab_says_what_it_simulates() -> None:

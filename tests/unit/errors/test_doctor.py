@@ -21,10 +21,10 @@ from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.peers import client_context
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.checkup.host import LOOKS, look_again
 from failover_agent.cli.ctl import main
-from failover_agent.core.diagnostics import DAY_S
 from failover_agent.core.model import Member, NodeReport, Server, ServerState, Unknown
+from failover_agent.core.monitoring.diagnostics import DAY_S
+from failover_agent.doctor.host import LOOKS, look_again
 from failover_agent.errors import (
     AgentError,
     CertificateUnfit,

@@ -25,8 +25,8 @@ from failover_agent.adapters.aws.inspect import Ec2Inspector, prove_may_write
 from failover_agent.adapters.aws.lease_item import to_attributes
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
 from failover_agent.adapters.aws.route_tables import Ec2RouteTables
-from failover_agent.core import diagnostics
 from failover_agent.core.model import Absent, Holder, LeaseItem, Unknown, Version
+from failover_agent.core.monitoring import diagnostics
 from failover_agent.errors import (
     AgentError,
     LeaseTooNew,

@@ -7,8 +7,7 @@ from dataclasses import replace
 import pytest
 from tests.support.world import World
 
-from failover_agent.core.archiving import LATE_S, Archiving
-from failover_agent.core.health import Health
+from failover_agent.core.backup.archiving import LATE_S, Archiving
 from failover_agent.core.model import (
     Absent,
     Holder,
@@ -21,7 +20,8 @@ from failover_agent.core.model import (
     ServerState,
     Unknown,
 )
-from failover_agent.core.problems import problems
+from failover_agent.core.monitoring.health import Health
+from failover_agent.core.monitoring.problems import problems
 from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.core.timings import PROFILES

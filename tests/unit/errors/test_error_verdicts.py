@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from failover_agent.core import diagnostics
-from failover_agent.core.diagnostics import DAY_S, Errors, TableSeen
 from failover_agent.core.model import Holder, LeaseItem, Member
+from failover_agent.core.monitoring import diagnostics
+from failover_agent.core.monitoring.diagnostics import DAY_S, Errors, TableSeen
 from failover_agent.core.timings import PROFILES, impossible
 from failover_agent.errors import (
     AgentError,

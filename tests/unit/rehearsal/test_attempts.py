@@ -9,9 +9,9 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from rehearsal import attempts, echo, writer
-from rehearsal.attempts import first_of
-from rehearsal.program import text_of
+from rehearsal.clients import attempts, echo, writer
+from rehearsal.clients.attempts import first_of
+from rehearsal.clients.program import text_of
 
 Attempt = Callable[[], Awaitable[str]]
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from rehearsal.cost import between, per_hour, read_usage, usd_per_month
+from rehearsal.benchmarks.cost import between, per_hour, read_usage, usd_per_month
 
 SHOWN = """cpu_us 5000000
 pss_kb 61440

@@ -14,10 +14,10 @@ from click.testing import CliRunner
 from rich.console import Console
 
 from rehearsal.cli import main
-from rehearsal.demo import INTERRUPTED, beside, removing
+from rehearsal.demos.demo import INTERRUPTED, beside, removing
+from rehearsal.demos.progress import Story
 from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
-from rehearsal.story import Story
 
 EXPECTED = {"machines": 60.0, "agent": 30.0, "removal": 15.0}
 

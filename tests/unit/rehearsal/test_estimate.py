@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from rehearsal.estimate import USUAL_S, expectation, foreword, in_words, left_s, recall, remember
-from rehearsal.stages import OF_PLAYBOOK
+from rehearsal.demos.estimate import USUAL_S, expectation, foreword, in_words, left_s, recall, remember
+from rehearsal.demos.stages import OF_PLAYBOOK
 
 EXPECTED = {"machines": 60.0, "postgresql": 60.0, "agent": 30.0}
 

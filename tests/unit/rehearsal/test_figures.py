@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from rehearsal.disturbances import DisturbanceResult
-from rehearsal.figures import Measured, as_part, disturbance_rows, head, missed, phase_rows, rows
-from rehearsal.steps import StepResult
+from rehearsal.benchmarks.figures import Measured, as_part, disturbance_rows, head, missed, phase_rows, rows
+from rehearsal.scenarios.disturbances import DisturbanceResult
+from rehearsal.scenarios.steps import StepResult
 
 VERSIONS = {"postgresql": "17.12", "kernel": "6.18", "agent": "0.1.0", "host": "Debian"}
 

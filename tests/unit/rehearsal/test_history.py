@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from rehearsal.controls import judge
-from rehearsal.history import Ack, Gap, acked_after, double, longest_gap, lost, unexplained_s
+from rehearsal.clients.controls import judge
+from rehearsal.clients.history import Ack, Gap, acked_after, double, longest_gap, lost, unexplained_s
 
 
 def ack(number: int, at: float, node: str = "db1", timeline: int = 1, via: str = "writer") -> Ack:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from rehearsal.page import FRAME, put
+from rehearsal.benchmarks.page import FRAME, put
 
 
 def test_an_empty_page_gets_its_frame_and_the_part() -> None:

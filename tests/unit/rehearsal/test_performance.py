@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from rehearsal.history import Ack
-from rehearsal.performance import Performance
-from rehearsal.steps import StepResult
+from rehearsal.clients.history import Ack
+from rehearsal.demos.scenario import Performance
+from rehearsal.scenarios.steps import StepResult
 
 CUT_AT = 1_800_000_000.0
 PHASES = {"detected": 2.5, "claimed": 2.51, "opened": 2.6, "first_write": 2.66}

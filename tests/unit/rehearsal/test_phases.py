@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from rehearsal.history import Ack
-from rehearsal.phases import Phase, first_after_opening, parse, since_fault
+from rehearsal.clients.history import Ack
+from rehearsal.scenarios.phases import Phase, first_after_opening, parse, since_fault
 
 FAULT_AT = 100.0
 TAKEOVER = [

@@ -7,9 +7,9 @@ from xml.etree import ElementTree
 
 import pytest
 
-from rehearsal.history import Ack
-from rehearsal.plot import BLOCKS, COLUMNS, MARGIN, Curve, Moment, as_text, curve
-from rehearsal.svg import as_svg
+from rehearsal.clients.history import Ack
+from rehearsal.demos.plot import BLOCKS, COLUMNS, MARGIN, Curve, Moment, as_text, curve
+from rehearsal.demos.svg import as_svg
 
 CUT_AT, BACK_AFTER_S = 1_800_000_000.0, 2.5
 SVG = "{http://www.w3.org/2000/svg}"

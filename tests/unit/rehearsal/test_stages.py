@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from rehearsal import stages
+from rehearsal.demos import stages
 
 ROOT = Path(__file__).parents[3]
 # As ansible-playbook prints them while it runs site.yml, shortened.

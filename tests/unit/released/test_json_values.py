@@ -13,10 +13,10 @@ from typing import Any
 import pytest
 
 from failover_agent.adapters.http import relay_json
+from failover_agent.core.failover.seals import Seal, Sealed
+from failover_agent.core.lease.promises import Promise
+from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import LEASE_SCHEMA_VERSION, LeaseItem, NodeReport, Unknown, Version
-from failover_agent.core.promises import Promise
-from failover_agent.core.relay import RouteChange
-from failover_agent.core.seals import Seal, Sealed
 from failover_agent.json_values import NotUnderstood, decode, decode_item, encode
 
 WRITTEN: dict[str, Any] = json.loads((Path(__file__).parent / "a42a8e5.json").read_text())

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.holes import Backup, name_of
-from failover_agent.core.archive import Line
+from failover_agent.backup.wal_gaps import Backup, name_of
+from failover_agent.core.backup.archive import Line
 from failover_agent.restore.clone_source import choose
 
 SEGMENT = 16 << 20

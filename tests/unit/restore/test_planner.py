@@ -6,7 +6,7 @@ import pytest
 from tests.support.archive_model import SEGMENT, US, Model, rows_of
 
 from failover_agent.backup.catalog import NamedBackup
-from failover_agent.core.archive import Line
+from failover_agent.core.backup.archive import Line
 from failover_agent.restore.plan import DelayedStandby, Refusal
 from failover_agent.restore.planner import plan
 from failover_agent.restore.targets import OPTIONS, VARIABLES, Target

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from tests.support.world import World
 
-from failover_agent.core.archive import Unarchived
-from failover_agent.core.archiving import LATE_S, Archiving
+from failover_agent.core.backup.archive import Unarchived
+from failover_agent.core.backup.archiving import LATE_S, Archiving
 from failover_agent.runtime.slots import EVERY_S
 
 LAST = "000000010000000000000003"

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from tests.support.orders import give, place
+from tests.support.requests import give, place
 from tests.support.safety import assert_safe, serving
 from tests.support.world import VIP, World
 
+from failover_agent.core.lease.suspicion import valid_until
 from failover_agent.core.model import ServerState
-from failover_agent.core.suspicion import valid_until
 from failover_agent.errors import AgentError
 from failover_agent.runtime.actions.handover import HandedOver
 

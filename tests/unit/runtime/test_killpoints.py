@@ -10,13 +10,13 @@ import re
 from pathlib import Path
 
 import pytest
+from tests.support.in_place_restore import IN_A_RESTORE
 from tests.support.safety import overlapping_gates
-from tests.support.way_back import IN_A_RESTORE
 from tests.support.world import World
 
 import failover_agent
 from failover_agent.core.model import Mode
-from failover_agent.core.quorum import complaint, of_item, waits
+from failover_agent.core.replication.quorum import complaint, of_item, waits
 from failover_agent.killpoints import POINTS
 
 # No standby seals in this story; test_sealing.py and test_campaign.py die there.

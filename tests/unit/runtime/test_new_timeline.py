@@ -5,8 +5,8 @@ from __future__ import annotations
 from tests.support.safety import overlapping_gates, serving
 from tests.support.world import World
 
-from failover_agent.core.lsn import show
 from failover_agent.core.model import Version
+from failover_agent.core.replication.lsn import show
 
 
 def db2_serves_for_a_moment(world: World) -> None:

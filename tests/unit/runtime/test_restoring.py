@@ -6,13 +6,13 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from tests.support.orders import give
+from tests.support.in_place_restore import BY_A_BACKUP, WHEN_IT_SERVES
+from tests.support.requests import give
 from tests.support.safety import overlapping_gates
-from tests.support.way_back import BY_A_BACKUP, WHEN_IT_SERVES
 from tests.support.world import World
 
+from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.model import Mode, ServerState
-from failover_agent.core.restoring import Restoring
 from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
 
 EARLIER = "2026-12-24T12:00:00Z"
@@ -38,7 +38,7 @@ def order(world: World, node: str = "db1", until: str = EARLIER) -> dict[str, An
 
 
 def pause(world: World, on: bool = True) -> None:
-    from tests.support.orders import place
+    from tests.support.requests import place
 
     agent = world.nodes[world.lease().last_holder].agent
     ticket = place(agent, "pause", pause=on)

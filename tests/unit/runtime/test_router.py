@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from tests.support.orders import place
-from tests.support.ways import NodeRoutes
+from tests.support.egress import NodeRoutes
+from tests.support.requests import place
 from tests.support.world import World
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from tests.support.orders import place
+from tests.support.requests import place
 from tests.support.world import World
 
 from failover_agent.core.facts.slots import WAL_GONE_S
-from failover_agent.core.slots import Slot
+from failover_agent.core.replication.slots import Slot
 from failover_agent.errors import LogicalSlotsAtRisk
 from failover_agent.runtime.slots import EVERY_S
 

@@ -22,6 +22,7 @@ from typing import Any
 from ansible.module_utils import basic
 from ansible.module_utils.common.json import Direction, get_module_encoder
 from ansible.plugins import action
+
 from ansible_speedups.forks import forked
 from ansible_speedups.stand_in import ansibles_own
 

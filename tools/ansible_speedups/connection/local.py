@@ -11,6 +11,7 @@ import re
 import sys
 
 from ansible.plugins import connection
+
 from ansible_speedups.forks import forked
 from ansible_speedups.stand_in import ansibles_own
 

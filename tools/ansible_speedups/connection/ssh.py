@@ -20,6 +20,7 @@ from pathlib import Path
 from ansible.errors import AnsibleConnectionFailure
 from ansible.plugins import connection
 from ansible.utils.path import unfrackpath
+
 from ansible_speedups.stand_in import ansibles_own
 
 # What follows this in a module's source are its arguments.

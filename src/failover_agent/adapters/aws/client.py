@@ -12,7 +12,7 @@ from botocore.exceptions import BotoCoreError, ClientError, NoCredentialsError, 
 
 from failover_agent.adapters.aws import service_models
 from failover_agent.adapters.aws.clock_skew import SERVER_CLOCK
-from failover_agent.adapters.aws.rights import ACTIONS
+from failover_agent.adapters.aws.iam import ACTIONS
 from failover_agent.core.model import Unknown
 from failover_agent.errors import (
     AgentError,
@@ -138,7 +138,7 @@ def _refuse_what_no_role_may(model: Any, **_more: object) -> None:
     """As AWS would, whose policy for the nodes is written from the same list: a test meets it first."""
     action = f"{model.service_model.service_name}:{model.name}"
     if action not in ACTIONS:
-        text = f"{action} is not in adapters/aws/rights.py"
+        text = f"{action} is not in adapters/aws/iam.py"
         raise ClientError({"Error": {"Code": "AccessDenied", "Message": text}}, model.name)
 
 

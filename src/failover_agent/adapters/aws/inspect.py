@@ -15,7 +15,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.aws.lease_item import PARTITION_KEY, SORT_KEY
-from failover_agent.core.diagnostics import TableSeen
+from failover_agent.core.monitoring.diagnostics import TableSeen
 from failover_agent.errors import ApiRefused
 
 T = TypeVar("T")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, cast, get_args
 
-from failover_agent.core import lsn
 from failover_agent.core.model import LEASE_SCHEMA_VERSION, Fork, Holder, LeaseItem, Mode, Stack, SyncSet
+from failover_agent.core.replication import lsn
 
 Attributes = Mapping[str, Mapping[str, Any]]
 

@@ -17,7 +17,7 @@ from typing import Any
 
 from botocore.loaders import Loader
 
-from failover_agent.adapters.aws.rights import ACTIONS
+from failover_agent.adapters.aws.iam import ACTIONS
 
 DATA = Path(__file__).with_name("data")
 SERVICES = ("dynamodb", "ec2")

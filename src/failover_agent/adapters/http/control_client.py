@@ -11,7 +11,7 @@ from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any
 
-from failover_agent.core.orders import PATH, Order
+from failover_agent.core.requests import PATH, Order
 from failover_agent.errors import CARRIED_OUT, AgentError, NoAgent
 
 QUICK_S = 10.0

@@ -21,7 +21,10 @@ from typing import Any, Protocol
 from urllib.parse import parse_qs
 
 from failover_agent.adapters.http import checks, pacemaker, relay_json
-from failover_agent.core import orders
+from failover_agent.core import requests
+from failover_agent.core.failover.seals import Seal, Sealed
+from failover_agent.core.lease.promises import Promise
+from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
     LeaseItem,
     NodeReport,
@@ -29,10 +32,7 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.orders import Order
-from failover_agent.core.promises import Promise
-from failover_agent.core.relay import RouteChange
-from failover_agent.core.seals import Seal, Sealed
+from failover_agent.core.requests import Order
 from failover_agent.errors import AgentError, PeerRefused
 from failover_agent.json_values import NotUnderstood, decode, encode
 
@@ -130,7 +130,7 @@ class App:
             ("GET", "/backup"): lambda _: (200, agent.may_back_up()),
             ("POST", "/wake"): self._wake,
             ("POST", "/rejoin"): self._rejoin,
-            ("POST", orders.PATH): self._order,
+            ("POST", requests.PATH): self._order,
             ("POST", "/vote"): lambda e: (200, {"why_not": agent.vote(_asked_seal(e))}),
             ("POST", "/seal"): self._seal,
             ("POST", "/promise"): self._promise,
@@ -143,7 +143,7 @@ class App:
             self._routes |= pacemaker.routes(for_pacemaker)
         for path, answer in checks.ANSWERS.items():
             self._routes["GET", path] = partial(self._check, answer)
-        for kind in orders.WITH_A_PATH:
+        for kind in requests.WITH_A_PATH:
             self._routes["POST", f"/{kind}"] = partial(self._order, kind=kind)
 
     def __call__(self, environ: Mapping[str, Any], start_response: StartResponse) -> list[bytes]:
@@ -241,9 +241,9 @@ class App:
         order = Order(kind or str(words.pop("order", "")), words)
         try:
             told = self._agent.order(order, from_member=environ.get("wsgi.url_scheme") == "https")
-        except orders.OnlyHere as error:
+        except requests.OnlyHere as error:
             raise Answer(403, {"why": "only people on this node may say that"}) from error
-        except orders.Impossible as error:
+        except requests.Impossible as error:
             raise Answer(400, error.error.refusal(order.kind)) from error
         except ValueError as error:
             raise Answer(400, {"why": str(error)}) from error

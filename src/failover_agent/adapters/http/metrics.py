@@ -13,11 +13,11 @@ from prometheus_client.core import (
     Metric,
 )
 
-from failover_agent.core.alarms import ALARMS
-from failover_agent.core.archiving import Archiving
-from failover_agent.core.health import Health, Renewals
+from failover_agent.core.backup.archiving import Archiving
+from failover_agent.core.lease.near_miss import BOUNDS
 from failover_agent.core.model import NodeReport, Server, ServerState, SyncProgress, Way
-from failover_agent.core.near_miss import BOUNDS
+from failover_agent.core.monitoring.alarms import ALARMS
+from failover_agent.core.monitoring.health import Health, Renewals
 
 _WAY_OUT: dict[Way, int] = {"open": 1, "closed": 0, "": -1}
 

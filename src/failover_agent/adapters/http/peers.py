@@ -17,7 +17,10 @@ from urllib3.exceptions import HTTPError, ProtocolError
 
 from failover_agent.adapters.bounded import Bounded, GaveUp
 from failover_agent.adapters.http import relay_json
-from failover_agent.core import orders
+from failover_agent.core import requests
+from failover_agent.core.failover.seals import Seal, Sealed, counts_as_heard
+from failover_agent.core.lease.promises import Promise
+from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
     LeaseItem,
     Member,
@@ -28,10 +31,7 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.orders import Order
-from failover_agent.core.promises import Promise
-from failover_agent.core.relay import RouteChange
-from failover_agent.core.seals import Seal, Sealed, counts_as_heard
+from failover_agent.core.requests import Order
 from failover_agent.json_values import NotUnderstood, decode, decode_text, encode
 from failover_agent.ports import Clock
 
@@ -193,9 +193,9 @@ class HttpPeers:
     def forward(
         self, name: str, order: Order, within_s: float, *, again: bool
     ) -> Mapping[str, object] | Unknown:
-        answer = self._post(name, orders.PATH, order.plain(), within_s, again=again)
+        answer = self._post(name, requests.PATH, order.plain(), within_s, again=again)
         own = order.path_of_its_own()
-        if own and not isinstance(answer, Unknown) and answer.get("why") == f"no POST {orders.PATH}":
+        if own and not isinstance(answer, Unknown) and answer.get("why") == f"no POST {requests.PATH}":
             return self._post(name, own, order.words, within_s, again=again)  # an agent of a42a8e5
         return answer
 

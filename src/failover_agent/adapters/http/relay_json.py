@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from failover_agent.core.lease.promises import is_silence
 from failover_agent.core.model import (
     Landed,
     LeaseItem,
@@ -13,7 +14,6 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.promises import is_silence
 from failover_agent.errors import LeaseUnreadable
 from failover_agent.json_values import NotUnderstood, decode, decode_item, encode
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from failover_agent.adapters.linux import programs
 from failover_agent.adapters.linux.systemd import unit_states
-from failover_agent.core.clock_rate import CHRONY, TimeSync, limits
+from failover_agent.core.lease.clock_rate import CHRONY, TimeSync, limits
 from failover_agent.errors import ClockRateUnbound
 
 OTHERS = ("systemd-timesyncd.service", "ntpsec.service", "ntp.service", "openntpd.service")

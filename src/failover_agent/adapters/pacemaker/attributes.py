@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from failover_agent.adapters.linux.programs import TookTooLong, run
 from failover_agent.adapters.pacemaker import inspect
-from failover_agent.core.fencing import Membership
+from failover_agent.core.failover.fencing import Membership
 from failover_agent.core.model import Unknown
 from failover_agent.errors import PacemakerSilent
 

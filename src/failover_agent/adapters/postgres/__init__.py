@@ -5,35 +5,29 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from failover_agent.adapters.linux.systemd import Unit
-from failover_agent.adapters.postgres import (
-    abandoned_data,
-    initdb_and_clone,
-    on_disk,
-    poolers,
-    process,
-    rewind,
-    settings,
-    tablespaces,
-)
-from failover_agent.adapters.postgres.backup_copy import BackupCopies
-from failover_agent.adapters.postgres.control import KILL_TIMEOUT_S, ServerControl
-from failover_agent.adapters.postgres.in_place_restore import InPlaceRestore
-from failover_agent.adapters.postgres.logins import prove_login
-from failover_agent.adapters.postgres.observe import ServerObserver
-from failover_agent.adapters.postgres.own_roles import OwnRoles
+from failover_agent.adapters.postgres.access import poolers
+from failover_agent.adapters.postgres.access.logins import prove_login
+from failover_agent.adapters.postgres.access.own_roles import OwnRoles
+from failover_agent.adapters.postgres.access.sql import LocalSql
+from failover_agent.adapters.postgres.data_dir import abandoned_data, on_disk, tablespaces
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
-from failover_agent.adapters.postgres.sealing import Sealing
-from failover_agent.adapters.postgres.slots import Slots
-from failover_agent.adapters.postgres.sql import LocalSql
-from failover_agent.adapters.postgres.synchronous import Synchronous
-from failover_agent.core.archive import Unarchived
-from failover_agent.core.late_replay import Replayed
+from failover_agent.adapters.postgres.rebuild import initdb_and_clone, rewind
+from failover_agent.adapters.postgres.rebuild.backup_copy import BackupCopies
+from failover_agent.adapters.postgres.rebuild.in_place_restore import InPlaceRestore
+from failover_agent.adapters.postgres.replication.sealing import Sealing
+from failover_agent.adapters.postgres.replication.slots import Slots
+from failover_agent.adapters.postgres.replication.synchronous import Synchronous
+from failover_agent.adapters.postgres.server import process, settings
+from failover_agent.adapters.postgres.server.control import KILL_TIMEOUT_S, ServerControl
+from failover_agent.adapters.postgres.server.observe import ServerObserver
+from failover_agent.core.backup.archive import Unarchived
+from failover_agent.core.backup.restoring import Restoring
+from failover_agent.core.failover.promotion import Beginning
+from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Server, SyncSet, Unknown
-from failover_agent.core.promotion import Beginning
-from failover_agent.core.quorum import CommitQuorum, SyncSeen
-from failover_agent.core.restoring import Restoring
-from failover_agent.core.seals import Position
-from failover_agent.core.slots import Change, SlotsSeen
+from failover_agent.core.replication.delayed_standby import Replayed
+from failover_agent.core.replication.quorum import CommitQuorum, SyncSeen
+from failover_agent.core.replication.slots import Change, SlotsSeen
 from failover_agent.errors import PostgresFailed
 from failover_agent.ports import Clock, Progress
 

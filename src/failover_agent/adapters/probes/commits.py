@@ -12,7 +12,7 @@ import threading
 
 import psycopg
 
-from failover_agent.adapters.postgres import session
+from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
 
 EVERY_S = 2.0  # silence counts after many seconds

@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from failover_agent.adapters.probes.child import Child
-from failover_agent.core import liveness
-from failover_agent.core.health import Limits
-from failover_agent.core.liveness import FSYNC_EVERY_S, Volume
+from failover_agent.core.monitoring import liveness
+from failover_agent.core.monitoring.health import Limits
+from failover_agent.core.monitoring.liveness import FSYNC_EVERY_S, Volume
 
 PROBE = ".failover-agent-probe"
 BALLAST = "ballast"

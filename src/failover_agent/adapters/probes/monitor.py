@@ -8,9 +8,9 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.probes.commits import CommitReader
 from failover_agent.adapters.probes.disk import DiskProbe
 from failover_agent.adapters.probes.sessions import SessionProbe
-from failover_agent.core import liveness
-from failover_agent.core.health import Limits
-from failover_agent.core.liveness import Readings
+from failover_agent.core.monitoring import liveness
+from failover_agent.core.monitoring.health import Limits
+from failover_agent.core.monitoring.liveness import Readings
 from failover_agent.ports import Clock
 
 TICK_S = 0.5

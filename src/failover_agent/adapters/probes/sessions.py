@@ -6,10 +6,10 @@ slots that PostgreSQL keeps for superusers, so clients that take all theirs do n
 
 from __future__ import annotations
 
-from failover_agent.adapters.postgres import session
+from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.probes.attempt import Attempt
-from failover_agent.core.liveness import PROBE_EVERY_S
+from failover_agent.core.monitoring.liveness import PROBE_EVERY_S
 
 MOST_OUT = 2
 PROMPT_S = 0.1  # a round waits so long for what a server in good health answers at once

@@ -9,7 +9,7 @@ from __future__ import annotations
 import hmac
 from dataclasses import dataclass
 
-from failover_agent.core.pulses import Pulse, PulseAnswer
+from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer
 
 MOST_BYTES = 512
 _CODE_BYTES = 16

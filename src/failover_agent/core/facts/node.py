@@ -6,13 +6,13 @@ told is read in `peers`.
 
 from __future__ import annotations
 
-from failover_agent.core.fencing import waited_for
-from failover_agent.core.liveness import is_stuck
+from failover_agent.core.failover.fencing import waited_for
+from failover_agent.core.failover.promotion import PromotionStatus
+from failover_agent.core.lease.promises import binds, is_no_answer
+from failover_agent.core.lease.suspicion import is_free
 from failover_agent.core.model import LeaseSeen, Server, ServerState, TooNew, Unknown
-from failover_agent.core.promises import binds, is_no_answer
-from failover_agent.core.promotion import PromotionStatus
+from failover_agent.core.monitoring.liveness import is_stuck
 from failover_agent.core.snapshot import Snapshot
-from failover_agent.core.suspicion import is_free
 
 GIVE_UP_AFTER_STARTS = 3  # failed starts or promotions in a row before others get the lease
 REPLAY_FIRST_BYTES = 16 << 20  # received and not replayed: more than any promotion should have to replay

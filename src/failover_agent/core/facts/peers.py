@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from failover_agent.core.election import Candidate
 from failover_agent.core.facts import node as f
-from failover_agent.core.liveness import IDLE_BYTES, has_room
+from failover_agent.core.failover.election import Candidate
+from failover_agent.core.lease.promises import anybody_may_claim
+from failover_agent.core.lease.suspicion import free_since
 from failover_agent.core.model import LeaseSeen, NodeReport, Server, ServerState
-from failover_agent.core.promises import anybody_may_claim
-from failover_agent.core.rejoin import Way, choose_way
+from failover_agent.core.monitoring.liveness import IDLE_BYTES, has_room
+from failover_agent.core.replication.rejoin import Way, choose_way
 from failover_agent.core.snapshot import Snapshot
-from failover_agent.core.suspicion import free_since
 
 CONNECT_S = 5.0  # how long a running standby may take to stream before its WAL is doubted
 WRONG_PRIMARY_S = 3.0  # so long at least it is seen to wait in vain

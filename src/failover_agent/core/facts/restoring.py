@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
+from failover_agent.core.failover.pausing import failover_is_paused, it_was_mine
 from failover_agent.core.model import Server, ServerState
-from failover_agent.core.pausing import failover_is_paused, it_was_mine
 from failover_agent.core.snapshot import Snapshot
 
 UNASKED_S = 30.0  # the primary asks several times a second whether its delayed standby is ready

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from failover_agent.core.facts.peers import serving_holder
-from failover_agent.core.late_replay import replays_late_first
 from failover_agent.core.model import Server
+from failover_agent.core.replication.delayed_standby import replays_late_first
 from failover_agent.core.snapshot import Snapshot
 
 SLOT_DOUBT_S = 2.0  # how long a standby tries to stream by its slot before it goes on without

@@ -1,7 +1,7 @@
 """What this node does next.
 
 Everything that can change a node's course is in this folder; nothing here touches the
-world. Which standby may take the lease is a question that rules ask: `core/election.py`.
+world. Which standby may take the lease is a question that rules ask: `core/failover/election.py`.
 Rules are tried from the top and the first that holds wins, so a rule may rely on every
 rule above it having failed.
 

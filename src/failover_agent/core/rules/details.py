@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from failover_agent.core import claiming as c
-from failover_agent.core import pacemaker as m
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
-from failover_agent.core.lsn import show
+from failover_agent.core.failover import claiming as c
+from failover_agent.core.failover import pacemaker as m
+from failover_agent.core.failover.seals import why_not_claim
 from failover_agent.core.model import LeaseSeen, Server
-from failover_agent.core.seals import why_not_claim
-from failover_agent.core.slots import slot_name
+from failover_agent.core.replication.lsn import show
+from failover_agent.core.replication.slots import slot_name
 from failover_agent.core.snapshot import (
     Action,
     Claim,

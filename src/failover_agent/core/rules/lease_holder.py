@@ -5,10 +5,10 @@ Each names `the_lease_is_mine` itself: only such rules promote, start a primary 
 
 from __future__ import annotations
 
-from failover_agent.core import pacemaker as m
-from failover_agent.core import pausing as u
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
+from failover_agent.core.failover import pacemaker as m
+from failover_agent.core.failover import pausing as u
 from failover_agent.core.rules import details as p
 from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.snapshot import (

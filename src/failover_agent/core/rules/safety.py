@@ -5,9 +5,9 @@ Below them nothing runs that might write without a lease, and nothing touches a 
 
 from __future__ import annotations
 
-from failover_agent.core import pausing as u
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
+from failover_agent.core.failover import pausing as u
 from failover_agent.core.rules import details as p
 from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.snapshot import (

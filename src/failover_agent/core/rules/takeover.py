@@ -5,11 +5,11 @@ The lease is not mine here, and nothing here can write.
 
 from __future__ import annotations
 
-from failover_agent.core import claiming as c
-from failover_agent.core import pacemaker as m
-from failover_agent.core import pausing as u
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
+from failover_agent.core.failover import claiming as c
+from failover_agent.core.failover import pacemaker as m
+from failover_agent.core.failover import pausing as u
 from failover_agent.core.rules import details as p
 from failover_agent.core.rules.rule import Rule
 

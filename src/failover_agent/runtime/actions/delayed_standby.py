@@ -6,9 +6,9 @@ or dies before, the primary serves on as it was. Then it stops, and gives the le
 
 from __future__ import annotations
 
+from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.model import Unknown
-from failover_agent.core.orders import Order
-from failover_agent.core.restoring import Restoring
+from failover_agent.core.requests import Order
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, RestoreRefused
 from failover_agent.killpoints import crash_point

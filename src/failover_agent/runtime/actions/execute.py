@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from failover_agent.core import snapshot as s
-from failover_agent.core.archive import Unarchived, unarchived
+from failover_agent.core.backup.archive import Unarchived, unarchived
 from failover_agent.core.model import Server, ServerState, Unknown
 from failover_agent.errors import AgentError, PeerRefused, PostgresFailed, RewindNotBegun
 from failover_agent.killpoints import crash_point

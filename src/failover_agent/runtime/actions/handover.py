@@ -11,11 +11,11 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from failover_agent.core.election import elect
 from failover_agent.core.facts.peers import candidate_of
-from failover_agent.core.lsn import show
+from failover_agent.core.failover.election import elect
+from failover_agent.core.failover.seals import have_every_commit
 from failover_agent.core.model import LeaseItem, NodeReport, Server, ServerState, Unknown
-from failover_agent.core.seals import have_every_commit
+from failover_agent.core.replication.lsn import show
 from failover_agent.core.snapshot import SwitchoverOrder
 from failover_agent.errors import AgentError, PeerRefused, PostgresFailed
 from failover_agent.killpoints import crash_point

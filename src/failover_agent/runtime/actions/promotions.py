@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from failover_agent.core.model import LeaseSeen, Server, ServerState, Unknown
-from failover_agent.core.promotion import (
+from failover_agent.core.failover.promotion import (
     Beginning,
     OwnPromotion,
     Promotion,
@@ -14,6 +13,7 @@ from failover_agent.core.promotion import (
     standing,
     to_note,
 )
+from failover_agent.core.model import LeaseSeen, Server, ServerState, Unknown
 from failover_agent.ports import Clock, LeaseStore, Notebook, Postgres
 from failover_agent.runtime.journal import Journal
 

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from failover_agent.core.backup.restoring import Restoring, Step
 from failover_agent.core.model import ServerState, Unknown
-from failover_agent.core.restoring import Restoring, Step
 from failover_agent.errors import AgentError, RestoreFailed, RestoreRefused
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress

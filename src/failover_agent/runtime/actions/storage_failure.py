@@ -6,8 +6,8 @@ PostgreSQL shows as flushed, asked after the gate was shut, for nothing was ackn
 
 from __future__ import annotations
 
-from failover_agent.core.liveness import has_room
 from failover_agent.core.model import NodeReport, Server, ServerState
+from failover_agent.core.monitoring.liveness import has_room
 from failover_agent.errors import AgentError, PostgresFailed
 from failover_agent.killpoints import crash_point
 from failover_agent.runtime.actions.handover import LAST_BYTES_S, best_of, hand_over, wait_for

@@ -10,7 +10,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from failover_agent.core.model import Unknown
-from failover_agent.core.orders import Impossible, Order
+from failover_agent.core.requests import Impossible, Order
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, PeerRefused, PeerSilent
 from failover_agent.runtime.commands.pending import Ticket

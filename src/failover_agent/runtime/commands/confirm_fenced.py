@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from failover_agent.core.orders import Order
+from failover_agent.core.requests import Order
 from failover_agent.runtime.commands.command import Asked
 from failover_agent.runtime.commands.unfence import Unfence
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import threading
 from collections.abc import Collection
 
-from failover_agent.core.accepted_loss import Loss, loss, refusal, waits_for
+from failover_agent.core.failover.accepted_loss import Loss, loss, refusal, waits_for
 from failover_agent.core.model import Unknown
-from failover_agent.core.orders import Order
+from failover_agent.core.requests import Order
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import PeerRefused, StoreUnreachable
 from failover_agent.runtime.commands.command import Asked, Command, member

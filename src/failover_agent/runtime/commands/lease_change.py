@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from abc import abstractmethod
 
+from failover_agent.core.failover.pausing import why_not_write_here
 from failover_agent.core.model import Landed, LeaseItem, LeaseSeen, Unknown
-from failover_agent.core.orders import Order
-from failover_agent.core.pausing import why_not_write_here
+from failover_agent.core.requests import Order
 from failover_agent.errors import AgentError
 from failover_agent.runtime.commands.command import Asked, Command
 

@@ -11,11 +11,11 @@ from collections.abc import Collection
 from typing import cast, get_args
 
 from failover_agent.core.facts.node import i_am_primary
-from failover_agent.core.lease_writes import switched
+from failover_agent.core.lease.lease_writes import switched
 from failover_agent.core.model import Mode, Server
-from failover_agent.core.orders import Order
+from failover_agent.core.replication.sync_choice import least_acknowledgements
+from failover_agent.core.requests import Order
 from failover_agent.core.snapshot import Snapshot
-from failover_agent.core.sync_choice import least_acknowledgements
 from failover_agent.errors import AgentError, ModeRefused, PeerRefused
 from failover_agent.killpoints import crash_point
 from failover_agent.runtime.commands.command import LOOK_FIRST, Asked, Command, impossible

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from datetime import UTC, datetime
 
-from failover_agent.core.lease_writes import with_pause
-from failover_agent.core.orders import Order
+from failover_agent.core.lease.lease_writes import with_pause
+from failover_agent.core.requests import Order
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, PauseRefused
 from failover_agent.runtime.commands.command import Asked, impossible

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from dataclasses import dataclass, field
 
-from failover_agent.core.orders import Order
+from failover_agent.core.requests import Order
 from failover_agent.core.snapshot import SwitchoverOrder
 from failover_agent.errors import AgentError
 

@@ -6,7 +6,7 @@ import pkgutil
 from collections.abc import Collection, Iterator
 from importlib import import_module
 
-from failover_agent.core.orders import Order
+from failover_agent.core.requests import Order
 from failover_agent.runtime import commands
 from failover_agent.runtime.commands.command import Command, impossible
 

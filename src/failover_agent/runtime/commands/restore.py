@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from failover_agent.core.orders import Order
-from failover_agent.core.restoring import Restoring, from_plain
+from failover_agent.core.backup.restoring import Restoring, from_plain
+from failover_agent.core.requests import Order
 from failover_agent.errors import RestoreRefused
 from failover_agent.runtime.commands import pause
 from failover_agent.runtime.commands.command import Asked, Command, impossible, member

@@ -11,10 +11,10 @@ from collections.abc import Collection
 from typing import cast, get_args
 
 from failover_agent.core.facts.node import i_am_primary
-from failover_agent.core.lease_writes import schema_version, with_stack
+from failover_agent.core.failover.pacemaker import HOLDS
+from failover_agent.core.lease.lease_writes import schema_version, with_stack
 from failover_agent.core.model import Stack
-from failover_agent.core.orders import Order
-from failover_agent.core.pacemaker import HOLDS
+from failover_agent.core.requests import Order
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, StackRefused
 from failover_agent.killpoints import crash_point

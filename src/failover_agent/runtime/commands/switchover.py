@@ -5,8 +5,8 @@ from __future__ import annotations
 import threading
 from collections.abc import Collection
 
-from failover_agent.core.logical_loss import logical_slots_at_risk
-from failover_agent.core.orders import Order
+from failover_agent.core.failover.logical_loss import logical_slots_at_risk
+from failover_agent.core.requests import Order
 from failover_agent.errors import PeerSilent, PostgresFailed
 from failover_agent.runtime.actions.handover import HandedOver
 from failover_agent.runtime.commands.command import LOOK_FIRST, Asked, Command, member

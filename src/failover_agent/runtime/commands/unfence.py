@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from failover_agent.core.orders import Order
+from failover_agent.core.requests import Order
 from failover_agent.runtime.commands.command import Asked, Command, member
 
 

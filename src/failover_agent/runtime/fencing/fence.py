@@ -1,7 +1,7 @@
 """Fences who held the lease and did not give it away, before PostgreSQL here is promoted (docs/concepts/fencing.md).
 
 One pass per round of the decision loop, beside it: look, note, ask, look again. Whether PostgreSQL may be
-promoted is decided by `core.fencing`, over what this shows.
+promoted is decided by `core.failover.fencing`, over what this shows.
 
 Remaining window: a request that was sent while the lease was ours may be carried out after we lost it, or
 when nobody waits for it any more. It then stops a node that could have stayed up; it lets nobody write.
@@ -13,7 +13,7 @@ import threading
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from failover_agent.core.fencing import Fences, Fencing, still_open, waited_for
+from failover_agent.core.failover.fencing import Fences, Fencing, still_open, waited_for
 from failover_agent.core.model import Holder, Unknown
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, FencePending, FenceRefused, RightMissing

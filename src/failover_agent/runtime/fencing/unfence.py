@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
-from failover_agent.core.fencing import Fencing
+from failover_agent.core.failover.fencing import Fencing
 from failover_agent.core.model import Member, Unknown
 from failover_agent.errors import AgentError, FenceRefused, NodeFenced
 from failover_agent.ports import Clock, Fence
@@ -38,7 +38,7 @@ class Unfencer:
         journal: Journal,
     ) -> None:
         """`machines`: the members' instance ids. `promoted`: the epoch whose beginning by this node stands in
-        the history; 0: none. `stranded`: whether nobody can be promoted as things stand (`core.pacemaker`).
+        the history; 0: none. `stranded`: whether nobody can be promoted as things stand (`core.failover.pacemaker`).
         """
         self._fencing = fencing
         self._fence = fence

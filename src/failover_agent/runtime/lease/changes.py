@@ -7,7 +7,7 @@ settle.
 
 from __future__ import annotations
 
-from failover_agent.core.lease_writes import with_pause, with_stack
+from failover_agent.core.lease.lease_writes import with_pause, with_stack
 from failover_agent.core.model import LeaseItem, Stack, Unknown, Version, WriteOutcome
 from failover_agent.runtime.lease.promises import Promises
 from failover_agent.runtime.lease.state import LeaseState, SyncSetChange

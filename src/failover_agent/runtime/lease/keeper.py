@@ -10,8 +10,10 @@ import threading
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from failover_agent.core import lease_writes as writes
-from failover_agent.core.health import Renewals
+from failover_agent.core.failover.seals import counts_as_heard
+from failover_agent.core.lease import lease_writes as writes
+from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer, pulses_flow
+from failover_agent.core.lease.promises import MemberStanding, Promise
 from failover_agent.core.model import (
     Absent,
     LeaseItem,
@@ -26,9 +28,7 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.promises import MemberStanding, Promise
-from failover_agent.core.pulses import Pulse, PulseAnswer, pulses_flow
-from failover_agent.core.seals import counts_as_heard
+from failover_agent.core.monitoring.health import Renewals
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError
 from failover_agent.ports import Clock, Gate, LeaseStore, Notebook

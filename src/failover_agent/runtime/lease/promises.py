@@ -10,8 +10,7 @@ import threading
 from collections.abc import Callable
 from dataclasses import replace
 
-from failover_agent.core.model import LeaseItem
-from failover_agent.core.promises import (
+from failover_agent.core.lease.promises import (
     ActivePromise,
     MemberStanding,
     Promise,
@@ -21,6 +20,7 @@ from failover_agent.core.promises import (
     is_over,
     why_not_promise,
 )
+from failover_agent.core.model import LeaseItem
 from failover_agent.ports import Clock
 from failover_agent.runtime.journal import Journal
 

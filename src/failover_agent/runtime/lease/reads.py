@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from failover_agent.core.lease.reads import reads_until
 from failover_agent.core.model import LeaseSeen, Unknown
-from failover_agent.core.reads import reads_until
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
 from failover_agent.ports import Notebook

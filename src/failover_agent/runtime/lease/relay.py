@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from functools import partial
 
+from failover_agent.core.lease.promises import is_silence
+from failover_agent.core.lease.relay import RouteChange, why_not_carry, why_not_point
 from failover_agent.core.model import (
     Absent,
     LeaseItem,
@@ -19,8 +21,6 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.promises import is_silence
-from failover_agent.core.relay import RouteChange, why_not_carry, why_not_point
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, PeerRefused, RenewedThroughPeer
 from failover_agent.ports import Clock, LeaseStore, Peers, RouteTables

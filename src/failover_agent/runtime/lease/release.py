@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 
-from failover_agent.core import lease_writes as writes
+from failover_agent.core.lease import lease_writes as writes
 from failover_agent.core.model import Unknown, Version
 from failover_agent.runtime.lease.state import RETRY_S, LeaseState, has_landed
 

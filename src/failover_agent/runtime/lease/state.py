@@ -16,9 +16,12 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from failover_agent.core import lease_writes as writes
-from failover_agent.core import near_miss
-from failover_agent.core.health import Renewals
+from failover_agent.core.failover.seals import Heard, unchallenged_until
+from failover_agent.core.lease import lease_writes as writes
+from failover_agent.core.lease import near_miss
+from failover_agent.core.lease.heartbeats import PulseAnswer, may_be_missed_after_s
+from failover_agent.core.lease.promises import is_no_answer, is_silence
+from failover_agent.core.lease.suspicion import valid_until
 from failover_agent.core.model import (
     Landed,
     LeaseItem,
@@ -33,11 +36,8 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.promises import is_no_answer, is_silence
-from failover_agent.core.pulses import PulseAnswer, may_be_missed_after_s
-from failover_agent.core.seals import Heard, unchallenged_until
+from failover_agent.core.monitoring.health import Renewals
 from failover_agent.core.snapshot import HeldLease
-from failover_agent.core.suspicion import valid_until
 from failover_agent.errors import AgentError, CarriedByPromises
 from failover_agent.ports import Clock, LeaseStore
 from failover_agent.runtime.journal import Journal

@@ -7,7 +7,7 @@ from typing import cast, get_args
 
 from failover_agent.core.model import Unknown
 from failover_agent.runtime.context import AgentContext
-from failover_agent.runtime.pacemaker.orders import DONE, FAILED, NOT_RUNNING, Answer, Verb
+from failover_agent.runtime.pacemaker.requests import DONE, FAILED, NOT_RUNNING, Answer, Verb
 
 ROUTE_S = 50.0  # below the time that the operation has in Pacemaker's configuration
 LOOK_S = 0.1

@@ -16,7 +16,7 @@ from failover_agent.ports import Clock, Fence, Pacemaker
 from failover_agent.runtime.fencing.fence import A_PERSON
 from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceNote, FenceNotes
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.pacemaker.orders import DONE, FAILED, Answer
+from failover_agent.runtime.pacemaker.requests import DONE, FAILED, Answer
 
 IT_RUNS = Answer(2)
 LOOK_S = 0.2

@@ -15,9 +15,9 @@ import threading
 from collections.abc import Callable
 from functools import partial
 
+from failover_agent.core.failover.seals import Gathered, Seal, Sealed, counted
 from failover_agent.core.model import LeaseItem, LeaseSeen, Unknown
-from failover_agent.core.quorum import seals_needed
-from failover_agent.core.seals import Gathered, Seal, Sealed, counted
+from failover_agent.core.replication.quorum import seals_needed
 from failover_agent.errors import AgentError
 from failover_agent.ports import Clock, Peers
 from failover_agent.runtime.journal import Journal

@@ -12,10 +12,10 @@ import threading
 from collections.abc import Callable
 from dataclasses import asdict, replace
 
+from failover_agent.core.failover.seals import Seal, Sealed, ends, why_not_seal
+from failover_agent.core.lease.suspicion import suspects_after_s
 from failover_agent.core.model import LeaseSeen, Timings
-from failover_agent.core.seals import Seal, Sealed, ends, why_not_seal
 from failover_agent.core.snapshot import Snapshot
-from failover_agent.core.suspicion import suspects_after_s
 from failover_agent.errors import AgentError, PeerRefused
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Notebook, Postgres

@@ -10,9 +10,10 @@ that node any more (S5).
 
 from __future__ import annotations
 
-from failover_agent.core.lease_writes import may_claim_after
+from failover_agent.core.failover.seals import sealed_members
+from failover_agent.core.lease.lease_writes import may_claim_after
 from failover_agent.core.model import NodeReport, Server, SyncProgress, SyncSet, Unknown
-from failover_agent.core.quorum import (
+from failover_agent.core.replication.quorum import (
     AwaitBarrier,
     Barrier,
     InPlace,
@@ -28,9 +29,8 @@ from failover_agent.core.quorum import (
     next_step,
     of_item,
 )
-from failover_agent.core.seals import sealed_members
+from failover_agent.core.replication.sync_choice import MOST_MEMBERS, Choice, Standby, choose
 from failover_agent.core.snapshot import HeldLease, Snapshot
-from failover_agent.core.sync_choice import MOST_MEMBERS, Choice, Standby, choose
 from failover_agent.errors import AgentError
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Postgres

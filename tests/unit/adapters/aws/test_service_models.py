@@ -11,7 +11,7 @@ from botocore.exceptions import EndpointVariantError
 from botocore.loaders import Loader
 from botocore.regions import EndpointResolver
 
-from failover_agent.adapters.aws.rights import ACTIONS
+from failover_agent.adapters.aws.iam import ACTIONS
 from failover_agent.adapters.aws.service_models import (
     DATA,
     ENDPOINTS,

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 import urllib3
-from tests.unit.adapters.http.test_door import PRIMARY, REPORT, STANDBY
+from tests.unit.adapters.http.test_listeners import PRIMARY, REPORT, STANDBY
 
 from failover_agent.adapters.http.checks import Checks
 from failover_agent.adapters.http.server import HttpServers

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from failover_agent.adapters.postgres.diverged import summarise
+from failover_agent.adapters.postgres.rebuild.diverged import summarise
 
 INSERT = (
     "rmgr: Heap        len (rec/tot):     59/    59, tx:        {tx}, lsn: 0/03000110, prev 0/030000D8,"

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from tests.support.postgres_plan import PLAN
 
-from failover_agent.adapters.postgres.logins import prove_login
+from failover_agent.adapters.postgres.access.logins import prove_login
 from failover_agent.adapters.postgres.plan import REPLICATOR
 from failover_agent.errors import LoginRefused
 

@@ -9,15 +9,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover_agent.adapters.postgres.on_disk import (
+from failover_agent.adapters.postgres.data_dir.on_disk import (
     parse_control,
     parse_history,
     record_end,
     segment_name,
     written_segments,
 )
-from failover_agent.core.lsn import show
 from failover_agent.core.model import Fork
+from failover_agent.core.replication.lsn import show
 from failover_agent.errors import DataDirectoryRefused
 
 PAGE, SEGMENT = 8192, 16 * 1024 * 1024

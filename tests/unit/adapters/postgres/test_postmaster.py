@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 from functools import partial
 
-from failover_agent.adapters.postgres.process import Postmaster, postmaster
+from failover_agent.adapters.postgres.server.process import Postmaster, postmaster
 from rehearsal.waiting import wait_for
 
 PROGRAM = "/bin/sleep"

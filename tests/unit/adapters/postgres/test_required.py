@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from tests.support.postgres_plan import PLAN
 
-from failover_agent.adapters.postgres.hot_standby_settings import held, held_column, raised, short
-from failover_agent.adapters.postgres.on_disk import REQUIRED
-from failover_agent.adapters.postgres.settings import agent_config
+from failover_agent.adapters.postgres.data_dir.on_disk import REQUIRED
+from failover_agent.adapters.postgres.server.hot_standby_settings import held, held_column, raised, short
+from failover_agent.adapters.postgres.server.settings import agent_config
 
 NEEDED = dict.fromkeys(REQUIRED.values(), 40)
 

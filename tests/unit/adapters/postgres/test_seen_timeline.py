@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from failover_agent.adapters.postgres.data_dir.seen_timeline import SeenTimeline
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from failover_agent.adapters.postgres.seen_timeline import SeenTimeline
 
 
 @pytest.fixture

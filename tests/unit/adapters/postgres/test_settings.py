@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 from tests.support.postgres_plan import PLAN
 
-from failover_agent.adapters.postgres import session
-from failover_agent.adapters.postgres.scram import scram_verifier
-from failover_agent.adapters.postgres.settings import agent_config, quoted, written_upstream
+from failover_agent.adapters.postgres.access import session
+from failover_agent.adapters.postgres.access.scram import scram_verifier
+from failover_agent.adapters.postgres.server.settings import agent_config, quoted, written_upstream
 from failover_agent.errors import PostgresFailed
 
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 from tests.support.postgres_plan import PLAN
 
-from failover_agent.adapters.postgres.settings import agent_config, written_waits
-from failover_agent.adapters.postgres.standby_names import parsed, standby_names
+from failover_agent.adapters.postgres.replication.standby_names import parsed, standby_names
+from failover_agent.adapters.postgres.server.settings import agent_config, written_waits
 from failover_agent.core.model import Unknown
-from failover_agent.core.quorum import NOBODY, CommitQuorum, waits
+from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, waits
 
 LISTS = [NOBODY, waits(["db2"], 1), waits(["db2", "db3"], 1), waits(["db2", "db3", "db4"], 2)]
 

@@ -6,8 +6,8 @@ import pytest
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
-from failover_agent.core.health import BALANCED
-from failover_agent.core.liveness import ROOM_BYTES
+from failover_agent.core.monitoring.health import BALANCED
+from failover_agent.core.monitoring.liveness import ROOM_BYTES
 
 
 @pytest.fixture

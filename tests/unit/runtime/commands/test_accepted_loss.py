@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from tests.support.orders import give
+from tests.support.requests import give
 from tests.support.world import World
 
 from failover_agent.core.model import Unknown

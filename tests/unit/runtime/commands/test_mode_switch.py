@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from tests.support.orders import give, place
 from tests.support.quorum import three
+from tests.support.requests import give, place
 from tests.support.world import World
 
 from failover_agent.core.model import Mode
-from failover_agent.core.quorum import NOBODY, complaint, of_item, waits
+from failover_agent.core.replication.quorum import NOBODY, complaint, of_item, waits
 from failover_agent.errors import AgentError, CommitsWait, ModeRefused, SyncSetAwaited
 from failover_agent.runtime.commands.pending import Ticket
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from tests.support.orders import give, place
+from tests.support.requests import give, place
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
+from failover_agent.core.failover.pausing import why_not_write_here
 from failover_agent.core.model import Mode
-from failover_agent.core.pausing import why_not_write_here
 from failover_agent.errors import FailoverPaused
 from failover_agent.runtime.commands.pause import COMMAND
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import pytest
-from tests.support.orders import give, place
+from tests.support.requests import give, place
 from tests.support.world import World
 from tests.unit.runtime.commands.test_accepted_loss import too_far_behind
 

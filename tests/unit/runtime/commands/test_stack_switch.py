@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import pytest
-from tests.support.orders import give, let_decide
 from tests.support.quorum import three
+from tests.support.requests import give, let_decide
 
-from failover_agent.core.orders import Impossible
+from failover_agent.core.requests import Impossible
 
 
 def test_one_write_changes_it_from_any_node_and_nobody_is_shut_out() -> None:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import pytest
-from tests.support.orders import give, place
+from tests.support.requests import give, place
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
-from failover_agent.core.orders import Order
+from failover_agent.core.requests import Order
 from failover_agent.errors import AgentError, PostgresFailed
 from failover_agent.runtime.commands.pending import Pending
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from tests.support.orders import give, place
+from tests.support.requests import give, place
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
-from failover_agent.core.fencing import Fencing
+from failover_agent.core.failover.fencing import Fencing
 from failover_agent.core.model import ServerState
 from failover_agent.core.timings import PROFILES
 from failover_agent.errors import FencePending, NodeFenced

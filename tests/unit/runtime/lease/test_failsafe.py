@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import pytest
-from tests.support.orders import place
+from tests.support.requests import place
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
+from failover_agent.core.failover.seals import Seal
+from failover_agent.core.lease.promises import Promise
 from failover_agent.core.model import Holder, LeaseItem, ServerState, SyncSet, Version
-from failover_agent.core.promises import Promise
-from failover_agent.core.seals import Seal
 from failover_agent.errors import CarriedByPromises
 
 NAMES = ("db1", "db2", "db3", "db4", "db5")

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 from tests.support.machine import HandClock, KernelGate, Pages
 from tests.support.memory import MemoryLeaseStore
 
+from failover_agent.core.lease.suspicion import expires_at
 from failover_agent.core.model import (
     Absent,
     Holder,
@@ -22,7 +23,6 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.suspicion import expires_at
 from failover_agent.core.timings import CLOCK_RATE_ERROR, PROFILES
 from failover_agent.errors import GateFailed
 from failover_agent.runtime.journal import Journal

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.support.orders import place
+from tests.support.requests import place
 from tests.support.safety import assert_safe, serving
 from tests.support.world import World
 

@@ -6,8 +6,8 @@ import pytest
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
+from failover_agent.core.lease.relay import RouteChange, why_not_carry, why_not_point
 from failover_agent.core.model import Holder, Landed, LeaseItem, ServerState, Unknown, Version
-from failover_agent.core.relay import RouteChange, why_not_carry, why_not_point
 from failover_agent.errors import PeerRefused, RenewedThroughPeer
 
 VIP = "172.16.52.1"

@@ -6,13 +6,13 @@ from types import SimpleNamespace
 from typing import cast
 
 import pytest
-from tests.support.orders import give
 from tests.support.quorum import BALANCED, SUSPECT_S, nothing_is_lost, quorum
+from tests.support.requests import give
 from tests.support.safety import assert_safe, serving
 from tests.support.world import World
 
+from failover_agent.core.failover.seals import Gathered, Seal
 from failover_agent.core.model import LeaseSeen, ServerState, Unknown
-from failover_agent.core.seals import Gathered, Seal
 from failover_agent.ports import Peers
 from failover_agent.runtime.observe import AHEAD_S
 from failover_agent.runtime.quorum.collect_seals import MISTAKE

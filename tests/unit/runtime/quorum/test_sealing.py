@@ -6,8 +6,8 @@ import pytest
 from tests.support.world import World
 
 from failover_agent import killpoints
+from failover_agent.core.failover.seals import Seal, Sealed
 from failover_agent.core.model import ServerState, SyncSet, Unknown
-from failover_agent.core.seals import Seal, Sealed
 from failover_agent.errors import PeerRefused
 from failover_agent.runtime.lease.state import SyncSetChange
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import pytest
-from tests.support.orders import place
 from tests.support.quorum import three
+from tests.support.requests import place
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
 from failover_agent.core.model import Mode
-from failover_agent.core.quorum import NOBODY, complaint, of_item, waits
-from failover_agent.core.sync_choice import MOST_MEMBERS
+from failover_agent.core.replication.quorum import NOBODY, complaint, of_item, waits
+from failover_agent.core.replication.sync_choice import MOST_MEMBERS
 
 
 def test_a_new_strict_cluster_lets_nobody_in_before_its_majority_has_the_data() -> None:

@@ -7,7 +7,8 @@ from dataclasses import replace
 import pytest
 from tests.support.world import World
 
-from failover_agent.core.lease_writes import switched
+from failover_agent.core.failover.seals import Seal
+from failover_agent.core.lease.lease_writes import switched
 from failover_agent.core.model import (
     Absent,
     LeaseItem,
@@ -20,8 +21,7 @@ from failover_agent.core.model import (
     Unknown,
     Version,
 )
-from failover_agent.core.quorum import NOBODY, SyncSeen, complaint, of_item, waits
-from failover_agent.core.seals import Seal
+from failover_agent.core.replication.quorum import NOBODY, SyncSeen, complaint, of_item, waits
 from failover_agent.runtime.lease.state import SyncSetChange
 from failover_agent.runtime.quorum.sync_set import Synchroniser, is_on_line
 

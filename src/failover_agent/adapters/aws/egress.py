@@ -1,0 +1,177 @@
+"""This node's way out of the VPC, and the default routes of its private tables (W1 to W4)."""
+
+from __future__ import annotations
+
+import functools
+import socket
+import time
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, TypeVar
+from urllib.parse import urlsplit
+
+from botocore.exceptions import BotoCoreError, ClientError
+
+from failover_agent.adapters.aws import client as aws
+from failover_agent.adapters.bounded import Bounded, GaveUp
+from failover_agent.core.model import Unknown
+from failover_agent.core.network.nat import Nat, NatsSeen, Table
+from failover_agent.errors import RouteDidNotMove
+
+T = TypeVar("T")
+
+EVERYWHERE = "0.0.0.0/0"
+PROVEN_S = 3.0  # an answer of EC2 that is no older proves the way
+# A description of many objects is slower than a read of the lease: it may take this many request timeouts.
+_SLOWER = 4
+
+
+class Ec2WayOut:
+    """Implements `ports.WayOut` for a cluster whose objects bear its tag."""
+
+    def __init__(
+        self,
+        client: Callable[[], Any],
+        *,
+        cluster: str,
+        table_ids: Sequence[str],
+        members: Mapping[str, str],
+        request_timeout_s: float,
+    ) -> None:
+        """`members`: name by instance id."""
+        self._client = functools.cache(lambda: self._listened_to(client()))
+        self._cluster = cluster
+        self._table_ids = list(table_ids)
+        self._members = members
+        self._timeout_s = request_timeout_s
+        self._bounded = Bounded("way-out", most=4)
+        self._answered_at = -PROVEN_S
+
+    def _listened_to(self, client: Any) -> Any:
+        """Every answer that this client gets, a refusal too, came by this way."""
+
+        def answered(**_: object) -> None:
+            self._answered_at = time.monotonic()
+
+        client.meta.events.register("before-parse", answered)
+        return client
+
+    def is_open(self) -> bool:
+        if time.monotonic() - self._answered_at < PROVEN_S:
+            return True
+        url = self._client().meta.endpoint_url  # loading EC2's model takes a while: no part of the try
+        try:
+            self._bounded.call(lambda: self._connect(url), self._timeout_s)
+        except (OSError, GaveUp, BotoCoreError):
+            return False
+        return True
+
+    def _connect(self, endpoint: str) -> None:
+        url = urlsplit(endpoint)
+        port = url.port or (443 if url.scheme == "https" else 80)
+        socket.create_connection((url.hostname, port), self._timeout_s).close()
+
+    def look(self) -> NatsSeen | Unknown:
+        tables = self._tables(self._table_ids)
+        if isinstance(tables, Unknown):
+            return tables
+        hosts = self._hosts()
+        if isinstance(hosts, Unknown):
+            return hosts
+        nats = [host for host in hosts if _tags(host).get("primacy:role") == "nat"]
+        failing = self._checks_that_fail([host["InstanceId"] for host in nats])
+        if isinstance(failing, Unknown):
+            return failing
+        return NatsSeen(
+            tuple(self._table(table, hosts) for table in tables),
+            tuple(_nat(host, host["InstanceId"] in failing) for host in nats if host["NetworkInterfaces"]),
+        )
+
+    def leads_to(self, table_id: str) -> str | Unknown:
+        tables = self._tables([table_id])
+        return tables if isinstance(tables, Unknown) else _leads_to(tables[0])
+
+    def lead(self, table_id: str, interface_id: str) -> Unknown | None:
+        about = f"leading {EVERYWHERE} to {interface_id} in {table_id}"
+        wish = {
+            "RouteTableId": table_id,
+            "DestinationCidrBlock": EVERYWHERE,
+            "NetworkInterfaceId": interface_id,
+        }
+        try:
+            self._bounded.call(lambda: self._client().replace_route(**wish), self._timeout_s * _SLOWER)
+        except ClientError as error:
+            found = aws.fault(error, about=about, action="ec2:ReplaceRoute")
+            if error.response.get("ResponseMetadata", {}).get("HTTPStatusCode", 500) >= 500:
+                return Unknown(str(found.args[0]), cause=found)
+            raise RouteDidNotMove.about(
+                about, value=found.value, expected="the change taken", hint=found.hint
+            ) from error
+        except (BotoCoreError, GaveUp, OSError) as error:
+            return aws.unknown(error, about=about, action="ec2:ReplaceRoute")
+        return None
+
+    def _tables(self, ids: list[str]) -> list[dict[str, Any]] | Unknown:
+        answer = self._ask("DescribeRouteTables", lambda c: c.describe_route_tables(RouteTableIds=ids))
+        if isinstance(answer, Unknown):
+            return answer
+        found: list[dict[str, Any]] = answer["RouteTables"]
+        return found if len(found) == len(ids) else Unknown("a route table is not in EC2's answer")
+
+    def _hosts(self) -> list[dict[str, Any]] | Unknown:
+        filters = [
+            {"Name": "tag:primacy:cluster", "Values": [self._cluster]},
+            {"Name": "instance-state-name", "Values": ["pending", "running", "stopping", "stopped"]},
+        ]
+        answer = self._ask("DescribeInstances", lambda c: c.describe_instances(Filters=filters))
+        if isinstance(answer, Unknown):
+            return answer
+        return [host for group in answer["Reservations"] for host in group["Instances"]]
+
+    def _checks_that_fail(self, instance_ids: list[str]) -> set[str] | Unknown:
+        if not instance_ids:
+            return set()
+        answer = self._ask(
+            "DescribeInstanceStatus", lambda c: c.describe_instance_status(InstanceIds=instance_ids)
+        )
+        if isinstance(answer, Unknown):
+            return answer
+        checks = ("SystemStatus", "InstanceStatus")
+        return {
+            told["InstanceId"]
+            for told in answer["InstanceStatuses"]
+            if "impaired" in {told.get(check, {}).get("Status") for check in checks}
+        }
+
+    def _table(self, table: dict[str, Any], hosts: list[dict[str, Any]]) -> Table:
+        subnets = {link.get("SubnetId") for link in table.get("Associations", ())} - {None}
+        inside = [host for host in hosts if host.get("SubnetId") in subnets]
+        names = {self._members.get(host["InstanceId"], "") for host in inside} - {""}
+        zones = {host["Placement"]["AvailabilityZone"] for host in inside}
+        az = zones.pop() if len(zones) == 1 else ""
+        return Table(table["RouteTableId"], _leads_to(table), tuple(sorted(names)), az)
+
+    def _ask(self, action: str, call: Callable[[Any], T]) -> T | Unknown:
+        try:
+            return self._bounded.call(lambda: call(self._client()), self._timeout_s * _SLOWER)
+        except (ClientError, BotoCoreError, GaveUp, OSError) as error:
+            return aws.unknown(error, about="the way out of each zone", action=f"ec2:{action}")
+
+
+def _leads_to(table: Mapping[str, Any]) -> str:
+    """Of a blackhole, too: it shows which instance is gone."""
+    default = (r for r in table.get("Routes", ()) if r.get("DestinationCidrBlock") == EVERYWHERE)
+    return next((str(route.get("NetworkInterfaceId", "")) for route in default), "")
+
+
+def _nat(host: Mapping[str, Any], checks_fail: bool) -> Nat:
+    return Nat(
+        _tags(host).get("Name", host["InstanceId"]),
+        host["NetworkInterfaces"][0]["NetworkInterfaceId"],
+        host["Placement"]["AvailabilityZone"],
+        host["State"]["Name"] == "running",
+        checks_fail,
+    )
+
+
+def _tags(host: Mapping[str, Any]) -> dict[str, str]:
+    return {tag["Key"]: tag["Value"] for tag in host.get("Tags", ())}

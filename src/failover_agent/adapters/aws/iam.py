@@ -1,0 +1,162 @@
+"""The AWS calls of a node's agent, and the rights that its role has for them: one list for both.
+
+The clients of `adapters.aws.client` make no other call, and the policy of the nodes' role is written from it:
+
+    python -m failover_agent.adapters.aws.iam > roles/provision/templates/node-policy.json.j2
+
+Each statement is as narrow as AWS can enforce (Service Authorization Reference, "Actions, resources, and
+condition keys"). An account's own resources are meant by `*` in an ARN: a role reaches no other's by itself.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+Condition = Mapping[str, Mapping[str, object]]
+
+_EC2 = "arn:aws:ec2:{{ provision_region }}:*"
+_OURS = {"aws:ResourceTag/primacy:cluster": "{{ provision_cluster }}"}
+# What describes has no resource that a policy could name, only a region.
+_IN_REGION: Condition = {"StringEquals": {"aws:RequestedRegion": "{{ provision_region }}"}}
+_METHOD = "provision_fencing_method | default('none')"
+_BY_NAT = "provision_way_out | default('nat-instances') == 'nat-instances'"
+_TABLES = "provision_named_table_ids | default([])"
+_SUBNETS = "provision_private_subnet_ids | default([])"
+_AS_JSON = "| tojson }}"
+
+
+def _arns(kind: str, ids: str) -> str:
+    """Of what the inventory names by its ids."""
+    prefix = f"'arn:aws:ec2:' ~ provision_region ~ ':*:{kind}/'"
+    return f"{{{{ {ids} | map('replace', '', {prefix}, 1) | list {_AS_JSON}"
+
+
+@dataclass(frozen=True, slots=True)
+class Right:
+    """One statement of the policy."""
+
+    sid: str
+    actions: tuple[str, ...]
+    resource: str = "*"  # or an expression of the playbook's that gives a list as JSON
+    condition: Condition = field(default_factory=dict)
+    when: str = ""  # a condition of the playbook's; always, where it is empty
+
+
+RIGHTS = (
+    Right(
+        "ReadRoutesAndInterfaces",
+        ("ec2:DescribeNetworkInterfaces", "ec2:DescribeRouteTables"),
+        condition=_IN_REGION,
+    ),
+    # EC2 has no condition for the destination of a route: who may move the address may move any route there.
+    Right(
+        "MoveTheVirtualAddress",
+        ("ec2:CreateRoute", "ec2:ReplaceRoute"),
+        f"{_EC2}:route-table/*",
+        {"StringEquals": {**_OURS, "aws:ResourceTag/primacy:table": "private"}},
+    ),
+    # Tables that were there before the cluster have none of its tags, and get none.
+    Right(
+        "MoveTheVirtualAddressInNamedTables",
+        ("ec2:CreateRoute", "ec2:ReplaceRoute"),
+        _arns("route-table", _TABLES),
+        when=_TABLES,
+    ),
+    Right(
+        "SeeNatInstancesAndWhomToFence",
+        ("ec2:DescribeInstances",),
+        condition=_IN_REGION,
+        when=f"{_BY_NAT} or {_METHOD} != 'none'",
+    ),
+    Right(
+        "SeeWhetherNatInstancesAreWell", ("ec2:DescribeInstanceStatus",), condition=_IN_REGION, when=_BY_NAT
+    ),
+    Right(
+        "SeeWhereToCutOff",
+        ("ec2:DescribeNetworkAcls",),
+        condition=_IN_REGION,
+        when=f"{_METHOD} != 'none'",
+    ),
+    Right(
+        "StopALostNode",
+        ("ec2:StartInstances", "ec2:StopInstances"),
+        f"{_EC2}:instance/*",
+        {"StringEquals": {**_OURS, "aws:ResourceTag/primacy:role": "db"}},
+        when=f"{_METHOD} == 'stop-instance'",
+    ),
+    # A machine with encrypted volumes is started in the name of the caller. Without this right EC2 takes the
+    # request, and the machine stays stopped. The key that the playbook makes gives it by its own policy.
+    Right(
+        "StartItWithItsKey",
+        ("kms:CreateGrant",),
+        "{{ provision_kms_key }}",
+        {
+            "Bool": {"kms:GrantIsForAWSResource": "true"},
+            "StringEquals": {"kms:ViaService": "ec2.{{ provision_region }}.amazonaws.com"},
+        },
+        when=f"{_METHOD} == 'stop-instance' and provision_kms_key | default('') not in ['', 'create']",
+    ),
+    Right(
+        "CutALostNodeOff",
+        ("ec2:ReplaceNetworkAclAssociation",),
+        f"{_EC2}:subnet/*",
+        {"StringEquals": _OURS},
+        when=f"{_METHOD} == 'isolate'",
+    ),
+    Right(
+        "CutALostNodeOffInItsNamedSubnet",
+        ("ec2:ReplaceNetworkAclAssociation",),
+        _arns("subnet", _SUBNETS),
+        when=f"{_METHOD} == 'isolate' and {_SUBNETS}",
+    ),
+    # Any ACL, for a subnet of ours: `unfence` gives back the one that was there, as a rule the VPC's default,
+    # which has no tag.
+    Right(
+        "GiveItItsNetworkBack",
+        ("ec2:ReplaceNetworkAclAssociation",),
+        f"{_EC2}:network-acl/*",
+        when=f"{_METHOD} == 'isolate'",
+    ),
+    Right(
+        "KeepTheLease",
+        ("dynamodb:GetItem", "dynamodb:PutItem", "dynamodb:Query"),
+        "arn:aws:dynamodb:{{ provision_region }}:*:table/{{ provision_store_table }}",
+        {
+            "ForAllValues:StringEquals": {"dynamodb:LeadingKeys": ["{{ provision_cluster }}"]},
+            "Null": {"dynamodb:LeadingKeys": "false"},  # else a request without any key passes
+        },
+    ),
+)
+
+ACTIONS = frozenset(action for right in RIGHTS for action in right.actions)
+
+
+def policy() -> str:
+    """The policy as the template that Ansible fills in."""
+    *first, last = RIGHTS  # the last one is always there, and has no comma after it
+    statements = [_statement(right) + ",\n" for right in first] + [_statement(last) + "\n"]
+    parts = [
+        f"{{% if {right.when} %}}\n{text}{{% endif %}}\n" if right.when else text
+        for right, text in zip(RIGHTS, statements, strict=True)
+    ]
+    return '{\n  "Version": "2012-10-17",\n  "Statement": [\n' + "".join(parts) + "  ]\n}\n"
+
+
+def _statement(right: Right) -> str:
+    whole: dict[str, object] = {
+        "Sid": right.sid,
+        "Effect": "Allow",
+        "Action": list(right.actions),
+        "Resource": right.resource,
+    }
+    if right.condition:
+        whole["Condition"] = right.condition
+    text = "\n".join("    " + line for line in json.dumps(whole, indent=2).splitlines())
+    return text.replace(f'"{right.resource}"', right.resource) if right.resource.endswith(_AS_JSON) else text
+
+
+if __name__ == "__main__":
+    sys.stdout.write(policy())

@@ -1,0 +1,66 @@
+"""Listing clients' connections, and sending tickle ACKs, as CTDB and Pacemaker's portblock do (R2)."""
+
+from __future__ import annotations
+
+import contextlib
+import socket
+import struct
+
+from failover_agent.adapters.linux import sockets
+from failover_agent.core.network.connection_reset import Connection
+from failover_agent.errors import ClientsNotTold
+from failover_agent.ports import Clock
+
+LISTED_FOR_S = 1.0  # every member asks, and the kernel searches all of its table of connections each time
+SEND_TIMEOUT_S = 1.0
+_HEADER = struct.Struct(">HHIIBBHHH")  # RFC 9293, 3.1
+_FIVE_WORDS, _ACK, _WINDOW = 5 << 4, 0x10, 1024
+
+
+class TcpClients:
+    """Implements `ports.Clients`."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._listed: tuple[frozenset[str], float, list[Connection]] = (frozenset(), 0.0, [])
+
+    def connected(self, vips: frozenset[str]) -> list[Connection]:
+        now, (of, at, found) = self._clock.now(), self._listed
+        if of == vips and now - at < LISTED_FOR_S:
+            return found
+        try:
+            # What connects from a virtual address runs on this host, and is lost with it.
+            found = [Connection(*ends) for ends in sockets.ends_at(vips) if ends[2] not in vips]
+        except OSError as error:
+            raise ClientsNotTold(
+                f"the kernel does not list connections: {error}", hint="The agent needs AF_NETLINK."
+            ) from error
+        self._listed = (vips, now, found)
+        return found
+
+    def tickle(self, connections: tuple[Connection, ...]) -> None:
+        for vip in sorted({one.vip for one in connections}):
+            family = socket.AF_INET6 if ":" in vip else socket.AF_INET
+            try:
+                with socket.socket(family, socket.SOCK_RAW, socket.IPPROTO_TCP) as raw:
+                    raw.bind((vip, 0))
+                    raw.settimeout(SEND_TIMEOUT_S)
+                    for one in (one for one in connections if one.vip == vip):
+                        with contextlib.suppress(OSError):  # no way to it, or the gate is shut again
+                            raw.sendto(segment(family, one), (one.client, 0))
+            except OSError as error:
+                raise ClientsNotTold(
+                    f"nothing can be sent from {vip}: {error}",
+                    hint="The agent needs CAP_NET_RAW: run playbooks/upgrade_agent.yml.",
+                ) from error
+
+
+def segment(family: int, to: Connection) -> bytes:
+    """No data, and numbers that fit no connection: one that lives only repeats its own. Raises OSError."""
+
+    def header(checksum: int) -> bytes:
+        return _HEADER.pack(to.port, to.client_port, 0, 0, _FIVE_WORDS, _ACK, _WINDOW, checksum, 0)
+
+    ends = socket.inet_pton(family, to.vip) + socket.inet_pton(family, to.client)
+    summed = ends + struct.pack(">HH", socket.IPPROTO_TCP, _HEADER.size) + header(0)
+    return header(-int.from_bytes(summed, "big") % 0xFFFF)  # RFC 1071: the sum of all words is 0 mod 65535

@@ -1,0 +1,94 @@
+"""The cluster's own roles, kept able to do what the standbys need them for.
+
+People take rights from everybody, limit a database, or play back the roles of another server
+(`pg_dumpall --globals-only`), and standbys find out when they next connect: after a failover.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from failover_agent.adapters.postgres.access.scram import is_of, scram_verifier
+from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
+from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
+from failover_agent.adapters.postgres.rebuild.initdb_and_clone import REWIND_FUNCTIONS
+from failover_agent.adapters.postgres.server import settings
+
+TIMEOUT_S = 5.0
+# What all members may need at once, with room for `failoverctl doctor` on each.
+_SESSIONS = 20
+
+_LOOK = """
+SELECT (SELECT coalesce(jsonb_object_agg(rolname, jsonb_build_object(
+                 'login', rolcanlogin, 'replication', rolreplication, 'password', coalesce(rolpassword, ''),
+                 'ends', coalesce(rolvaliduntil < 'infinity', false), 'limited', rolconnlimit >= 0,
+                 'connects', has_database_privilege(oid, current_database(), 'CONNECT'),
+                 'lacks', (SELECT coalesce(jsonb_agg(f), '[]') FROM unnest(ARRAY[FUNCTIONS]) f
+                            WHERE NOT has_function_privilege(r.oid, f, 'EXECUTE')))), '{}')
+          FROM pg_authid r WHERE rolname IN ('replicator', 'rewinder')),
+       (SELECT datconnlimit FROM pg_database WHERE datname = current_database())
+"""
+
+
+class OwnRoles:
+    def __init__(self, plan: PostgresPlan) -> None:
+        self._plan = plan
+        self._sql = LocalSql(plan)
+
+    def mend(self) -> tuple[str, ...]:
+        """See `ports.Postgres.mend_roles`."""
+        functions = ", ".join(f"'pg_catalog.{function}'" for function in REWIND_FUNCTIONS)
+        look = _LOOK.replace("FUNCTIONS", functions)
+        row = self._sql.together("roles", lambda ask: ask(look), TIMEOUT_S, commits=False)
+        roles, limit = row or ({}, -1)
+        needed = dict(self._needed(roles, int(limit)))
+
+        def carry_out(ask: Ask) -> None:
+            for statement in needed:
+                ask(statement)
+
+        if needed:
+            self._sql.together("roles", carry_out, TIMEOUT_S)
+        return tuple(needed.values())
+
+    def _needed(self, roles: Mapping[str, Any], limit: int) -> Iterator[tuple[str, str]]:
+        """Each statement, and what it is for."""
+        secrets = {REPLICATOR: self._plan.replication_secret, REWINDER: self._plan.rewind_secret}
+        for role, path in secrets.items():
+            secret, has = settings.read_secret(path), roles.get(role)
+            may = "LOGIN REPLICATION" if role == REPLICATOR else "LOGIN"
+            if has is None:
+                yield f"CREATE ROLE {role} {may} PASSWORD '{scram_verifier(secret)}'", f"made {role}"
+            elif not is_of(has["password"], secret):
+                yield f"ALTER ROLE {role} PASSWORD '{scram_verifier(secret)}'", f"password of {role}"
+            if has and (
+                not has["login"]
+                or has["ends"]
+                or has["limited"]
+                or (role == REPLICATOR and not has["replication"])
+            ):
+                yield (
+                    f"ALTER ROLE {role} {may} CONNECTION LIMIT -1 VALID UNTIL 'infinity'",
+                    f"login of {role}",
+                )
+            if has is None or not has["connects"]:
+                yield f"GRANT CONNECT ON DATABASE postgres TO {role}", f"{role} may connect to postgres"
+        yield from self._functions(roles.get(REWINDER))
+        yield from _room(limit)
+
+    def _functions(self, rewinder: Mapping[str, Any] | None) -> Iterator[tuple[str, str]]:
+        lacks = rewinder["lacks"] if rewinder else [f"pg_catalog.{function}" for function in REWIND_FUNCTIONS]
+        for function in lacks:
+            yield f"GRANT EXECUTE ON FUNCTION {function} TO {REWINDER}", f"{REWINDER} may call {function}"
+
+
+def _room(limit: int) -> Iterator[tuple[str, str]]:
+    """`CONNECTION LIMIT 0` lets in superusers alone. To let our roles in as well, and still nobody else, the
+    limit makes room and everybody loses CONNECT."""
+    if limit == 0:
+        yield "REVOKE CONNECT ON DATABASE postgres FROM PUBLIC", "nobody else may connect to postgres"
+        for role in (REPLICATOR, REWINDER):
+            yield f"GRANT CONNECT ON DATABASE postgres TO {role}", f"{role} may connect to postgres"
+    if 0 <= limit < _SESSIONS:
+        yield f"ALTER DATABASE postgres CONNECTION LIMIT {_SESSIONS}", f"{_SESSIONS} sessions in postgres"

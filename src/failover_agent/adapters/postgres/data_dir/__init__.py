@@ -1,0 +1,1 @@
+"""The data directory: control file, WAL, timelines and tablespaces."""

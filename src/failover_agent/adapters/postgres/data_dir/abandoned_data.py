@@ -1,0 +1,47 @@
+"""Frees the space of data that an in-place restore has replaced, before this node is cloned (N5).
+
+A clone is built beside the old data directory, which does not fit on a volume that is more than half full.
+The user has agreed to discard that data, and pg_rewind would have overwritten it. Its WAL is kept.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+
+from failover_agent.adapters.linux import files
+from failover_agent.adapters.postgres.data_dir import on_disk
+from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.rebuild import rewind
+from failover_agent.adapters.postgres.rebuild.initdb_and_clone import utc_name
+from failover_agent.core.replication.history import restored_timeline
+from failover_agent.errors import AgentError, PostgresFailed
+from failover_agent.killpoints import crash_point
+
+
+def discard(plan: PostgresPlan, upstream: str, half_restored: bool) -> None:
+    """PostgreSQL is stopped. Can be repeated after a crash. Raises PostgresFailed."""
+    data_dir = plan.data_dir
+    try:
+        if (data_dir / "base").exists() and (half_restored or _predates_restore(plan, upstream)):
+            data_dir.rename(data_dir.with_name(f"{data_dir.name}.abandoned-{utc_name()}"))
+            files.sync_directory(data_dir.parent)
+            crash_point("abandoned-before-removal")
+        for base in data_dir.parent.glob(f"{data_dir.name}.abandoned-*/base"):
+            for link in base.parent.glob("pg_tblspc/*"):
+                for directory in link.glob(f"PG_{plan.version}_*"):
+                    shutil.rmtree(directory)
+                if link.is_symlink():
+                    files.remove_durably(link)  # the clone's tablespace takes that place
+            shutil.rmtree(base)
+    except OSError as error:
+        raise PostgresFailed(
+            f"the data from before the restore could not be removed: {error}", hint="Look at the volume."
+        ) from error
+
+
+def _predates_restore(plan: PostgresPlan, upstream: str) -> bool:
+    """False where that is not known: the data is kept then."""
+    with contextlib.suppress(AgentError):
+        return on_disk.read_control(plan).timeline < restored_timeline(*rewind.history_of(plan, upstream))
+    return False

@@ -1,0 +1,84 @@
+"""Offers to the archive what a standby has received: PostgreSQL there takes it for archived (N8).
+
+It keeps a file for each segment, NAME.ready or NAME.done, and archives what is ready once it is primary.
+It has none for a segment at whose end the stream broke.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from pathlib import Path
+
+from failover_agent.adapters.linux import files
+from failover_agent.adapters.postgres.data_dir import on_disk
+from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.core.backup.archive import Unarchived, is_segment
+from failover_agent.errors import PostgresFailed
+
+DONE, READY = ".done", ".ready"
+
+
+def offer(
+    plan: PostgresPlan, unarchived: Unarchived, segment_bytes: int, offered: Collection[str] = ()
+) -> list[str]:
+    """What is offered now, less those that were `offered` before. Raises PostgresFailed."""
+    place = plan.wal_dir / "archive_status"
+    try:
+        marks = {path.name for path in place.iterdir()}
+        done = {name.removesuffix(DONE) for name in marks if name.endswith(DONE)}
+        segments = {path.name for path in plan.wal_dir.iterdir() if is_segment(path.name)}
+        unmarked = {name for name in segments - done if name + READY not in marks}
+        names = unarchived.among((done | unmarked) - set(offered), segment_bytes)
+        for name in unmarked.intersection(names):
+            files.write_if_other(place / f"{name}{READY}", "", owner=plan.user)
+        if renamed := [name for name in names if name in done]:
+            _mark(place, renamed)
+    except OSError as error:
+        raise _failed(place, error) from error
+    return names
+
+
+def leave_to_source(plan: PostgresPlan) -> None:
+    """After pg_rewind, which copies also the marks of the primary that it copies from. Raises PostgresFailed.
+
+    → that primary archived its segments; this node offered them again when it was promoted, and an archive
+    that refuses what it has got nothing more.
+    """
+    place = plan.wal_dir / "archive_status"
+    try:
+        for path in place.glob(f"*{READY}"):
+            path.rename(path.with_suffix(DONE))
+    except OSError as error:
+        raise _failed(place, error) from error
+
+
+def _mark(place: Path, names: Iterable[str]) -> None:
+    """Ready, since now. Clients wait for this, and there may be a thousand. Raises OSError."""
+    fd = os.open(place, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        for name in names:
+            with contextlib.suppress(FileNotFoundError):  # recycled at this moment, with its segment
+                os.utime(name + DONE, dir_fd=fd)
+                os.rename(name + DONE, name + READY, src_dir_fd=fd, dst_dir_fd=fd)
+        os.fsync(fd)
+    finally:
+        os.close(fd)
+
+
+def offer_rest(
+    plan: PostgresPlan, unarchived: Unarchived, segment_bytes: int, offered: Collection[str], timeline: int
+) -> None:
+    """What came in after the first offer, now that it is known where `timeline` began."""
+    forks = on_disk.read_history(plan.wal_dir, timeline)
+    line = replace(unarchived, ends=tuple((fork.timeline, fork.lsn) for fork in forks))
+    offer(plan, line, segment_bytes, offered)
+
+
+def _failed(place: Path, error: OSError) -> PostgresFailed:
+    return PostgresFailed(
+        f"a file in {place} could not be renamed: {error.strerror or error}",
+        hint="Look at the disk: is it full, or mounted read-only?",
+    )

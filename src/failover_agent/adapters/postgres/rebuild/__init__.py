@@ -1,0 +1,1 @@
+"""Creates or replaces the data directory: initdb, clone, rewind, restore and adoption."""

@@ -1,0 +1,154 @@
+"""Gives this node the data from the cluster's last backup, where that is quicker than from the primary.
+
+As with `clone`, the copy takes the data directory's place only when whole, and what stood there is kept (N5).
+PostgreSQL fetches the WAL since then from the archive when it starts, and streams the rest.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import psycopg
+
+from failover_agent.adapters.linux import files, programs
+from failover_agent.adapters.postgres.access import session
+from failover_agent.adapters.postgres.data_dir import on_disk, tablespaces
+from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind
+from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
+from failover_agent.adapters.postgres.rebuild.initdb_and_clone import fresh_place, moment_of, take_place
+from failover_agent.adapters.postgres.server import settings
+from failover_agent.core.backup.restoring import Restoring
+from failover_agent.core.replication import lsn
+from failover_agent.core.replication.copying import Source
+from failover_agent.errors import PostgresFailed
+from failover_agent.ports import Progress
+from failover_agent.restore.executor import Executor
+
+ASK_PRIMARY_S = 10
+CHOOSE_S = 60.0  # then the primary is copied: S3 may keep whoever asks it
+CHOOSE = (sys.executable, "-m", "failover_agent.restore.clone_source")
+_ABOUT_PRIMARY = """
+SELECT pg_walfile_name(pg_current_wal_insert_lsn()), pg_current_wal_insert_lsn()::text,
+ (SELECT coalesce(json_object_agg(oid, pg_tablespace_location(oid)), '{}') FROM pg_tablespace
+  WHERE pg_tablespace_location(oid) <> ''),
+ (SELECT system_identifier::text FROM pg_control_system())
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Primary:
+    """What it tells of itself."""
+
+    timeline: int
+    lsn: int
+    tablespaces: Mapping[str, str]  # their locations, by OID
+    system_identifier: str
+
+
+class BackupCopies:
+    """Implements `ports.BackupCopies`."""
+
+    def __init__(
+        self, plan: PostgresPlan, forget: Callable[[], None], *, always: bool, settings_file: str = ""
+    ) -> None:
+        """`forget`: what was known of the data that is replaced. `settings_file`: of the backups."""
+        self._plan, self._forget, self._always, self._settings_file = plan, forget, always, settings_file
+
+    def take(self, upstream: str, progress: Progress) -> Source:
+        try:
+            return self._take(upstream, progress)
+        except OSError as error:
+            raise _failed(f"{error.filename}: {error.strerror or error}") from error
+
+    def _take(self, upstream: str, progress: Progress) -> Source:
+        plan = self._plan
+        settings.write_passfile(plan)
+        tablespaces.settle(plan)
+        primary = self._ask(upstream)
+        chosen = self._choose(primary)
+        source = Source(chosen.get("backup", ""), chosen["because"])
+        if not source.backup:
+            return source
+        if source.backup == self._last():
+            return Source("", f"a copy of backup {source.backup} was made here before, and is lost or no use")
+        order = Restoring(chosen["stanza"], chosen["config"], source.backup, "", primary.timeline)
+        executor = Executor(order, plan.data_dir, plan.user, plan.socket_dir / ".pgbackrest")
+        if executor.tablespaces() != primary.tablespaces:
+            return Source("", f"backup {source.backup} has other tablespaces than the primary")
+        locations = {oid: Path(name) for oid, name in primary.tablespaces.items()}
+        tablespaces.refuse_missing(plan, locations.values())
+        place = fresh_place(plan, "clone", tuple(locations.values()))
+        self._restore(replace(executor, data_dir=place), chosen["first_wal"], locations, progress)
+        if on_disk.read_control(plan, place).system_identifier != primary.system_identifier:
+            raise _failed(f"backup {source.backup} is of another system than {upstream}")
+        if self._ask(upstream).timeline != primary.timeline:
+            raise _failed(f"{upstream} has gone on to another timeline meanwhile")
+        settings.put_standby_signal(plan, place)
+        files.write_durably(self._note, source.backup)
+        self._forget()
+        take_place(plan, place)
+        forget_rewind(plan)
+        return source
+
+    def _ask(self, upstream: str) -> Primary:
+        """Raises PostgresFailed."""
+        source = session.elsewhere(self._plan, upstream, REWINDER, f"copy-{self._plan.node}", "postgres")
+        try:
+            with psycopg.connect(source, connect_timeout=ASK_PRIMARY_S, autocommit=True) as connection:
+                row = connection.execute(_ABOUT_PRIMARY).fetchone()
+        except psycopg.Error as error:
+            raise _failed(f"{upstream} cannot be asked: {str(error).strip()}") from error
+        assert row is not None, "a query of one row"
+        return Primary(int(row[0][:8], 16), lsn.parse(row[1]), row[2], row[3])
+
+    def _choose(self, primary: Primary) -> dict[str, str]:
+        """Raises PostgresFailed."""
+        asked: dict[str, object] = {"timeline": primary.timeline, "lsn": primary.lsn}
+        asked |= {"always": self._always, "settings": self._settings_file}
+        try:
+            done = programs.run(CHOOSE, timeout_s=CHOOSE_S, stdin=json.dumps(asked), user=self._plan.user)
+        except programs.TookTooLong as error:
+            raise _failed(f"the repository does not answer within {CHOOSE_S:g} s") from error
+        if not done.ok:
+            raise _failed(done.last_words())
+        chosen: dict[str, str] = json.loads(done.out)
+        return chosen
+
+    def _restore(
+        self, executor: Executor, first_wal: str, locations: Mapping[str, Path], progress: Progress
+    ) -> None:
+        """Into an empty directory. Raises PostgresFailed and OSError."""
+        mapped = []
+        for oid, location in locations.items():
+            copied = tablespaces.place_for_copy(location, moment_of(executor.data_dir))
+            copied.mkdir()
+            settings.give_to_postgres(self._plan, copied, 0o700)
+            mapped.append(f"--tablespace-map={oid}={copied}")
+        progress("clone from the backup")
+        try:
+            executor.restore_files(lambda text: progress(f"clone from the backup {text}"), *mapped)
+            # Without any WAL the end of this copy would be unknown, and it would count as diverged.
+            executor.fetch(first_wal)
+        except PostgresFailed as error:
+            raise _failed(error.args[0]) from error
+
+    @property
+    def _note(self) -> Path:
+        """Names the backup that was copied last: a copy that turns out to be no use is not made twice."""
+        return self._plan.state_dir / "copied-backup"
+
+    def _last(self) -> str:
+        try:
+            return self._note.read_text()
+        except FileNotFoundError:
+            return ""
+
+
+def _failed(why: str) -> PostgresFailed:
+    return PostgresFailed(
+        f"copy of the last backup: {why}", hint="Nothing to do: the agent copies the primary instead."
+    )

@@ -1,0 +1,148 @@
+"""Runs the restore executor on this node's own data directory and PostgreSQL unit (B1).
+
+While files are copied the mark of `interrupted` is set, so the directory never starts. Recovery pauses at the
+planned record, and only the agent's promotion ends it. A delayed standby needs no files.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from typing import Any
+
+from failover_agent.adapters.linux import files
+from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
+from failover_agent.adapters.postgres.data_dir import on_disk
+from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind, is_half_rewound, note_rewind
+from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.server import settings
+from failover_agent.adapters.postgres.server.control import ServerControl
+from failover_agent.core.backup.restoring import Restoring
+from failover_agent.core.replication import lsn
+from failover_agent.core.replication.delayed_standby import Replayed
+from failover_agent.errors import PostgresFailed, RestoreFailed
+from failover_agent.ports import Progress
+from failover_agent.restore.executor import Executor
+
+ASK_S = 5.0
+LOOK_S = 0.5
+APART_S = 0.02  # between the time that is reported and the commit after it
+_REPLAYED = """
+SELECT extract(epoch FROM greatest(pg_last_xact_replay_timestamp(), c.checkpoint_time))::float8 AS until,
+       coalesce(pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn(), 0)::bigint AS left_bytes,
+       coalesce(pg_last_wal_receive_lsn() - '0/0'::pg_lsn, 0)::bigint AS received,
+       coalesce(w.received_tli, 0) AS timeline, s.setting::bigint AS segment_bytes,
+       (pg_last_wal_replay_lsn() - '0/0'::pg_lsn)::bigint AS replayed
+  FROM pg_control_checkpoint() c JOIN pg_settings s ON s.name = 'wal_segment_size'
+  LEFT JOIN pg_stat_wal_receiver w ON w.status = 'streaming'
+"""
+_SETTLED = (
+    "SELECT coalesce(last_archived_wal, '') >= '{}' AND last_archived_wal ~ '^[0-9A-F]{{24}}$'"
+    " FROM pg_stat_archiver"
+)
+
+
+class InPlaceRestore:
+    """Implements `ports.WayBack`."""
+
+    def __init__(self, plan: PostgresPlan, sql: LocalSql, control: ServerControl) -> None:
+        self._plan, self._sql, self._control = plan, sql, control
+
+    def archive_all(self, timeout_s: float) -> tuple[str, int]:
+        """A commit follows the time that is returned, which makes that time a valid target."""
+
+        def steps(ask: Ask) -> tuple[str, int]:
+            time.sleep(APART_S)  # what is told is rounded down, and shall have every commit until now
+            told = ask('SELECT to_char(clock_timestamp(), \'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"\')')
+            time.sleep(APART_S)
+            end = ask("SELECT pg_current_wal_insert_lsn()::text, pg_current_xact_id()")
+            last = ask("SELECT pg_walfile_name(pg_current_wal_insert_lsn())")
+            ask("SELECT pg_switch_wal()")
+            assert told is not None, "a query of one row"
+            assert end is not None, "a query of one row"
+            assert last is not None, "a query of one row"
+            until = time.monotonic() + timeout_s
+            while ask(_SETTLED.format(last[0])) != (True,):
+                if time.monotonic() >= until:
+                    raise PostgresFailed(
+                        f"{last[0]} did not reach the archive within {timeout_s:g} s",
+                        hint="Nothing was changed. `failoverctl backup status` says whether S3 answers.",
+                    )
+                time.sleep(LOOK_S)
+            return str(told[0]), lsn.parse(end[0])
+
+        return self._sql.together("the last WAL", steps, timeout_s + ASK_S)
+
+    def restore(self, order: Restoring, named: int, progress: Progress) -> None:
+        executor = self._executor(order)
+        try:
+            if order.backup:
+                self._restore_files(executor, progress)
+            executor.fetch_histories(max(named, order.highest_timeline))
+        except OSError as error:
+            raise PostgresFailed(f"restore: {error}", hint="Look at the data volume.") from error
+        if order.backup:
+            settings.put_standby_signal(self._plan)
+            forget_rewind(self._plan)
+
+    def _restore_files(self, executor: Executor, progress: Progress) -> None:
+        """ALTER SYSTEM is not in the WAL, so today's settings stay."""
+        plan = self._plan
+        own, saved = plan.data_dir / "postgresql.auto.conf", plan.state_dir / "postgresql.auto.conf"
+        if not is_half_rewound(plan):
+            saved.write_bytes(own.read_bytes() if own.exists() else b"")
+            files.sync_file(saved)
+        note_rewind(plan, f"backup {executor.order.backup}", "")
+        executor.restore_files(lambda text: progress(f"restore {text}"))
+        if saved.exists():
+            own.write_bytes(saved.read_bytes())
+            files.sync_file(own)
+
+    def replay(self, order: Restoring, progress: Progress) -> None:
+        """A higher max_connections in the WAL, or its kin, needs a restart. That is no failed attempt."""
+        while True:
+            needed = on_disk.read_control(self._plan).required
+            try:
+                return self._replay(order, progress)
+            except PostgresFailed:
+                if on_disk.read_control(self._plan).required == needed:
+                    raise
+
+    def _replay(self, order: Restoring, progress: Progress) -> None:
+        executor, control = self._executor(order), self._control
+
+        def ask(statement: str) -> tuple[Any, ...] | None:
+            return self._sql.do(statement, ASK_S)
+
+        try:
+            control.start_recovery(executor.recovery_settings())
+        except PostgresFailed:
+            if not control.is_running():  # else it is still on its way to a consistent state
+                raise
+        try:
+            position = executor.await_recovery(
+                ask, control.is_running, lambda text: progress(f"restore: {text}")
+            )
+            if not position.in_recovery:
+                raise RestoreFailed(
+                    f"PostgreSQL ended its recovery at {position} before it could be verified. It cannot"
+                    " pause while a transaction with over 64 subtransactions is open since the backup:"
+                    " choose a target after that transaction, or restore into a new cluster",
+                    hint=RestoreFailed.remedy,
+                )
+            executor.verify(ask, position)
+        except PostgresFailed:
+            with contextlib.suppress(PostgresFailed):
+                control.stop(ASK_S)  # the next start raises a setting that the WAL needs higher
+            raise
+
+    def replayed(self) -> Replayed:
+        row = self._sql.do(_REPLAYED, ASK_S)
+        assert row is not None, "a query of one row"
+        until, left, received, timeline, segment_bytes, replayed = row
+        whole_before = on_disk.segment_name(timeline, received, segment_bytes) if timeline else ""
+        return Replayed(float(until), max(0, int(left)), whole_before, replayed)
+
+    def _executor(self, order: Restoring) -> Executor:
+        plan = self._plan
+        return Executor(order, plan.data_dir, plan.user, plan.socket_dir / ".pgbackrest")

@@ -1,0 +1,264 @@
+"""pg_rewind, made safe: proven possible first, marked while it overwrites, the diverged WAL kept.
+
+Order: crash recovery of the own data (nothing is lost by it) → a dry run until data flows (what
+is refused here may be tried again) → keep the WAL that only this node has → the mark,
+durable → pg_rewind → standby.signal → the mark goes. Interrupted after the mark: clone.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+import shutil
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+
+import psycopg
+
+from failover_agent.adapters.archive import FOR_REWIND
+from failover_agent.adapters.bounded import Bounded, GaveUp
+from failover_agent.adapters.linux import files, programs
+from failover_agent.adapters.postgres.access import session
+from failover_agent.adapters.postgres.access.logins import is_wrong_password, refused
+from failover_agent.adapters.postgres.data_dir import archive_status, on_disk, tablespaces
+from failover_agent.adapters.postgres.data_dir.interrupted import (
+    forget_rewind,
+    note_rewind,
+    refuse_half_rewound,
+)
+from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
+from failover_agent.adapters.postgres.rebuild import diverged
+from failover_agent.adapters.postgres.rebuild.initdb_and_clone import utc_name
+from failover_agent.adapters.postgres.server import settings
+from failover_agent.core.replication import lsn
+from failover_agent.errors import AgentError, PostgresFailed, RewindNotBegun
+from failover_agent.killpoints import crash_point
+from failover_agent.ports import Progress
+
+RECOVERY_TIMEOUT_S = 3600.0
+REWIND_TIMEOUT_S = 6 * 3600.0
+SOURCE_TIMEOUT_S = 10
+_LACKS_WAL = re.compile(r"could not (open file \S*pg_wal/|find previous WAL record|read WAL record)")
+
+
+def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str, object]:
+    """What was kept of the diverged WAL.
+
+    Raises RewindNotBegun while nothing was overwritten, PostgresFailed when `clone` is the way.
+    """
+    refuse_half_rewound(plan)
+    try:
+        options = _prepare(plan, upstream, progress)
+        kept, note = _keep_diverged(plan, upstream, progress)
+        note_rewind(plan, upstream, str(kept))
+    except AgentError as error:
+        settings.put_standby_signal(plan)
+        raise RewindNotBegun(
+            str(error.args[0]),
+            hint=error.hint,
+            object=error.object,
+            value=error.value,
+            expected=error.expected,
+        ) from error
+    crash_point("marked-before-overwrite")
+    with _fetched_removed(plan, options):
+        _pg_rewind(plan, upstream, lambda _, percent: progress(f"rewind {percent} %"), *options)
+    archive_status.leave_to_source(plan)
+    crash_point("overwritten-before-unmark")
+    settings.put_standby_signal(plan)
+    forget_rewind(plan)
+    _have_a_record_written(plan, upstream)
+    return {"kept": str(kept), **note}
+
+
+def _have_a_record_written(plan: PostgresPlan, upstream: str) -> None:
+    """The copy is consistent only where the source's next record begins. Any later commit does it, too.
+
+    → an idle primary had just ended a segment for the archive. That place lay behind the next one's header,
+    and the rewound node waited three minutes for somebody to write.
+    """
+    source = _source(plan, upstream)
+
+    def commit() -> None:
+        with psycopg.connect(source, connect_timeout=SOURCE_TIMEOUT_S, autocommit=True) as connection:
+            connection.execute("SET synchronous_commit = off; SELECT pg_current_xact_id()")
+
+    with contextlib.suppress(psycopg.Error, GaveUp):
+        Bounded("rewound", most=1).call(commit, SOURCE_TIMEOUT_S)
+
+
+def _source(plan: PostgresPlan, upstream: str) -> str:
+    return session.elsewhere(plan, upstream, REWINDER, f"rewind-{plan.node}", "postgres")
+
+
+def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[str, ...]:
+    """Prove a rewind possible, without changing what the data means; its options. Raises AgentError."""
+    settings.write_passfile(plan)
+    tablespaces.settle(plan)
+    # A single-user server refuses to start as a standby; nothing else can start without our leave.
+    settings.take_standby_signal(plan)
+    progress("rewind: recovering")
+    _recover(plan)
+    progress("rewind: looking for the fork")
+    try:
+        return _dry_run(plan, upstream)
+    except PostgresFailed as error:
+        if not (plan.rewind_option and _LACKS_WAL.search(error.args[0]) and _wal_fits(plan, upstream)):
+            raise
+        progress("rewind: reading the archive")  # after a restore, the fork may be older than pg_wal
+        with contextlib.suppress(PostgresFailed):
+            return _dry_run(plan, upstream, "--restore-target-wal")
+        raise
+
+
+def _dry_run(plan: PostgresPlan, upstream: str, *options: str) -> tuple[str, ...]:
+    with contextlib.suppress(_Possible), _fetched_removed(plan, options, always=True):
+        _pg_rewind(plan, upstream, _end_at_the_first_data, "--dry-run", *options)
+    return options
+
+
+def _wal_fits(plan: PostgresPlan, upstream: str) -> bool:
+    """pg_rewind fetches all WAL since the fork into pg_wal, and removes none of it on its way."""
+    fork, end = _fork(plan, upstream, on_disk.read_control(plan).timeline), on_disk.wal_end(plan)
+    return isinstance(end, int) and fork > 0 and end - fork < shutil.disk_usage(plan.wal_dir).free // 2
+
+
+@contextlib.contextmanager
+def _fetched_removed(plan: PostgresPlan, options: Sequence[str], always: bool = False) -> Iterator[None]:
+    """After a failure, or `always`. The archive has that WAL, and a clone may need the space."""
+    before, has_failed = set(plan.wal_dir.iterdir()), True
+    try:
+        yield
+        has_failed = False
+    finally:
+        if options and (always or has_failed):
+            for path in set(plan.wal_dir.iterdir()) - before:
+                path.unlink()
+
+
+class _Possible(Exception):
+    """pg_rewind has made its plan, and the source sends what it asks for."""
+
+
+def _end_at_the_first_data(kilobytes: int, _percent: int) -> None:
+    """A dry run would fetch all that the real one fetches, and throw it away."""
+    if kilobytes:
+        raise _Possible
+
+
+def _recover(plan: PostgresPlan) -> None:
+    """pg_rewind wants a server that was shut down cleanly. It would do this itself, without fsync."""
+    if on_disk.read_control(plan).clean:
+        return
+    argv = session.single_user(plan, plan.data_dir, "template1", plan.config_file)
+    done = _run(plan, argv, RECOVERY_TIMEOUT_S)
+    if not done.ok:
+        raise PostgresFailed(
+            f"crash recovery: {done.last_words()}", hint="Nothing to do: the agent clones instead."
+        )
+
+
+def _pg_rewind(plan: PostgresPlan, upstream: str, copied: Callable[[int, int], None], *more: str) -> None:
+    source = _source(plan, upstream)
+    argv = (
+        plan.program("pg_rewind"),
+        f"--target-pgdata={plan.data_dir}",
+        f"--source-server={source}",
+        *plan.rewind_option,
+        "--progress",
+        *plan.sync_option,
+        *more,
+    )
+
+    def tell(line: str) -> None:
+        if found := re.search(r"(\d+)/\d+ kB \((\d+)%\)", line):
+            copied(int(found[1]), int(found[2]))
+
+    try:
+        done = programs.run(
+            argv, timeout_s=REWIND_TIMEOUT_S, env={FOR_REWIND: "1"}, user=plan.user, on_line=tell
+        )
+    except programs.TookTooLong as error:
+        raise PostgresFailed(
+            f"pg_rewind: {error}", hint="Nothing to do: the agent clones instead."
+        ) from error
+    if is_wrong_password(done.err):
+        raise refused(REWINDER, upstream, plan.rewind_secret, done.err)
+    if not done.ok:
+        raise PostgresFailed(
+            f"pg_rewind against {upstream}: {done.last_words()}",
+            hint="Nothing to do: the agent clones instead.",
+        )
+
+
+def _keep_diverged(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[Path, dict[str, object]]:
+    """Copy the WAL from the fork on to diverged/<time>/ on the data volume, with a note of what it is."""
+    control = on_disk.read_control(plan)
+    fork = _fork(plan, upstream, control.timeline)
+    end = on_disk.wal_end(plan)  # before the catalog is asked, which writes a checkpoint
+    place = plan.data_dir.parent / "diverged" / utc_name()
+    try:
+        place.mkdir(mode=0o700, parents=True, exist_ok=True)
+        names = []
+        for segment in on_disk.segments_from(plan, control, fork):
+            progress(f"rewind: keeping {segment.path.name}")
+            shutil.copy2(segment.path, place / segment.path.name)
+            names.append(segment.path.name)
+        for history in plan.wal_dir.glob("*.history"):
+            shutil.copy2(history, place / history.name)
+        progress("rewind: reading what was kept")
+        note: dict[str, object] = {
+            "node": plan.node,
+            "system_identifier": control.system_identifier,
+            "timeline": control.timeline,
+            "fork": lsn.show(fork),
+            "rewound_against": upstream,
+            "segments": names,
+            "lost": diverged.report(plan, place, control, fork, end if isinstance(end, int) else 0),
+        }
+        files.write_durably(place / "diverged.json", json.dumps(note, indent=2) + "\n")
+        for copied in place.iterdir():
+            files.sync_file(copied)
+        files.sync_directory(place)
+    except OSError as error:
+        raise PostgresFailed(
+            f"the diverged WAL could not be kept in {place}: {error}", hint="Make space on the data volume."
+        ) from error
+    return place, note
+
+
+def _fork(plan: PostgresPlan, upstream: str, timeline: int) -> int:
+    """Where `upstream` left our timeline; 0 (keep everything) when its history does not say."""
+    forks = on_disk.parse_history(history_of(plan, upstream)[1])
+    return next((fork.lsn for fork in forks if fork.timeline == timeline), 0)
+
+
+def history_of(plan: PostgresPlan, upstream: str) -> tuple[int, str]:
+    """The timeline of the primary `upstream`, and its history file. Raises PostgresFailed."""
+    source = _source(plan, upstream)
+    try:
+        # root reads the passfile as well as PostgreSQL's user does
+        with psycopg.connect(source, connect_timeout=SOURCE_TIMEOUT_S, autocommit=True) as connection:
+            row = connection.execute("SELECT pg_walfile_name(pg_current_wal_insert_lsn())").fetchone()
+            theirs = int(row[0][:8], 16) if row else 0
+            if theirs <= 1:
+                return theirs, ""
+            row = connection.execute(
+                "SELECT convert_from(pg_read_binary_file(%s), 'UTF8')", (f"pg_wal/{theirs:08X}.history",)
+            ).fetchone()
+    except psycopg.Error as error:
+        raise PostgresFailed(
+            f"the history of {upstream} cannot be read: {str(error).strip()}",
+            hint="Nothing to do: the agent tries again.",
+        ) from error
+    return theirs, row[0] if row else ""
+
+
+def _run(plan: PostgresPlan, argv: tuple[str, ...], timeout_s: float) -> programs.Finished:
+    try:
+        return programs.run(argv, timeout_s=timeout_s, user=plan.user)
+    except (programs.TookTooLong, OSError) as error:
+        raise PostgresFailed(
+            f"{Path(argv[0]).name}: {error}", hint="Nothing to do: the agent clones instead."
+        ) from error

@@ -1,0 +1,1 @@
+"""Replication slots, synchronous standbys and seals."""

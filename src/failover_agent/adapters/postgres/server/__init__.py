@@ -1,0 +1,1 @@
+"""The PostgreSQL server: start, stop, promotion, observation and settings."""

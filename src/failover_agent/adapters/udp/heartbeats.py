@@ -1,0 +1,199 @@
+"""Sends the holder's pulses, and answers others', on one thread and one socket.
+
+Nothing here waits for anybody: a packet that is lost is made good by the next one.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import socket
+import threading
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from failover_agent.adapters.udp import packets
+from failover_agent.adapters.udp.packets import SentPulse
+from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer
+from failover_agent.ports import Clock
+
+IDLE_S = 2.0  # between two looks whether this node has the lease by now; `send` tells when it is renewed
+SILENT_S = 1.0  # without an answer for so long, a member may have started anew, with another secret
+MISSED = 3  # answers in a row: this way may be shut, and the gate rests on answers (F6)
+ASK_AGAIN_S = 2.0  # between two questions to one member for its key
+
+
+class UdpPulses:
+    """Implements `ports.Pulses`."""
+
+    def __init__(
+        self,
+        me: str,
+        others: Mapping[str, str],
+        *,
+        address: str,
+        port: int,
+        pulse_s: float,
+        clock: Clock,
+        ask_key: Callable[[str], bytes | None],
+        ask_otherwise: Callable[[str], None] = lambda _name: None,
+    ) -> None:
+        """`others`: addresses by name. `ask_key` has a member tell, over mTLS, the key for our pulses.
+
+        `ask_otherwise` has one that stops answering them asked by HTTP at once.
+        """
+        self._me = me
+        self._others = dict(others)
+        self._address = (address, port)
+        self._pulse_s = pulse_s
+        self._clock = clock
+        self._ask_key = ask_key
+        self._ask_otherwise = ask_otherwise
+        self._secret = os.urandom(32)  # of this life: nothing recorded earlier is ever taken again
+        self._keys: dict[str, bytes] = {}
+        self._heard_at: dict[str, float] = {}  # or first asked
+        self._answered_at: dict[str, float] = {}
+        self._asked_at: dict[str, float] = {}
+        self._newest: dict[str, tuple[int, float]] = {}  # of each sender: epoch and sending of its last pulse
+        self._stopped = threading.Event()
+        self._here: socket.socket | None = None
+        self._idle = False  # there was nothing to send
+        self._pulse: Callable[[], Pulse | None] = lambda: None
+        self._answer: Callable[[str, Pulse], PulseAnswer]
+        self._answered: Callable[[PulseAnswer, int, float], None]
+
+    def key_for(self, asker: str) -> str:
+        """What `asker`, which proved its name by its certificate, has to sign its pulses to us with."""
+        return packets.key_of(self._secret, asker).hex()
+
+    def begin(
+        self,
+        pulse: Callable[[], Pulse | None],
+        answer: Callable[[str, Pulse], PulseAnswer],
+        answered: Callable[[PulseAnswer, int, float], None],
+    ) -> None:
+        self._pulse, self._answer, self._answered = pulse, answer, answered
+        if self._pulse_s and self._others:
+            threading.Thread(target=self._run, name="pulses", daemon=True).start()
+
+    def stop(self) -> None:
+        self._stopped.set()
+
+    def _run(self) -> None:
+        _come_before_other_programs()
+        while not self._stopped.is_set():
+            try:
+                with self._open() as self._here:
+                    self._exchange(self._here)
+            except OSError:  # the address is not there yet, or somebody has the port: members hear us by HTTP
+                self._stopped.wait(ASK_AGAIN_S)
+
+    def _open(self) -> socket.socket:
+        family = socket.AF_INET6 if ":" in self._address[0] else socket.AF_INET
+        made = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC)
+        try:
+            made.bind(self._address)
+        except OSError:
+            made.close()
+            raise
+        return made
+
+    def _exchange(self, here: socket.socket) -> None:
+        due = self._clock.now()
+        while not self._stopped.is_set():
+            now = self._clock.now()
+            if now >= due:
+                self._idle = self._pulse() is None
+                due = now + (IDLE_S if self._idle else self._pulse_s)
+                self._send()
+            left_s = max(0.001, due - now)
+            if not self._idle and self._all_answer(now):
+                # The gate rests on when members were asked: their answers may lie there until the next pulse.
+                self._stopped.wait(left_s)
+                left_s = 0.0
+            if self._take_all(here, left_s):
+                due = now
+
+    def _all_answer(self, now: float) -> bool:
+        newest = MISSED * self._pulse_s
+        return all(now - self._answered_at.get(name, -newest) < newest for name in self._others)
+
+    def _take_all(self, here: socket.socket, wait_s: float) -> bool:
+        """Wait for a packet, and take with it what else has come; whether one was `send`'s to this thread."""
+        here.settimeout(wait_s)
+        woken = False
+        while True:
+            try:
+                packet, sender = here.recvfrom(packets.MOST_BYTES)
+            except (
+                TimeoutError,
+                BlockingIOError,
+                ConnectionError,
+            ):  # the last: one of ours met a closed port
+                return woken
+            woken = woken or not packet
+            self._take(here, packet, sender)
+            here.settimeout(0)
+
+    def _take(self, here: socket.socket, packet: bytes, sender: Any) -> None:
+        if (sent := packets.read_pulse(self._secret, packet)) is not None:
+            self._reply(here, sender, sent)
+        elif (came := packets.read_answer(self._keys, packet)) is not None:
+            answer, epoch, sent_at = came
+            self._heard_at[answer.name] = self._answered_at[answer.name] = self._clock.now()
+            self._answered(answer, epoch, sent_at)
+
+    def send(self) -> None:
+        self._send()
+        if self._idle and self._here is not None:
+            self._idle = False
+            with contextlib.suppress(OSError):  # the thread that waits for packets is to send the next ones
+                self._here.sendto(b"", self._here.getsockname())
+
+    def _send(self) -> None:
+        pulse, now, here = self._pulse(), self._clock.now(), self._here
+        if pulse is None or here is None:
+            return
+        sent = SentPulse(self._me, now, pulse)
+        for name, address in self._others.items():
+            key, silent_s = self._keys.get(name), now - self._heard_at.get(name, now)
+            if key is None or silent_s > SILENT_S:
+                self._renew_key(name, now)
+            if MISSED * self._pulse_s < silent_s <= 2 * SILENT_S:  # later the decision rounds ask more often
+                self._ask_otherwise(name)
+            if key is not None:
+                self._heard_at.setdefault(name, now)
+                with contextlib.suppress(OSError):  # no route, a full queue: as good as lost on the way
+                    here.sendto(packets.pulse_packet(key, sent), (address, self._address[1]))
+
+    def _renew_key(self, name: str, now: float) -> None:
+        """Beside the pulses to others: who is asked may be dead, or an agent that knows no pulses."""
+        if now - self._asked_at.get(name, -ASK_AGAIN_S) < ASK_AGAIN_S:
+            return
+        self._asked_at[name] = now
+
+        def ask() -> None:
+            if (key := self._ask_key(name)) is not None:
+                self._keys[name] = key
+
+        threading.Thread(target=ask, name=f"pulse-key-{name}", daemon=True).start()
+
+    def _reply(self, here: socket.socket, sender: Any, sent: SentPulse) -> None:
+        """A pulse that is not newer than the last one is somebody's record of it."""
+        newest = (sent.pulse.epoch, sent.sent_at)
+        if sent.by not in self._others or newest <= self._newest.get(sent.by, (0, 0.0)):
+            return
+        self._newest[sent.by] = newest
+        answer = self._answer(sent.by, sent.pulse)
+        packet = packets.answer_packet(packets.key_of(self._secret, sent.by), sent, answer)
+        with contextlib.suppress(OSError):
+            here.sendto(packet, sender)
+
+
+def _come_before_other_programs() -> None:
+    """The lowest real-time priority, for this thread and for nothing that it starts.
+
+    Where the kernel refuses it, the thread keeps the agent's nice value: no rule rests on a timely pulse.
+    """
+    with contextlib.suppress(PermissionError):
+        os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(1))

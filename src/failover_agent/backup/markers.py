@@ -1,0 +1,102 @@
+"""The ledger: each minute the primary notes time, WAL position and transaction in the database `postgres`.
+
+So every minute has a commit that a restore can stop behind, and a restored copy can be compared with what
+was there. It waits for no standby, and gives up rather than wait for a lock.
+
+Each row ends a segment of WAL within a minute (`archive_timeout`), which every standby is sent in full,
+16 MB of it. So where nobody else commits, there is one in five minutes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from failover_agent.adapters.linux import programs
+from failover_agent.backup.settings import Settings
+from failover_agent.core.replication import lsn
+from failover_agent.errors import LedgerFailed
+
+SQL_S = 30.0
+SESSION = (
+    "-c default_transaction_read_only=off -c role=none -c synchronous_commit=local -c lock_timeout=2s"
+    " -c statement_timeout=20s -c client_min_messages=warning"
+)
+KEPT_BEYOND_DAYS = 9  # a full backup stays until the next is as old as the retention
+IDLE_S = 290  # a little less than five turns of the timer
+
+NOTE = """
+do $$ begin
+  if to_regclass('primacy_backup.ledger') is null then
+    create schema if not exists primacy_backup;
+    create table primacy_backup.ledger (at timestamptz primary key, lsn pg_lsn not null, xid bigint not null);
+  end if;
+end $$;
+with noted as (
+  insert into primacy_backup.ledger
+  select clock_timestamp(), pg_current_wal_insert_lsn(), pg_current_xact_id()::text::bigint
+  where not exists (
+    select from primacy_backup.ledger where at > now() - interval '{idle} s'
+    and xid >= pg_snapshot_xmax(pg_current_snapshot())::text::bigint - 1)
+  returning at)
+delete from primacy_backup.ledger where at < now() - interval '{kept} days' and exists (select from noted)
+"""
+DROP = "drop schema if exists primacy_backup cascade"
+# As the program that restores is told to ask, too: microseconds since 1970, position, transaction.
+READ = (
+    "select (extract(epoch from at) * 1000000)::bigint || ' ' || lsn || ' ' || xid"
+    " from primacy_backup.ledger order by at"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    at: float
+    lsn: int
+    xid: int
+
+
+def parse(text: str) -> list[Row]:
+    """What READ answers."""
+    rows = (line.split() for line in text.splitlines())
+    return [Row(int(at) / 1e6, lsn.parse(position), int(xid)) for at, position, xid in rows]
+
+
+class Ledger:
+    def __init__(self, settings: Settings) -> None:
+        self._settings = settings
+
+    def note(self) -> None:
+        """Raises LedgerFailed."""
+        self._ask(NOTE.format(idle=IDLE_S, kept=self._settings.retention_days + KEPT_BEYOND_DAYS))
+
+    def rows(self) -> Sequence[Row]:
+        """The oldest first. Raises LedgerFailed."""
+        there = self._ask("select to_regclass('primacy_backup.ledger') is not null").strip() == "t"
+        return parse(self._ask(READ)) if there else []
+
+    def drop(self) -> None:
+        """Raises LedgerFailed."""
+        self._ask(DROP)
+
+    def _ask(self, statement: str) -> str:
+        argv = ("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-d", "postgres", "-c", statement)
+        env: Mapping[str, str] = {
+            "PGHOST": self._settings.postgres_socket,
+            "PGPORT": str(self._settings.postgres_port),
+            "PGUSER": "postgres",
+            "PGOPTIONS": SESSION,
+        }
+        try:
+            done = programs.run(argv, timeout_s=SQL_S, env=env, user=self._settings.user)
+            why = "" if done.ok else done.last_words()
+        except (programs.TookTooLong, OSError) as error:
+            why = str(error)
+        if why:
+            raise LedgerFailed.about(
+                "ledger of the backups",
+                value=why,
+                expected="a row in primacy_backup.ledger of the database postgres",
+                hint=LedgerFailed.remedy,
+            )
+        return done.out

@@ -1,0 +1,71 @@
+"""The primary's part in playbooks/prove_backup.yml: it names a moment, and judges the copy."""
+
+from __future__ import annotations
+
+import random
+import time
+from collections.abc import Mapping
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+from failover_agent.backup import checks, markers, restore_check
+from failover_agent.backup.checks import Check
+from failover_agent.backup.markers import Ledger
+from failover_agent.backup.record import Record
+from failover_agent.backup.repository import Repository
+from failover_agent.backup.runner import Permission
+from failover_agent.backup.settings import Settings
+from failover_agent.restore import planner, targets, times
+from failover_agent.restore.plan import Plan
+from failover_agent.restore.targets import Target
+
+
+def begin(known: Settings, typed: str) -> Mapping[str, str]:
+    """The moment, typed or random, and how to ask the copy for its ledger.
+
+    Raises NotAllowed, ProofRefused, RestoreRefused and BackupFailed.
+    """
+    Permission(known.agent)
+    repository, rows = Repository(known), Ledger(known).rows()
+    catalog = repository.look(whole=True)
+    found = repository.restorable(catalog)
+
+    def is_planned(at: float) -> bool:
+        target = Target("time", times.from_seconds(at))
+        return isinstance(planner.plan(catalog, target, repository.reader(catalog)), Plan)
+
+    if typed:
+        at = _seconds(typed)
+        restore_check.refuse_what_cannot_be_compared(found, rows, at)
+    else:
+        at = restore_check.choose(found, rows, random.SystemRandom(), is_planned)
+    return {"moment": restore_check.show(at), "ledger": markers.READ}
+
+
+def _seconds(typed: str) -> float:
+    """Raises RestoreRefused."""
+    now_us = times.from_seconds(time.time())
+    return targets.parse({"time": typed}, now_us, {"time": "prove_backup_to="}).number / times.US
+
+
+def end(known: Settings, told: Mapping[str, Any]) -> Mapping[str, object]:
+    """Judge what came back, and keep the result where every node finds it.
+
+    `told`: moment; is_random; began; wrong, if there is no copy; ledger, of the copy. Raises NotAllowed,
+    LedgerFailed and BackupFailed.
+    """
+    Permission(known.agent)
+    repository, at = Repository(known), _seconds(told["moment"])
+    wrong, compared = str(told["wrong"]), 0
+    if not wrong:
+        restored = markers.parse(told["ledger"])
+        wrong, compared = restore_check.differences(Ledger(known).rows(), restored, at), len(restored)
+    if told["is_random"] and (gaps := repository.restorable(repository.look(whole=True)).gaps):
+        lacks = "; ".join(f"the archive lacks WAL from {gap.hole.first} to {gap.hole.last}" for gap in gaps)
+        wrong = f"{wrong}; {lacks}" if wrong else lacks
+    now = time.time()
+    check = Check(now, now - float(told["began"]), wrong, at, compared)
+    repository.keep_check(checks.RESTORED, check)
+    Record(Path(known.state_dir)).knows(repository.checks())
+    return asdict(check)

@@ -1,0 +1,220 @@
+"""Runs pgBackRest for as long as this node's agent lets it, and no second longer.
+
+Two hosts must never change the repository at the same time: before 2.59.0 pgBackRest's `expire` on one
+deletes the backup that another is making. Its own locks hold on one host; the lease holds for all.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+import re
+import shlex
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+
+from failover_agent.adapters import archive
+from failover_agent.adapters.linux import programs
+from failover_agent.adapters.linux.systemd import SystemdUnit, looks
+from failover_agent.backup.pacing import Pace
+from failover_agent.backup.schedule import CURED_BY_A_FULL_ONE
+from failover_agent.backup.settings import Settings
+from failover_agent.backup.wal_gaps import Backup
+from failover_agent.errors import BackupFailed, BackupRuns
+
+CHECKPOINT_S = 1800.0
+SQL_S = 60.0
+# After a promotion the control file names the old timeline, until the checkpoint that the agent makes has
+# ended. pgBackRest would refuse to begin.
+SAME_TIMELINE = (
+    "select timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int"
+    " from pg_control_checkpoint()"
+)
+# Settings of roles and databases would rule these sessions, too.
+SESSION = "-c default_transaction_read_only=off -c role=none -c statement_timeout=0 -c lock_timeout=0"
+QUIET = ("--log-level-console=off", "--log-level-stderr=warn")
+SHOWN_FAULTS = 3
+FAULTS_TOLD = ("--log-level-console=info", "--log-level-stderr=off")
+_FAULT = re.compile(r" P(?!00)\d+ +[A-Z]+: (.+)")
+LOCKED = 50  # pgBackRest: another of its processes works on this cluster, on this host
+
+
+class NotAllowed(Exception):
+    """This node is not primary."""
+
+
+class Ended(NotAllowed):
+    """It is no more: what it had begun was killed."""
+
+
+class Permission:
+    """The agent's word that this node is primary, good for one epoch."""
+
+    def __init__(self, agent: str) -> None:
+        """Raises NotAllowed."""
+        self._agent = agent
+        why, answer = archive.ask(agent, "/backup")
+        if why:
+            raise NotAllowed(why)
+        self._epoch = answer.get("epoch")
+        self.went_back_at = float(str(answer.get("went_back_at", 0)))
+
+    def why_stop(self) -> str:
+        return self._why()[0]
+
+    def why_failed(self) -> str:
+        """Why PostgreSQL left a backup alone; empty where that was not this node's doing."""
+        why, serves = self._why()
+        return why or ("" if serves else "this node has stopped to serve")
+
+    def _why(self) -> tuple[str, bool]:
+        """Why not, and whether this node serves."""
+        why, answer = archive.ask(self._agent, "/backup")
+        if not why and answer.get("epoch") != self._epoch:
+            why = f"the lease of epoch {self._epoch} has ended, this is epoch {answer.get('epoch')}"
+        return why, answer.get("serves") is not False
+
+
+class Making:
+    def __init__(self, settings: Settings, permission: Permission, *, paced: bool = False) -> None:
+        """`paced`: clients come first."""
+        pace = Pace(SystemdUnit(settings.postgres_unit).cpu_s)
+        self._meanwhile = pace.one_round if paced else archive.let_work
+        self._settings, self._permission = settings, permission
+        self._zone = "UTC"
+
+    def stanza(self) -> None:
+        """The cluster's place in the repository; stays as it is where it is there. Raises BackupFailed."""
+        self._must("stanza-create")
+
+    def check(self) -> None:
+        """See a segment of WAL arrive in the repository. Raises BackupFailed."""
+        self._must("check")
+
+    def backup(self, kind: str, *options: str, earlier: Sequence[Backup] = ()) -> str:
+        """The kind that was made in the end. Raises BackupFailed and NotAllowed."""
+        self._wait_for_checkpoint()
+        self._zone = label_zone(earlier, time.time())
+        status = self._run("backup", f"--type={kind}", *options)
+        if kind == "incr" and status in CURED_BY_A_FULL_ONE:
+            print(f"event=backup-again kind=full because=error-{status}", file=sys.stderr)
+            kind, status = "full", self._run("backup", "--type=full", *options)
+        _judge("backup", status)
+        # A time can be restored once the archive has a later record. The check writes one, after the whole
+        # second that is reported as the backup's end.
+        time.sleep(1 - time.time() % 1)
+        self._run("check")
+        return kind
+
+    def read_all(self, meanwhile: Callable[[], None] = lambda: None) -> str:
+        """What is wrong with the files of the repository; empty: nothing. Raises NotAllowed.
+
+        `meanwhile` is called every second, and may take a backup: a large repository is read for days.
+        """
+        said = Path(self._settings.state_dir) / "verify.log"
+        # Its exit status is 0 whatever it finds (2.45 to 2.55).
+        command = self._command("verify", "--output=text", levels=FAULTS_TOLD)
+        command = f"{command} >{shlex.quote(str(said))} 2>&1"
+
+        def one_round(process: subprocess.Popen[bytes]) -> None:
+            self._meanwhile(process)
+            meanwhile()
+
+        status = archive.run(command, self._permission.why_stop, one_round)
+        self._refuse_an_end("verify", status)
+        text = said.read_text(errors="replace")
+        print(text, end="", file=sys.stderr)
+        return faults_in(text) if status == 0 else f"pgbackrest verify ended with error {status}"
+
+    def _must(self, command: str) -> None:
+        _judge(command, self._run(command))
+
+    def _run(self, command: str, *options: str) -> int:
+        status = archive.run(self._command(command, *options), self._permission.why_stop, self._meanwhile)
+        return self._refuse_an_end(command, status)
+
+    def _command(self, command: str, *options: str, levels: Sequence[str] = QUIET) -> str:
+        """Nothing is inherited from the caller's shell: TZ changes labels, PGBACKREST_* any option."""
+        known = self._settings
+        env = ("env", "-i", f"PATH={os.environ['PATH']}", f"TZ={self._zone}", f"PGOPTIONS={SESSION}")
+        words = (
+            "pgbackrest",
+            f"--config={known.config}",
+            *levels,
+            f"--stanza={known.stanza}",
+            *options,
+            command,
+        )
+        return f"exec {shlex.join((*programs.become(known.user), *env, *words))}"
+
+    def _refuse_an_end(self, command: str, status: int | str) -> int:
+        """The exit status of what came to its end. Raises Ended."""
+        permission = self._permission
+        why = (
+            status
+            if isinstance(status, str)
+            else permission.why_failed()
+            if status
+            else permission.why_stop()
+        )
+        if why:
+            raise Ended(f"pgbackrest {command} was ended: {why}")
+        assert isinstance(status, int)
+        return status
+
+    def _wait_for_checkpoint(self) -> None:
+        where = {"PGHOST": self._settings.postgres_socket, "PGPORT": str(self._settings.postgres_port)}
+        env = {**where, "PGUSER": "postgres", "PGOPTIONS": SESSION}
+        argv = ("psql", "-XAtq", "-d", "postgres", "-c", SAME_TIMELINE)
+        for left in looks(CHECKPOINT_S, every_s=1.0):
+            done = programs.run(argv, timeout_s=SQL_S, env=env, user=self._settings.user)
+            if done.out.strip() == "t":
+                return
+            if why := self._permission.why_failed() if not done.ok else self._permission.why_stop():
+                raise Ended(why)
+            if left <= 0 or not done.ok:
+                break
+        raise BackupFailed.about(
+            "checkpoint after the promotion",
+            value=done.last_words() if not done.ok else f"not ended after {CHECKPOINT_S:.0f} s",
+            expected="a control file that names the timeline of today",
+            hint="Look at `journalctl -u primacy-postgresql` and at the disk.",
+        )
+
+
+def label_zone(earlier: Sequence[Backup], now: float) -> str:
+    """The value of TZ for the next backup's label: UTC, unless the last label is ahead of it.
+
+    Release 24e36fc labelled in the node's time zone, and pgBackRest refuses a label before the last one.
+    """
+    labels = (datetime.strptime(backup.label[-16:-1], "%Y%m%d-%H%M%S") for backup in earlier)
+    ahead_s = max((label.replace(tzinfo=UTC).timestamp() - now for label in labels), default=0)
+    return f"UTC-{math.ceil(ahead_s / 3600)}" if ahead_s > 0 else "UTC"
+
+
+def faults_in(text: str) -> str:
+    """What `pgbackrest verify` says is wrong; empty: nothing. Its workers (P01, P02 …) name files."""
+    if "status: error" not in text and " ERROR: " not in text:
+        return ""
+    # A file may hold many others, each of which is missing with it.
+    found = list(dict.fromkeys(_FAULT.findall(text))) or [
+        line.strip() for line in text.splitlines()[-SHOWN_FAULTS:]
+    ]
+    more = len(found) - SHOWN_FAULTS
+    return "; ".join(found[:SHOWN_FAULTS]) + (f"; and {more} more" if more > 0 else "")
+
+
+def _judge(command: str, status: int) -> None:
+    """Raises BackupFailed."""
+    if status:
+        kind = BackupRuns if status == LOCKED else BackupFailed
+        raise kind.about(
+            f"pgbackrest {command}",
+            value=f"error {status}; its own words stand above",
+            expected="to end well",
+            hint=kind.remedy,
+        )

@@ -1,0 +1,167 @@
+"""Which WAL the archive lacks along the cluster's line, and which moments cannot be restored for it. Pure.
+
+After a failover the line leaves the old primary's timeline at the fork. What that timeline has beyond the
+fork nobody restores, so nothing is missing there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import groupby, pairwise
+from math import floor
+from operator import itemgetter
+
+from failover_agent.core.backup.archive import Line
+
+USUAL_SEGMENT = 16 << 20
+
+
+@dataclass(frozen=True, slots=True)
+class Backup:
+    """One of the repository's, as `backup.info` lists it. Times are seconds since 1970."""
+
+    label: str
+    kind: str  # full, diff or incr
+    began: float
+    ended: float  # the first moment that it can restore
+    first_wal: str
+    last_wal: str
+    begin_lsn: int
+    end_lsn: int
+    size: int  # of the database
+    stored: int  # what it added to the repository
+    damaged: bool = False  # pages whose checksum was wrong
+
+    @property
+    def timeline(self) -> int:
+        return int(self.last_wal[:8], 16)
+
+
+@dataclass(frozen=True, slots=True)
+class Hole:
+    """Segments that the archive lacks although it has younger ones."""
+
+    first: str
+    last: str
+
+
+@dataclass(frozen=True, slots=True)
+class Gap:
+    """Moments that cannot be restored: after `since`, and before `until`, if a backup has ended it."""
+
+    since: float
+    until: float | None
+    hole: Hole
+
+
+@dataclass(frozen=True, slots=True)
+class Restorable:
+    earliest: float | None  # None: nothing can be restored
+    latest: float | None
+    gaps: tuple[Gap, ...]
+
+    def gap_at(self, moment: float) -> Gap | None:
+        """The one that this moment lies in."""
+        begun = (gap for gap in self.gaps if gap.since < moment)
+        return next((gap for gap in begun if gap.until is None or moment < gap.until), None)
+
+
+def segment_sizes(backups: Collection[Backup]) -> list[int]:
+    """The WAL segment sizes that fit these backups: each names the segment that it begins in.
+
+    The first segment of every 4 GiB fits all sizes.
+    """
+    return [
+        size
+        for size in (1 << power for power in range(20, 31))
+        if all(name_of(0, b.begin_lsn // size, size)[8:] == b.first_wal[8:] for b in backups)
+    ]
+
+
+def segment_bytes(backups: Collection[Backup], likely: int = USUAL_SEGMENT) -> int:
+    sizes = segment_sizes(backups)
+    return likely if likely in sizes or not sizes else sizes[0]
+
+
+def is_on(line: Line, backup: Backup) -> bool:
+    """Whether the cluster's WAL goes on from this backup."""
+    end = line.end_of(backup.timeline)
+    return backup.timeline == line.timeline or (end is not None and backup.end_lsn <= end)
+
+
+def timeline_of(line: Line, number: int, segment_bytes: int) -> int:
+    """The timeline in this segment's file name. The segment with a fork belongs to the later timeline."""
+    return next((timeline for timeline, end in line.ends if number < end // segment_bytes), line.timeline)
+
+
+def wal_ranges(names: Iterable[str], line: Line, segment_bytes: int = USUAL_SEGMENT) -> list[range]:
+    """The numbers of the archived segments along this timeline history, as unbroken ranges."""
+    forks = [0, *(end // segment_bytes for _, end in line.ends), 1 << 64]
+    timelines = (*(timeline for timeline, _ in line.ends), line.timeline)
+    spans = {f"{t:08X}": range(*span) for t, span in zip(timelines, pairwise(forks), strict=True)}
+    per_log = (1 << 32) // segment_bytes
+    numbers: list[int] = []
+    for log, same in groupby(sorted(names), itemgetter(slice(16))):  # 500,000 names: little work for each
+        first, span = int(log[8:], 16) * per_log, spans.get(log[:8], range(0))
+        numbers += filter(span.__contains__, [first + int(name[16:], 16) for name in same])
+    numbers.sort()
+    breaks = [i for i, (number, following) in enumerate(pairwise(numbers), 1) if following != number + 1]
+    bounds = pairwise([0, *breaks, len(numbers)]) if numbers else ()
+    return [range(numbers[start], numbers[stop - 1] + 1) for start, stop in bounds]
+
+
+def holes(names: Iterable[str], line: Line, first: str, segment_bytes: int = USUAL_SEGMENT) -> list[Hole]:
+    """What is missing of the line from segment `first` to the last one that was archived."""
+    ranges = wal_ranges(names, line, segment_bytes)
+    return list(_between(ranges, line, number_of(first, segment_bytes), segment_bytes))
+
+
+def _between(ranges: Sequence[range], line: Line, expected: int, size: int) -> Iterator[Hole]:
+    for found in ranges:
+        if found.start > expected:
+            yield Hole(*(name_of(timeline_of(line, n, size), n, size) for n in (expected, found.start - 1)))
+        expected = max(expected, found.stop)
+
+
+def is_closed_by(hole: Hole, backup: Backup) -> bool:
+    """Whether this backup begins after the hole, so that it needs nothing of what is missing."""
+    return _position(backup.first_wal) > _position(hole.last)
+
+
+def restorable(
+    ranges: Sequence[range],
+    backups: Sequence[Backup],
+    line: Line,
+    last_time_before: Callable[[int], float | None],
+    segment_bytes: int = USUAL_SEGMENT,
+) -> Restorable:
+    """In whole seconds. `last_time_before` gives the last timestamp in the WAL before a segment."""
+    usable = sorted((b for b in backups if is_on(line, b)), key=lambda b: b.ended)
+    if not usable:
+        return Restorable(None, None, ())
+
+    def end_before(number: int) -> float:
+        return max(floor(last_time_before(number) or 0), usable[0].ended)
+
+    gaps = []
+    for hole in _between(ranges, line, usable[0].begin_lsn // segment_bytes, segment_bytes):
+        until = next((b.ended for b in usable if is_closed_by(hole, b)), None)
+        gaps.append(Gap(end_before(number_of(hole.first, segment_bytes)), until, hole))
+    open_gaps = [gap.since for gap in gaps if gap.until is None]
+    latest = open_gaps[0] if open_gaps else end_before(ranges[-1].stop if ranges else 0)
+    return Restorable(usable[0].ended, latest, tuple(gaps))
+
+
+def _position(name: str) -> str:
+    return name[8:]
+
+
+def name_of(timeline: int, number: int, segment_bytes: int = USUAL_SEGMENT) -> str:
+    """As PostgreSQL names the segment with this number, counted from the beginning of all WAL."""
+    high, low = divmod(number, (1 << 32) // segment_bytes)
+    return f"{timeline:08X}{high:08X}{low:08X}"
+
+
+def number_of(name: str, segment_bytes: int = USUAL_SEGMENT) -> int:
+    return int(name[8:16], 16) * ((1 << 32) // segment_bytes) + int(name[16:24], 16)

@@ -1,0 +1,1 @@
+"""WAL archiving decisions and the state of an in-place restore."""

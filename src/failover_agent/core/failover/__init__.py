@@ -1,0 +1,1 @@
+"""Failover decisions: election, seals, fencing, promotion and pauses."""

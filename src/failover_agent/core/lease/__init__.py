@@ -1,0 +1,1 @@
+"""The lease: its writes, its expiry, heartbeats, promises and relays."""

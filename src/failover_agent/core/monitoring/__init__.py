@@ -1,0 +1,1 @@
+"""Node health: probe results, alarms and diagnostics."""

@@ -1,0 +1,217 @@
+"""What of one moment a person should know or repair, by class and fields.
+
+The same facts that stop the rules (`foreign-data`, `lease-missing`, `store-silent`, `blind`, …), said so
+that a program can tell them apart. Pure.
+"""
+
+from __future__ import annotations
+
+from failover_agent.core.backup.archiving import Archiving
+from failover_agent.core.backup.restoring import Restoring, forward_command
+from failover_agent.core.facts import node as facts
+from failover_agent.core.facts import peers as other_facts
+from failover_agent.core.failover import logical_loss, pausing
+from failover_agent.core.lease.suspicion import expires_at
+from failover_agent.core.model import LeaseItem, LeaseSeen, Server, SyncProgress, Unknown
+from failover_agent.core.monitoring import diagnostics, liveness
+from failover_agent.core.rules import decide
+from failover_agent.core.snapshot import Snapshot
+from failover_agent.errors import (
+    AgentError,
+    CommitsWait,
+    HalfRewoundDirectory,
+    NetworkUnreachable,
+    NodeAlarm,
+    NoPrimary,
+    PostgresFailed,
+    ReplayHeld,
+    RestoreFailed,
+    RestoreUnderWay,
+    StoreUnreachable,
+    SyncSetAwaited,
+    WalNotArchived,
+)
+
+HERE = "of this node"
+NOBODY_AFTER_S = 10.0  # a failover that needs no person is over by then
+
+
+def problems(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
+    """Empty when nothing of this moment needs a person."""
+    at_risk = logical_loss.errors(logical_loss.logical_slots_at_risk(s))
+    here = (*_of_the_data(s), *_of_the_sync_set(s), *_alarms(s))
+    here = (*here, *_of_the_archive(s.archiving))
+    return (*_of_the_lease(s, cluster), *_of_nobody(s), *pausing.problem(s), *here, *at_risk)
+
+
+def _of_the_archive(archiving: Archiving | None) -> tuple[AgentError, ...]:
+    """Only a primary archives."""
+    if archiving is None or not archiving.failing:
+        return ()
+    return (
+        WalNotArchived.about(
+            "archive of this cluster's WAL",
+            value=f"a segment has waited for {archiving.waits_s:.0f} s; the last that it got is"
+            f" {archiving.last_wal or 'not known'}",
+            expected="each segment archived as soon as it is complete",
+            hint=WalNotArchived.remedy,
+        ),
+    )
+
+
+def _of_nobody(s: Snapshot) -> tuple[AgentError, ...]:
+    """Why nobody takes a free lease; a paused failover is a problem of its own."""
+    if not isinstance(s.lease, LeaseSeen) or s.lease.item.paused:
+        return ()
+    if s.now < expires_at(s.lease) + NOBODY_AFTER_S or other_facts.serving_holder(s):
+        return ()
+    decision = decide(s)
+    if decision.rule not in ("campaign", "not-me", "not-promoted"):
+        return ()
+    return (
+        NoPrimary.about(
+            "primary of the cluster",
+            value=f"none: {decision.because}",
+            expected="one",
+            hint=NoPrimary.remedy,
+        ),
+    )
+
+
+def _alarms(s: Snapshot) -> tuple[AgentError, ...]:
+    return tuple(
+        NodeAlarm.about(
+            f"alarm {name}",
+            value=sentence,
+            expected="none",
+            hint=f"`failoverctl explain {name}` says what the agent does about it, and what you can do.",
+        )
+        for name, sentence in sorted(liveness.alarms(s.health, s.limits).items())
+    )
+
+
+def _of_the_lease(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
+    if other_facts.nobody_answers(s) and (
+        facts.my_read_has_no_answer(s) or facts.my_renewal_has_no_answer(s)
+    ):
+        return (_unreachable(s),)
+    if isinstance(s.lease, Unknown):
+        return (s.lease.cause or _store_silent(s.lease),)
+    item = s.item()
+    if item is None:
+        fresh = s.bootstrap_token and not other_facts.somebody_has_data(s)
+        return diagnostics.lease_present(cluster, None, fresh)
+    return diagnostics.holder_is_ours(item, (s.me, *s.others))
+
+
+def _of_the_data(s: Snapshot) -> tuple[AgentError, ...]:
+    if isinstance(s.server, Unknown):
+        return (s.server.cause or postgres_silent(s.server),)
+    found: list[AgentError] = []
+    if isinstance(s.server, Server):
+        found += diagnostics.data_is_ours(HERE, s.server.system_identifier, s.item())
+        if s.server.held:
+            found.append(_replay_held(s.server.held))
+    if s.restoring is not None and not s.restoring.is_over:
+        found.append(_restores(s.restoring))
+    elif s.half_rewound:
+        found.append(half_rewound(HERE))
+    return tuple(found)
+
+
+def _restores(order: Restoring) -> AgentError:
+    if order.step == "failed":
+        return RestoreFailed.about(
+            f"restore to {order.until}",
+            value=order.why,
+            expected="a primary that serves",
+            hint="Unless a standby takes over, restore the old data on this node: "
+            + forward_command(order.left, order.left_timeline),
+        )
+    return RestoreUnderWay.about(
+        "the cluster's data",
+        value=f"being put back to {order.until}, step `{order.step}`",
+        expected="an end of it, and a primary that serves",
+        hint=RestoreUnderWay.remedy,
+    )
+
+
+def _replay_held(why: str) -> ReplayHeld:
+    return ReplayHeld.about(
+        f"replay {HERE}",
+        value=f"paused by PostgreSQL: {why}",
+        expected="settings at least as high as the primary's",
+        hint="Run `systemctl stop primacy-postgresql` here. The agent starts PostgreSQL again, with the"
+        " primary's value.",
+    )
+
+
+def _of_the_sync_set(s: Snapshot) -> tuple[AgentError, ...]:
+    """Only the holder can tell."""
+    if s.mine is None or s.mine.item.mode == "async" or not facts.i_am_primary(s):
+        return ()
+    if facts.the_sync_set_is_awaited(s):
+        return (_sync_set_awaited(s.mine.item, s.sync.waiting_for),)
+    return (_commits_hang(s.mine.item, s.sync),) if s.sync.away else ()
+
+
+def _sync_set_awaited(item: LeaseItem, waiting_for: str) -> SyncSetAwaited:
+    return SyncSetAwaited.about(
+        f"sync set of epoch {item.epoch}, mode {item.mode}",
+        value=f"waiting for {waiting_for}",
+        expected="enough standbys that confirm every commit, before clients are let in",
+        hint="Start the standbys that it names. Mode quorum needs fewer: `failoverctl config --mode quorum`.",
+    )
+
+
+def _commits_hang(item: LeaseItem, sync: SyncProgress) -> CommitsWait:
+    told = f"; {sync.waiting} sessions wait, one for {sync.longest_wait_s:.0f} s" if sync.waiting else ""
+    leaves = (
+        "; a standby that stays away is no longer waited for after leave_after_s"
+        if item.mode == "quorum"
+        else ""
+    )
+    return CommitsWait.about(
+        f"commits, which wait for any {item.sync.k} of {', '.join(item.sync.members)}",
+        value=f"they hang: {', '.join(sync.away)} not streaming{told}",
+        expected=f"{item.sync.k} that stream",
+        hint=f"Bring one back{leaves}."
+        " `failoverctl config --mode async` lets commits go on without a standby.",
+    )
+
+
+def half_rewound(where: str) -> HalfRewoundDirectory:
+    return HalfRewoundDirectory.about(
+        f"data directory {where}",
+        value="a rewind was interrupted after it began to overwrite it",
+        expected="a whole data directory",
+        hint="Nothing to do: the agent sets it aside and clones as soon as there is a primary.",
+    )
+
+
+def _unreachable(s: Snapshot) -> NetworkUnreachable:
+    return NetworkUnreachable.about(
+        f"network {HERE}",
+        value=f"neither the store nor {', '.join(m.name for m in s.others)} answers",
+        expected="an answer of any of them",
+        hint="Look at this host's interface and security group, its subnet's network ACL and route table.",
+    )
+
+
+def _store_silent(answer: Unknown) -> StoreUnreachable:
+    return StoreUnreachable.about(
+        "the store of the lease",
+        value=answer.why,
+        expected="an answer",
+        hint="Keep every node up, and start no PostgreSQL by hand. `failoverctl explain StoreUnreachable`"
+        " says more.",
+    )
+
+
+def postgres_silent(answer: Unknown) -> PostgresFailed:
+    return PostgresFailed.about(
+        "PostgreSQL of this node",
+        value=answer.why,
+        expected="an answer",
+        hint="Look at `journalctl -u primacy-postgresql` and at the disk.",
+    )

@@ -1,0 +1,1 @@
+"""Routing decisions: endpoints, NAT routes and connection resets."""

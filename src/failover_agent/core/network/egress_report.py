@@ -1,0 +1,99 @@
+"""The way out of each zone as people are told of it: rows of the status, and what is wrong. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from failover_agent.core.model import Unknown
+from failover_agent.core.network.nat import Nat, NatsSeen, Repair, Seen, is_dead, nodes_behind
+from failover_agent.errors import AgentError, NatInstanceDead, NoWayOut
+
+
+def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[dict[str, object]]:
+    """One row per private route table, as last seen. `open`: None where nobody behind it says."""
+    if isinstance(shown, Unknown):
+        return []
+    rows: list[dict[str, object]] = []
+    for table in sorted(shown.tables, key=lambda t: (t.az, t.table_id)):
+        told = [way for way in map(seen.ways.get, table.nodes) if isinstance(way, bool)]
+        nat, repair = _nat(shown, table.leads_to), _standing(seen).get(table.table_id)
+        rows.append(
+            {
+                "az": table.az,
+                "table": table.table_id,
+                "leads_to": nat.name if nat else table.leads_to,
+                "nodes": list(table.nodes),
+                "open": any(told) if told else None,
+                "belongs_to": repair.home_name if repair else "",
+                "repaired_by": repair.by if repair else "",
+                "repaired_at": _time(repair) if repair else "",
+            }
+        )
+    return rows
+
+
+def problems(seen: Seen, shown: NatsSeen | Unknown) -> tuple[AgentError, ...]:
+    """Who died, who repaired, and what a person has to do."""
+    told = {name: way for name, way in seen.ways.items() if isinstance(way, bool)}
+    if told and not any(told.values()):
+        return (_nobody_gets_out(tuple(sorted(told))),)
+    standing = _standing(seen)
+    by_home: dict[str, list[Repair]] = {}
+    for repair in standing.values():
+        by_home.setdefault(repair.home_name, []).append(repair)
+    given_up = tuple(_given_up(name, repairs) for name, repairs in sorted(by_home.items()))
+    if isinstance(shown, Unknown):
+        return given_up
+    now = replace(seen, tables=shown.tables, nats=shown.nats)
+    led_to = {table.leads_to for table in shown.tables if table.table_id not in standing}
+    dead = [nat for nat in shown.nats if nat.interface_id in led_to and is_dead(now, nat) is True]
+    return (*given_up, *(_dead(nat, nodes_behind(now, nat)) for nat in dead if nat.name not in by_home))
+
+
+def _standing(seen: Seen) -> dict[str, Repair]:
+    """The tables that are led elsewhere: a note stays for a while after its table is home again."""
+    if isinstance(seen.repairs, Unknown):
+        return {}
+    return {table: repair for table, repair in seen.repairs.items() if repair.to != repair.home}
+
+
+def _nat(shown: NatsSeen, interface_id: str) -> Nat | None:
+    return next((nat for nat in shown.nats if nat.interface_id == interface_id), None)
+
+
+def _time(repair: Repair) -> str:
+    return datetime.fromtimestamp(repair.at, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def _given_up(name: str, repairs: list[Repair]) -> NatInstanceDead:
+    last = max(repairs, key=lambda repair: repair.at)
+    tables = ", ".join(sorted(repair.table_id for repair in repairs))
+    return NatInstanceDead.about(
+        f"NAT instance {name}",
+        value=f"dead; {last.by} led {tables} to another one at {_time(last)}",
+        expected="one that forwards",
+        hint=f"Start {name}, or run playbooks/site.yml, which replaces one that is gone."
+        " The agents lead the tables back once it has been well for a while.",
+    )
+
+
+def _dead(nat: Nat, behind: tuple[str, ...]) -> NatInstanceDead:
+    who = f"{', '.join(behind)} behind it cannot reach EC2" if behind else "EC2 shows it down"
+    return NatInstanceDead.about(
+        f"NAT instance {nat.name}",
+        value=f"dead: {who}",
+        expected="one that forwards",
+        hint="An agent of another zone leads its route tables elsewhere within seconds, if there is another"
+        f" NAT instance. Start {nat.name}, or run playbooks/site.yml.",
+    )
+
+
+def _nobody_gets_out(nodes: tuple[str, ...]) -> NoWayOut:
+    return NoWayOut.about(
+        "the way out of every zone",
+        value=f"closed: {', '.join(nodes)} cannot reach EC2",
+        expected="one node at least that gets out, and repairs the others' way",
+        hint="The primary serves on; the virtual address cannot move. Are the NAT instances running? Start"
+        " them, then run playbooks/site.yml. If they run, EC2's API is away: wait.",
+    )

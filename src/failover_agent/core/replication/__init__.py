@@ -1,0 +1,1 @@
+"""Replication decisions: the sync set, slots, timelines and how a node rejoins."""

@@ -1,0 +1,281 @@
+"""Pacemaker's orders on this node, carried out by the rules; and the score that this node offers it.
+
+An order is noted before anything is done for it: a next life of the agent goes on with it, a boot forgets it.
+`start` and `promote` say what is wanted from now on. *Started* means that the agent keeps a standby here,
+*promoted* that this node has leave to take the lease: whatever that takes, and however long (D1, D6).
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from typing import Literal, NamedTuple
+
+from failover_agent.core.failover import pacemaker as core
+from failover_agent.core.failover.fencing import Membership
+from failover_agent.core.failover.pausing import failover_is_paused
+from failover_agent.core.model import Role, Server, ServerState, Told, Unknown
+from failover_agent.core.snapshot import Snapshot
+from failover_agent.errors import AgentError, PacemakerUnable
+from failover_agent.killpoints import crash_point
+from failover_agent.ports import Clock, Notebook, Pacemaker, Postgres
+from failover_agent.runtime.journal import Journal
+from failover_agent.runtime.lease.keeper import Keeper
+from failover_agent.runtime.threads import Workers
+
+Verb = Literal["start", "stop", "promote", "demote", "monitor"]
+
+NOTE = "pacemaker"  # key in run_dir
+SAY_AGAIN_S = 20.0  # Pacemaker forgets scores when it restarts, which moves nothing (D2)
+HAND_OVER_S = 1.0  # from an offer of the lease until its heir serves
+BEGINS_S = 10.0  # an agent that has just started has looked around by then
+LOOK_S = 0.02  # between two looks whether an order is carried out
+MOVE_S = 10.0  # it decides within a second or two
+PROMOTE_S, STOP_S = 45.0, 30.0  # below the operations' timeouts in Pacemaker's configuration
+
+
+class Answer(NamedTuple):
+    """An exit code of the OCF standard, and why."""
+
+    code: int
+    why: str = ""
+
+
+DONE, FAILED, NOT_RUNNING, PROMOTED = Answer(0), 1, Answer(7), Answer(8)
+_WANTED: dict[str, Role] = {"start": "standby", "stop": "stopped", "promote": "primary", "demote": "standby"}
+
+
+class NoPacemaker:
+    """Implements `ports.Pacemaker` where there is none."""
+
+    def offer(self, score: int, node: str = "") -> None: ...
+
+    def hands_off(self, off: bool) -> None: ...
+
+    def standing(self, node: str) -> Membership | Unknown:
+        return Unknown(f"no Pacemaker knows {node}")
+
+    def confirm_off(self, node: str) -> None: ...
+
+
+class Orders:
+    def __init__(
+        self,
+        pacemaker: Pacemaker,
+        notes: Notebook,
+        *,
+        postgres: Postgres,
+        keeper: Keeper,
+        clock: Clock,
+        workers: Workers,
+        journal: Journal,
+        wake: Callable[[], None],
+    ) -> None:
+        self._pacemaker = pacemaker
+        self._notes = notes
+        self._postgres = postgres
+        self._keeper = keeper
+        self._clock = clock
+        self._workers = workers
+        self._journal = journal
+        self._wake = wake
+        self._lock = threading.Lock()
+        self._said: tuple[int, float] | None = None  # the score, and when
+        self._saying = False
+        self._offered: tuple[int, float] | None = None  # the last epoch that ended in an offer, and when
+        self._seen: Snapshot | None = None
+        self.told, self.followed = self._recall()
+
+    def _recall(self) -> tuple[Told | None, int]:
+        """Of an earlier life since the last boot. Times are of this boot, too."""
+        page = self._notes.load(NOTE) or {}
+        role, at, followed = page.get("role"), page.get("at"), page.get("followed")
+        known = role in ("stopped", "standby", "primary") and isinstance(at, float)
+        told = Told(role, at) if known else None  # type: ignore[arg-type]  # looked at right before
+        return told, followed if isinstance(followed, int) else 0
+
+    def _note(self) -> None:
+        told = self.told
+        page: dict[str, object] = {"followed": self.followed}
+        self._notes.save(NOTE, page if told is None else page | {"role": told.role, "at": told.at})
+
+    def _try_to_note(self) -> None:
+        try:
+            self._note()
+            self._journal.resolved("the note about Pacemaker")
+        except AgentError as error:
+            self._journal.problem("the note about Pacemaker", error)
+
+    # Between two decisions
+
+    def round(self, seen: Snapshot) -> None:
+        self._seen = seen
+        if core.pacemaker_decides(seen):
+            follows = core.follows(seen)
+            if follows is not None and follows != self.followed:
+                self.followed = follows
+                self._try_to_note()
+            if not self._keeps_still(seen):
+                self._offer(core.score(seen))
+        elif self.told is not None and seen.item() is not None:
+            # From before the agents took over: it must not count when Pacemaker does again.
+            self.told, self.followed = None, 0
+            self._try_to_note()
+
+    def ask_to_move(self, target: str) -> None:
+        """Have Pacemaker take the primary's role from this node, for `target`; clients go on meanwhile.
+
+        Returns when it does, at once where the agents decide. Raises AgentError.
+        """
+        if not self.decides():
+            return
+        self._pacemaker.offer(core.OFFERED, target)
+        if not self._wait(lambda: self.told is not None and self.told.role != "primary", MOVE_S):
+            raise PacemakerUnable.about(
+                f"switchover to {target}",
+                value=f"Pacemaker has not moved the primary within {MOVE_S:g} s",
+                expected="it to",
+                hint="`crm_mon -1A` shows why. Nothing was changed.",
+            )
+
+    def hands_off(self, off: bool) -> None:
+        """Does nothing where the agents decide. Raises AgentError."""
+        if self.decides():
+            self._pacemaker.hands_off(off)
+
+    @contextmanager
+    def hands_free(self) -> Iterator[None]:
+        """What a person orders works during a pause, too: its hands are free for just as long."""
+        if self._seen is None or not failover_is_paused(self._seen):
+            yield
+            return
+        self.hands_off(False)
+        try:
+            yield
+        finally:
+            item = self._seen.item()
+            if item is None or item.paused:  # else somebody has resumed meanwhile
+                self.hands_off(True)
+
+    def decides(self) -> bool:
+        return self._seen is not None and core.pacemaker_decides(self._seen)
+
+    def is_stranded(self) -> bool:
+        return self._seen is not None and core.is_stranded(self._seen)
+
+    def _keeps_still(self, seen: Snapshot) -> bool:
+        """While the lease is handed over, only the heir's score counts. Each other costs a new plan (D3)."""
+        item = seen.item()
+        if item is not None and item.offered_to:
+            if self._offered is None or self._offered[0] != item.epoch:
+                self._offered = (item.epoch, seen.now)
+            if item.offered_to == seen.me.name and core.it_has_not_promoted_me(seen):
+                return False
+        return self._offered is not None and seen.now < self._offered[1] + HAND_OVER_S
+
+    def _offer(self, score: int) -> None:
+        """Beside the rounds: its program may take a while on a busy host."""
+        now = self._clock.now()
+        with self._lock:
+            if self._saying or (self._said and self._said[0] == score and now < self._said[1] + SAY_AGAIN_S):
+                return
+            self._saying = True
+        self._workers.start("score", lambda: self._say(score))
+
+    def _say(self, score: int) -> None:
+        try:
+            self._pacemaker.offer(score)
+            if self._said is None or self._said[0] != score:
+                self._journal.event("score", score=score)
+            self._said = (score, self._clock.now())
+            self._journal.resolved("telling Pacemaker the score")
+        except AgentError as error:
+            self._journal.problem("telling Pacemaker the score", error)
+        finally:
+            self._saying = False
+
+    # What Pacemaker asks
+
+    def order(self, verb: Verb) -> Answer:
+        """Carry it out, or have the rules do it; returns when it is done, or soon enough to be in time."""
+        self._wait(lambda: self._seen is not None, BEGINS_S)
+        seen = self._seen
+        if seen is None:
+            return Answer(FAILED, "the agent has just begun")
+        if seen.item() is not None and not core.pacemaker_decides(seen):
+            return self._not_asked(verb, seen)
+        if verb == "monitor":
+            return self._monitor(seen)
+        wanted = _WANTED[verb]
+        if verb == "start" and (runs := self._runs()) is not None:
+            wanted = runs  # what runs is started, and keeps its role
+        if self.told is None or self.told.role != wanted:
+            self._journal.event("pacemaker", orders=verb)
+        self.told = Told(wanted, self._clock.now())
+        self._note()
+        crash_point("ordered-before-done")
+        self._said = None  # whoever orders may have restarted
+        self._wake()
+        if verb == "start":
+            return DONE
+        if verb == "promote":
+            self._wait(self._serves, PROMOTE_S)
+            return DONE  # the leave is given: what the lease still waits for, `status` tells
+        done = self._wait(self._is_stopped if verb == "stop" else self._is_no_primary, STOP_S)
+        return DONE if done else Answer(FAILED, f"PostgreSQL has not left its role within {STOP_S:g} s")
+
+    def _runs(self) -> Role | None:
+        if self.told is None:
+            return "primary" if self._keeper.mine() is not None else None
+        return None if self.told.role == "stopped" else self.told.role
+
+    def _not_asked(self, verb: Verb, seen: Snapshot) -> Answer:
+        """Agents decide: Pacemaker sees what there is, and changes nothing."""
+        role = core.ocf_role(seen)
+        if verb == "monitor":
+            return _shown(role)
+        if verb == "start" or _WANTED[verb] == role:
+            return DONE
+        return Answer(FAILED, "the agents decide here; `failoverctl stack pacemaker` changes that")
+
+    def _monitor(self, seen: Snapshot) -> Answer:
+        now = self._clock.now()
+        if self.told is None:
+            role = core.ocf_role(seen)
+            if role != "stopped":
+                self.told = Told(role, now)  # a Pacemaker that has just begun adopts what runs
+                self._note()
+            return _shown(role)
+        self.told = replace(self.told, at=now)
+        lost = core.another_holds_the_lease(seen)
+        return DONE if self.told.role == "primary" and lost else _shown(self.told.role)
+
+    def _wait(self, done: Callable[[], bool], limit_s: float) -> bool:
+        until = self._clock.now() + limit_s
+        while not done():
+            if self._clock.now() >= until:
+                return False
+            self._clock.wait(threading.Event(), LOOK_S)
+        return True
+
+    def _serves(self) -> bool:
+        mine = self._keeper.mine()
+        return mine is not None and self._keeper.serving_epoch() == mine.epoch
+
+    def _is_no_primary(self) -> bool:
+        if self._keeper.mine() is not None:
+            return False
+        server = self._postgres.observe()
+        return isinstance(server, Server) and server.state is not ServerState.PRIMARY
+
+    def _is_stopped(self) -> bool:
+        if self._keeper.mine() is not None:
+            return False
+        server = self._postgres.observe()
+        return isinstance(server, Server) and server.state in (ServerState.STOPPED, ServerState.ABSENT)
+
+
+def _shown(role: Role) -> Answer:
+    return {"primary": PROMOTED, "standby": DONE, "stopped": NOT_RUNNING}[role]

@@ -1,0 +1,1 @@
+"""The parts of Primacy that neither choose nor protect the primary."""

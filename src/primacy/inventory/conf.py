@@ -1,0 +1,75 @@
+"""Values in postgresql.conf."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+
+from primacy.inventory import Refused, sizes
+
+# Of PostgreSQL's own settings, those whose text may look like a size.
+_TEXTS = ("default_tablespace", "role", "search_path", "session_authorization", "temp_tablespaces")
+_ESCAPED = {"\\": "\\\\", "'": "''", "\n": "\\n", "\r": "\\r", "\t": "\\t"}
+
+
+def lines(settings: Mapping[str, object] | None) -> list[str]:
+    """A line for every setting by name; one without a value keeps PostgreSQL's default. Raises Refused."""
+    found = []
+    for name, value in sorted((settings or {}).items(), key=lambda item: str(item[0]).lower()):
+        if not re.fullmatch(r"[A-Za-z_][\w$]*(\.[A-Za-z_][\w$]*)*", str(name)):
+            raise Refused(
+                "SettingRefused",
+                f"postgresql_settings names '{name}', which is no name of a setting.",
+                "write it as PostgreSQL does, such as work_mem or pg_stat_statements.track.",
+            )
+        if isinstance(value, str) and "." not in str(name) and str(name).lower() not in _TEXTS:
+            value = sizes.with_unit(value)
+        if value is not None:
+            found.append(f"{name} = {quoted(value, str(name))}")
+    return found
+
+
+def check_owner(settings: Mapping[str, object] | None, own: Sequence[str]) -> None:
+    """Raises Refused for settings that the role or the agent sets."""
+    if taken := sorted({str(name).lower() for name in settings or ()} & set(own)):
+        hint = "leave it out; where there is a variable for it, such as postgresql_port, set that."
+        raise Refused("SettingNotYours", f"postgresql_settings names {', '.join(taken)}.", hint)
+
+
+def check_placeholders(name: str, command: object, known: str) -> None:
+    """PostgreSQL 16 and later run no command with another one. Raises Refused."""
+    for letter in re.findall(r"%(.?)", str(command or ""), re.DOTALL):
+        if letter != "%" and (letter not in known or not letter):
+            places = ", ".join(f"%{one}" for one in known)
+            hint = f"write %%{letter} for a percent sign; PostgreSQL fills in {places}."
+            raise Refused("CommandRefused", f"{name} has %{letter}.", hint)
+
+
+def quoted(value: object, name: str = "a setting") -> str:
+    """The value as postgresql.conf has it. Raises Refused for a mapping."""
+    text = plain(value, name)
+    return "'" + "".join(_ESCAPED.get(letter, letter) for letter in text) + "'"
+
+
+def plain(value: object, name: str = "a setting") -> str:
+    """The value as PostgreSQL has it in the end."""
+    if isinstance(value, bool):
+        return "on" if value else "off"
+    if isinstance(value, list | tuple):
+        return ", ".join(_element(plain(each, name)) for each in value)
+    if isinstance(value, dict):
+        raise Refused(
+            "SettingRefused",
+            f"{name} has the value {value}, which is no text, number or list.",
+            f"write settings of extensions with a dot, such as {name}.{next(iter(value), 'name')}.",
+        )
+    # A block of YAML ends in a line break that nobody means.
+    return "" if value is None else str(value).rstrip("\n")
+
+
+def _element(text: str) -> str:
+    """PostgreSQL reads what is not quoted in small letters, and up to the next space or comma."""
+    is_quoted = re.fullmatch(r'"(?:[^"]|"")*"', text)
+    if is_quoted or not re.search(r'[\s,"A-Z]|^$', text):
+        return text
+    return '"' + text.replace('"', '""') + '"'

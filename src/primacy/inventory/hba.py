@@ -1,0 +1,179 @@
+"""Entries of pg_hba.conf."""
+
+from __future__ import annotations
+
+import difflib
+import ipaddress
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from primacy.inventory import Refused, roles
+from primacy.inventory.names import OWN
+
+Entry = Mapping[str, Any]  # as YAML gave it
+
+TYPES = ("hostssl", "host", "local", "hostnossl", "hostgssenc", "hostnogssenc")
+KEYS = ("type", "database", "user", "address", "method", "options")
+# Those that Debian's PostgreSQL is built with.
+METHODS = (
+    *("scram-sha-256", "md5", "password", "cert", "peer", "ident", "reject", "trust"),
+    *("gss", "ldap", "pam", "radius", "oauth"),
+)
+_ONLY_WITH = {"peer": ("local",), "cert": ("hostssl",)}
+_HOST = re.compile(r"(?=.*[A-Za-z])\.?[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_])?\.?")
+_EXAMPLES = "10.0.0.0/16, a host's name, all, samenet or samehost"
+
+
+def lines(entries: Sequence[Entry] | None, declared: Sequence[Entry] | None = None) -> list[str]:
+    """A line for every entry and address.
+
+    Raises Refused for what PostgreSQL could not parse, and for replication by a declared role that may not.
+    """
+    found = [line for entry in entries or () for line in _lines(entry)]
+    by_name = {role["name"]: role for role in roles.declared(declared)}
+    for entry in entries or ():
+        if "replication" in names(entry["database"]) and entry.get("method") != "reject":
+            for user in names(entry["user"]):
+                _check_replication(entry, user.strip('"'), by_name)
+    return found
+
+
+def networks(entries: Sequence[Entry] | None) -> list[str]:
+    """The IPv4 networks that are let in, for a security group."""
+    found = []
+    for entry in entries or ():
+        for address in _addresses(entry.get("address")):
+            try:
+                network = ipaddress.ip_network(address.replace(" ", "/"), strict=False)
+            except ValueError:
+                continue
+            if network.version == 4 and entry.get("method") != "reject":
+                found.append(str(network))
+    return found
+
+
+def names(value: object) -> list[str]:
+    """Of a list, or of a text with commas; each as PostgreSQL reads it back."""
+    if isinstance(value, list | tuple):
+        return [_name(str(each).strip()) for each in value]
+    parts = re.findall(r'(?:"[^"]*"|[^,])+', str(value))
+    return [_name(part.strip()) for part in parts if part.strip()]
+
+
+def _name(text: str) -> str:
+    if re.fullmatch(r'(?:"[^"]*"|[^\s",#])+', text):
+        return text
+    sign = text[0] if text[:1] in ("+", "@") else ""  # members of a role, and a file of names
+    return sign + _in_quotes(text.removeprefix(sign))
+
+
+def _in_quotes(text: str) -> str:
+    return '"' + text.replace('"', '""') + '"'
+
+
+def _nearest(word: str, words: Sequence[str]) -> str:
+    near = difflib.get_close_matches(word, words, 1, 0.5)
+    return near[0] if near else "one of " + ", ".join(words)
+
+
+def _lines(entry: Entry) -> Iterator[str]:
+    if not isinstance(entry, Mapping):
+        raise _refused({}, f"is '{entry}'", f"write it with {', '.join(KEYS)}.")
+    _check_keys(entry)
+    kind = str(entry.get("type") or "hostssl").strip().lower()
+    method = str(entry.get("method") or "scram-sha-256").strip().lower()
+    if kind not in TYPES:
+        raise _refused(entry, f"has the type '{kind}'", f"there are {', '.join(TYPES)}.")
+    _check_method(entry, kind, method)
+    who = [",".join(names(entry[column])) for column in ("database", "user")]
+    addresses = _addresses(entry.get("address"))
+    if kind == "local" and addresses:
+        raise _refused(entry, f"is local and has the address '{entry['address']}'", "leave one of them out.")
+    if kind != "local" and not addresses:
+        raise _refused(entry, "has no address", f"write {_EXAMPLES}.")
+    for address in addresses or [""]:
+        _check_address(entry, address)
+        yield "  ".join(filter(None, (kind, *who, address, method, _options(entry.get("options")))))
+
+
+def _check_replication(entry: Entry, user: str, declared: Mapping[str, Any]) -> None:
+    if user in OWN:
+        hint = "declare a role for it: {name: backup, password_file: backup, attributes: REPLICATION}."
+        raise _refused(entry, f"is for {user}, which only the cluster's nodes may come in as", hint)
+    flags = declared[user]["flags"] if user in declared else {"LOGIN": True, "REPLICATION": True}
+    if not flags["LOGIN"]:
+        hint = f"give the role '{user}' a password_file, or the attribute LOGIN."
+        raise _refused(entry, f"is for the role '{user}', which cannot log in", hint)
+    if not (flags["REPLICATION"] or flags["SUPERUSER"]):
+        hint = f"give the role '{user}' attributes: REPLICATION."
+        raise _refused(entry, f"is for the role '{user}', which may not replicate", hint)
+
+
+def _check_keys(entry: Entry) -> None:
+    for key in entry:
+        if key not in KEYS:
+            near = difflib.get_close_matches(str(key), KEYS, 1)
+            raise _refused(
+                entry, f"has '{key}'", f"write {near[0] if near else 'one of ' + ', '.join(KEYS)}."
+            )
+    for key in ("database", "user"):
+        if not names(entry.get(key) or ""):
+            raise _refused(entry, f"has no {key}", f"name one, several in a list, or {key}: all.")
+    for key, value in entry.items():
+        if re.search(r"[\x00-\x08\x0a-\x1f\x7f]", str(value).strip()):
+            raise _refused(entry, f"has a line break in its {key}", "write it in one line.")
+
+
+def _check_method(entry: Entry, kind: str, method: str) -> None:
+    if method not in METHODS:
+        raise _refused(entry, f"has the method '{method}'", f"write {_nearest(method, METHODS)}.")
+    if kind not in _ONLY_WITH.get(method, TYPES):
+        (only,) = _ONLY_WITH[method]
+        raise _refused(
+            entry, f"has the method {method} with the type {kind}", f"{method} needs type: {only}."
+        )
+
+
+def _addresses(value: object) -> list[str]:
+    parts = value if isinstance(value, list | tuple) else str(value or "").split(",")
+    return [" ".join(str(part).split()) for part in parts if str(part).strip()]
+
+
+def _check_address(entry: Entry, address: str) -> None:
+    host, slash, _ = address.replace(" ", "/").partition("/")
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        if slash and _HOST.fullmatch(host):
+            hint = f"a host's name has no mask: write {host}."
+            raise _refused(entry, f"has the address '{address}'", hint) from None
+        if address and not _HOST.fullmatch(address):
+            raise _refused(entry, f"has the address '{address}'", f"write {_EXAMPLES}.") from None
+        return
+    if not slash:
+        every = 32 if "." in host else 128
+        raise _refused(entry, f"has the address '{address}' without a mask", f"write {host}/{every}.")
+    try:
+        ipaddress.ip_interface(address.replace(" ", "/"))
+    except ValueError:
+        raise _refused(entry, f"has the address '{address}'", f"write {_EXAMPLES}.") from None
+
+
+def _options(value: object) -> str:
+    if isinstance(value, Mapping):
+        return "  ".join(
+            f'{name}="{str(each).replace(chr(34), chr(34) * 2)}"' for name, each in value.items()
+        )
+    if isinstance(value, list | tuple):
+        return "  ".join(map(str, value))
+    return str(value or "").strip()
+
+
+def _refused(entry: Entry, what: str, hint: str) -> Refused:
+    of = " ".join(f"{key} '{entry[key]}'" for key in ("database", "user") if entry.get(key))
+    return Refused(
+        "HbaEntryRefused",
+        f"the entry of postgresql_hba_entries{' for ' + of if of else ''} {what}.",
+        hint,
+    )

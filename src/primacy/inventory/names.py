@@ -1,0 +1,37 @@
+"""Names of roles and databases."""
+
+from __future__ import annotations
+
+from primacy.inventory import Refused
+
+LONGEST = 63  # bytes; PostgreSQL cuts off the rest
+OWN = ("postgres", "replicator", "rewinder")
+_KEYWORDS = ("public", "none")
+
+
+def name(value: object, what: str, error: str) -> str:
+    """The name as text. Raises Refused where PostgreSQL takes another for it, or none."""
+    if isinstance(value, bool):
+        meant = "yes, on or true" if value else "no, off or false"
+        hint = f"put it in quotes, such as '{'on' if value else 'no'}'."
+        raise Refused(error, f"a {what} has a name that YAML reads as {value} ({meant}).", hint)
+    if value is None or isinstance(value, list | dict) or not str(value).strip():
+        raise Refused(error, f"a {what} has the name '{'' if value is None else value}'.", "write its name.")
+    text = str(value)
+    if len(text.encode()) > LONGEST:
+        raise Refused(error, f"the name '{text}' of a {what} is too long.", f"write at most {LONGEST} bytes.")
+    if "\0" in text or "\n" in text:
+        raise Refused(error, f"the name {text!r} of a {what} has a line break.", "write it in one line.")
+    return text
+
+
+def role_name(value: object) -> str:
+    """Also refuses the cluster's own."""
+    text = name(value, "role", "RoleRefused")
+    if text in OWN or text.startswith("pg_") or text in _KEYWORDS:
+        raise Refused(
+            "RoleRefused",
+            f"postgresql_roles names '{text}'.",
+            f"take another name: {', '.join(OWN)} and pg_… are the cluster's own, public and none keywords.",
+        )
+    return text

@@ -1,0 +1,71 @@
+"""How many connections a pooler may open, and the settings that people add to it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+
+from primacy.inventory import Refused, conf
+
+Settings = Mapping[str, object] | None
+
+# Regular expressions. Who is primary, who comes in and how many connections there are is decided elsewhere.
+_OF_THE_ROLES = {
+    "pgpool_settings": (
+        "backend_.*|auto_failback|detach_false_primary|failover_.*|follow_primary_command|use_watchdog|wd_.*"
+        "|enable_pool_hba|pool_passwd|allow_clear_text_frontend_auth|ssl|ssl_(key|cert|ca_cert)"
+        "|listen_addresses|port|pcp_.*|unix_socket_.*|pid_file_name|logdir"
+        "|num_init_children|max_pool|listen_backlog_multiplier|process_management_mode|connection_life_time"
+        "|primary_routing_query_pattern_list"
+    ),
+    "pgbouncer_settings": (
+        "auth_(type|file|user|query|dbname|hba_file|ident_file)|admin_users"
+        "|(client|server)_tls_(sslmode|key_file|cert_file|ca_file)"
+        "|listen_(addr|port)|unix_socket_dir|logfile|pidfile|user"
+        "|max_client_conn|max_db_connections|default_pool_size|pool_mode"
+    ),
+}
+
+
+def children(connections: int, poolers: int, addresses: int, max_pool: int = 1) -> int:
+    """How many clients each pgpool serves at once.
+
+    Each child keeps `max_pool` connections to every address of PostgreSQL, and all addresses may lead to one
+    server: when a single node is left, or none is fresh enough to read from. At least one.
+    """
+    return max(1, int(connections) // (max(1, int(poolers)) * int(addresses) * int(max_pool)))
+
+
+def backlog_multiplier(clients: int, served: int) -> int:
+    """pgpool's queue holds so many times the clients that it serves."""
+    return -(-int(clients) // int(served))
+
+
+def pgpool_lines(settings: Settings) -> list[str]:
+    """For pgpool.conf. Raises Refused, as the next one does, for settings that the role sets."""
+    return _lines("pgpool_settings", settings, conf.quoted)
+
+
+def pgbouncer_lines(settings: Settings) -> list[str]:
+    """For pgbouncer.ini, which knows no quotes."""
+    return _lines("pgbouncer_settings", settings, _plain)
+
+
+def _lines(variable: str, settings: Settings, write: Callable[[object, str], str]) -> list[str]:
+    found = []
+    for name, value in sorted((settings or {}).items()):
+        if not re.fullmatch(r"[a-z_][a-z0-9_]*", str(name)):
+            hint = "write it as the manual does, such as client_idle_timeout."
+            raise Refused("SettingRefused", f"{variable} names '{name}', which is no setting.", hint)
+        if re.fullmatch(_OF_THE_ROLES[variable], str(name)):
+            hint = "leave it out; docs/how-to/pooling.md says what decides it."
+            raise Refused("SettingNotYours", f"{variable} names {name}, which the role sets.", hint)
+        found.append(f"{name} = {write(value, f'{variable}.{name}')}")
+    return found
+
+
+def _plain(value: object, name: str) -> str:
+    text = str(int(value)) if isinstance(value, bool) else conf.plain(value, name)
+    if "\n" in text:
+        raise Refused("SettingRefused", f"{name} has a line break.", "write it in one line.")
+    return text

@@ -1,0 +1,135 @@
+"""The inventory as a whole: variables by their names and types, before anything is changed."""
+
+from __future__ import annotations
+
+import difflib
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any
+
+from primacy.inventory import Refused, conf, databases, hba, pooling, roles
+
+Specs = Mapping[str, Mapping[str, Any]]  # of the roles' meta/argument_specs.yml, by variable
+
+_MARKS = "\u201c\u201d\u201e\u201f\u2018\u2019\u201a\u201b\u00ab\u00bb"  # of word processors
+_INVISIBLE = re.compile("[\u00a0\u00ad\u200b-\u200f\u2028\u2029\u2060\ufeff]")
+_YES_OR_NO = ("yes", "no", "true", "false", "on", "off", "y", "n", "t", "f", "1", "0", "1.0", "0.0")
+# Without a value these are as good as empty; roles take others for something they are not.
+_MAY_BE_EMPTY = re.compile(
+    r"(postgresql|pgpool|pgbouncer)_settings|postgresql_(roles|databases|extensions|hba_entries|writable_paths|extension_packages)"
+    r"|primacy_endpoint_urls"
+)
+_KINDS: dict[str, tuple[type | tuple[type, ...], str]] = {
+    "list": (list | tuple, "a list, such as [{0}]"),  # type: ignore[dict-item]
+    "dict": (Mapping, "names with values, such as {{name: value}}"),
+}
+
+
+def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, ...] = ()) -> list[str]:
+    """What cannot work, each with its variable, value and remedy."""
+    found = [
+        told for name, value in values.items() if name in specs for told in _wrong(name, value, specs[name])
+    ]
+    if found:
+        return found
+    version = int(values.get("postgresql_version") or 17)
+    declared = values.get("postgresql_roles")
+    steps: list[Callable[[], object]] = [
+        lambda: roles.declared(declared),
+        lambda: databases.declared(values.get("postgresql_databases"), version),
+        lambda: hba.lines(values.get("postgresql_hba_entries"), declared),
+        lambda: conf.lines(values.get("postgresql_settings")),
+        lambda: conf.check_owner(values.get("postgresql_settings"), own_settings),
+        lambda: pooling.pgpool_lines(values.get("pgpool_settings")),
+        lambda: pooling.pgbouncer_lines(values.get("pgbouncer_settings")),
+        lambda: conf.check_placeholders(
+            "postgresql_archive_command", values.get("postgresql_archive_command"), "pf"
+        ),
+        lambda: conf.check_placeholders(
+            "postgresql_restore_command", values.get("postgresql_restore_command"), "pfr"
+        ),
+    ]
+    for step in steps:
+        try:
+            step()
+        except Refused as refused:
+            if str(refused) not in found:
+                found.append(str(refused))
+    return found
+
+
+def misspelt(names: Iterable[str], specs: Specs) -> dict[str, str]:
+    """Variables that nothing reads, with the one of ours that each resembles. Others are the user's own."""
+    known = {re.sub(r"\W", "_", name.lower()): name for name in specs}
+    found = {}
+    for name in set(names) - set(specs):
+        plain = re.sub(r"\W", "_", str(name).lower())
+        for near in difflib.get_close_matches(plain, known, 3, 0.9):
+            tails = [text.partition("_")[2] for text in (plain, near)]
+            if difflib.SequenceMatcher(None, tails[0], tails[1]).ratio() >= 0.75:
+                found[name] = known[near]
+                break
+    return dict(sorted(found.items()))
+
+
+def _wrong(name: str, value: Any, spec: Mapping[str, Any]) -> Iterator[str]:
+    for text in _texts(value):
+        if len(text) > 1 and text[0] in _MARKS and text[-1] in _MARKS:
+            yield _told(name, text, "has the quotes of a word processor", f'write "{text[1:-1]}"')
+            return
+        if _INVISIBLE.search(text):
+            yield _told(
+                name, text, "has an invisible character", f"type it anew: {_INVISIBLE.sub(' ', text).strip()}"
+            )
+            return
+    kind = spec.get("type", "str")
+    if value is None:
+        if kind in ("int", "float", *_KINDS) and not _MAY_BE_EMPTY.fullmatch(name):
+            yield _told(name, "", "is empty", "give it a value, or remove the line for the default")
+    elif kind in _KINDS:
+        wanted, example = _KINDS[kind]
+        if value != "" and not isinstance(value, wanted):
+            yield _told(name, value, f"is no {kind}", f"write {example.format(_items(value))}")
+    elif isinstance(value, list | tuple | Mapping):
+        if kind not in ("raw", "any"):
+            yield _told(
+                name, value, "is more than one value", "write one value, without brackets and hyphens"
+            )
+    elif kind in ("int", "float") and not _is_number(value, kind):
+        yield _told(name, value, "is no number", f"write {_digits(value)}")
+    elif kind == "bool" and str(value).strip().lower() not in _YES_OR_NO:
+        yield _told(name, value, "is neither yes nor no", "write true or false")
+
+
+def _texts(value: Any) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, Mapping):
+        for key, each in value.items():
+            yield from (*_texts(key), *_texts(each))
+    elif isinstance(value, list | tuple):
+        for each in value:
+            yield from _texts(each)
+
+
+def _is_number(value: Any, kind: str) -> bool:
+    if isinstance(value, bool):
+        return False
+    return (
+        re.fullmatch(r"[+-]?\d+(\.0*)?" if kind == "int" else r"[+-]?\d*\.?\d+", str(value).strip())
+        is not None
+    )
+
+
+def _digits(value: Any) -> str:
+    digits = re.match(r"\s*(\d+)", str(value))
+    return f"digits alone, such as {digits[1] if digits else 5}"
+
+
+def _items(value: Any) -> str:
+    return ", ".join(part for part in re.split(r"[\s,;]+", str(value)) if part)
+
+
+def _told(name: str, value: Any, what: str, remedy: str) -> str:
+    shown = f"{name}: '{value}'" if value != "" else name
+    return f"InventoryRefused: {shown} {what}. HINT: {remedy}."

@@ -1,0 +1,202 @@
+"""A node's role has each right that its agent needs, and no other; one that is missing the doctor names.
+
+Method: the real checks of the doctor ask the lab's API, as a node with the policy that the playbook writes,
+of which one action of one statement is taken away.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from moto.backends import get_backend
+from tests.support.node_policy import TEMPLATE, statements
+from tests.unit.ec2_lab.api_lab import VIP, Lab, fresh_lab
+from tests.unit.ec2_lab.test_api_rights import Node
+from tests.unit.test_config import but
+
+from ec2_lab.api.throttle import Throttle
+from ec2_lab.model import API_ADDRESS, DYNAMODB_ADDRESS
+from failover_agent.adapters.aws.iam import ACTIONS, RIGHTS, policy
+from failover_agent.config import Config, parse
+from failover_agent.doctor import checks, cloud
+from failover_agent.errors import AgentError, RightMissing
+from failover_agent.runtime.doctor import Finding
+
+CLUSTER, TABLE = "blue", "leases"
+OF_THE_CLOUD = ("store", "store rights", "interface", "routes", "route rights", "way out", "fencing")
+# What the agent of a42a8e5 calls: it works on with the new policy.
+RELEASED = {
+    "ec2:DescribeInstances",
+    "ec2:DescribeNetworkAcls",
+    "ec2:DescribeNetworkInterfaces",
+    "ec2:DescribeRouteTables",
+    "ec2:CreateRoute",
+    "ec2:ReplaceRoute",
+    "ec2:ReplaceNetworkAclAssociation",
+    "ec2:StartInstances",
+    "ec2:StopInstances",
+    "dynamodb:GetItem",
+    "dynamodb:PutItem",
+    "dynamodb:Query",
+}
+
+
+class Region:
+    """Two nodes, each alone in a subnet, tagged as the playbook tags them, and a customer's key."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.lab, self.ec2 = lab, lab.client("ec2", attempts=10)
+        self.key = lab.client("kms").create_key()["KeyMetadata"]["Arn"]
+        self.node = Node(lab)
+        nat, _ = lab.run("nat-a")
+        lab.until_state(nat, "running")
+        self.tag("primacy:role", "nat", nat)
+        self.tag("primacy:cluster", CLUSTER, nat)
+        made = self.ec2.create_subnet(
+            VpcId=lab.vpc, CidrBlock="10.0.12.0/24", AvailabilityZone="eu-central-1b"
+        )
+        lab.subnet, first = made["Subnet"]["SubnetId"], lab.subnet
+        volume = {"DeviceName": "/dev/sdf", "Ebs": {"VolumeSize": 1, "Encrypted": True, "KmsKeyId": self.key}}
+        self.other, _ = lab.run("db2", BlockDeviceMappings=[volume])
+        lab.until_state(self.other, "running")
+        self.tag("primacy:role", "db", self.node.instance_id, self.other)
+        self.tag("primacy:table", "private", lab.table)
+        self.tag("primacy:cluster", CLUSTER, self.node.instance_id, self.other, lab.table, lab.subnet, first)
+        self.acl = self.ec2.create_network_acl(VpcId=lab.vpc)["NetworkAcl"]["NetworkAclId"]
+        self.ec2.create_route(
+            RouteTableId=lab.table, DestinationCidrBlock=VIP, NetworkInterfaceId=self.node.eni
+        )
+        keys = {"cluster": "HASH", "item": "RANGE"}
+        lab.client("dynamodb").create_table(
+            TableName=TABLE,
+            BillingMode="PAY_PER_REQUEST",
+            AttributeDefinitions=[{"AttributeName": key, "AttributeType": "S"} for key in keys],
+            KeySchema=[{"AttributeName": key, "KeyType": kind} for key, kind in keys.items()],
+        )
+        self.ports = {at: lab.port_of(lab.api.at(at)) for at in (API_ADDRESS, DYNAMODB_ADDRESS)}
+
+    def tag(self, key: str, value: str, *resources: str) -> None:
+        self.ec2.create_tags(Resources=list(resources), Tags=[{"Key": key, "Value": value}])
+
+    def config(self, method: str) -> Config:
+        plain = but("cluster", CLUSTER)
+        plain["instance"] |= {"id": self.node.instance_id, "interface_id": self.node.eni}
+        plain["members"][0]["instance_id"] = self.node.instance_id
+        plain["members"][1]["instance_id"] = self.other
+        plain["ec2"] |= {"route_table_ids": [self.lab.table], "endpoint_url": self.url(API_ADDRESS)}
+        plain["store"] |= {"table": TABLE, "endpoint_url": self.url(DYNAMODB_ADDRESS)}
+        plain["fencing"] = {"method": method} | ({"acl_id": self.acl} if method == "isolate" else {})
+        return parse(plain, where="test")
+
+    def url(self, address: str) -> str:
+        return f"http://127.0.0.1:{self.ports[address]}"
+
+    def missing(self, method: str) -> set[str]:
+        """The rights that the doctor on the node misses."""
+        found: list[AgentError] = []
+        for check in checks(self.config(method)):
+            if check.name in OF_THE_CLOUD:
+                found += _look(check.look)
+        return {error.object for error in found if isinstance(error, RightMissing)}
+
+
+def _look(look: Any) -> tuple[AgentError, ...]:
+    try:
+        finding: Finding = look()
+    except AgentError as error:
+        return (error,)
+    return finding.errors
+
+
+@pytest.fixture(scope="module")
+def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Region]:
+    with fresh_lab(tmp_path_factory.mktemp("rights")) as lab, pytest.MonkeyPatch.context() as patch:
+        made = Region(lab)
+        patch.setenv("AWS_ACCESS_KEY_ID", made.node.keys.access_key)
+        patch.setenv("AWS_SECRET_ACCESS_KEY", "x")
+        cloud._credentials.cache_clear()
+        yield made
+        cloud._credentials.cache_clear()
+    get_backend("dynamodb").reset()  # moto's state is the process's
+
+
+@pytest.fixture(autouse=True)
+def full_buckets(region: Region) -> None:
+    """How fast the tests before it asked is no test's concern."""
+    region.lab.api.front.throttle = Throttle()
+
+
+def method_of(when: str) -> str:
+    return "isolate" if "isolate" in when else "stop-instance"
+
+
+# What is named by its ids has no tags: there one right stands for another.
+INSTEAD_OF = {
+    "MoveTheVirtualAddressInNamedTables": "MoveTheVirtualAddress",
+    "CutALostNodeOffInItsNamedSubnet": "CutALostNodeOff",
+}
+EACH = [(right.sid, action) for right in RIGHTS for action in right.actions if action != "kms:CreateGrant"]
+
+
+@pytest.mark.parametrize("method", ["stop-instance", "isolate"])
+def test_with_all_of_them_the_doctor_misses_none(region: Region, method: str) -> None:
+    region.node.may(*statements(CLUSTER, TABLE, method, region.key))
+
+    assert region.missing(method) == set()
+
+
+@pytest.mark.parametrize(("sid", "action"), EACH)
+def test_a_right_that_is_taken_away_is_named_by_the_doctor(region: Region, sid: str, action: str) -> None:
+    method = method_of(next(right.when for right in RIGHTS if right.sid == sid))
+    if action == "ec2:DescribeNetworkAcls":
+        method = "isolate"
+    lab = region.lab
+    subnets = [found["SubnetId"] for found in region.ec2.describe_subnets()["Subnets"]]
+    named = {"provision_named_table_ids": [lab.table], "provision_private_subnet_ids": subnets}
+    whole = statements(CLUSTER, TABLE, method, region.key, named if sid in INSTEAD_OF else None)
+    whole = [statement for statement in whole if statement["Sid"] != INSTEAD_OF.get(sid)]
+    less = [{**s, "Action": [a for a in s["Action"] if a != action]} if s["Sid"] == sid else s for s in whole]
+    region.node.may(*(s for s in less if s["Action"]))
+
+    assert region.missing(method) == {action}
+
+
+def test_a_machine_started_without_the_right_to_its_key_stays_stopped_and_the_doctor_says_why(
+    region: Region,
+) -> None:
+    ec2 = region.node.client("ec2")
+    region.node.may(*statements(CLUSTER, TABLE, "stop-instance"))
+    ec2.stop_instances(InstanceIds=[region.other], Force=True)
+    region.lab.until_state(region.other, "stopped")
+
+    ec2.start_instances(InstanceIds=[region.other])
+
+    assert region.lab.state(region.other) == "stopped"
+    assert region.missing("stop-instance") == {"kms:CreateGrant"}
+
+    region.node.may(*statements(CLUSTER, TABLE, "stop-instance", region.key))
+    ec2.start_instances(InstanceIds=[region.other])
+    region.lab.until_state(region.other, "running")
+    assert region.missing("stop-instance") == set()
+
+
+def test_other_clusters_and_tables_are_out_of_reach(region: Region) -> None:
+    region.node.may(*statements("green", TABLE, "isolate"))
+    assert region.missing("isolate") == {
+        "ec2:ReplaceRoute",
+        "ec2:ReplaceNetworkAclAssociation",
+        "dynamodb:GetItem",
+        "dynamodb:PutItem",
+        "dynamodb:Query",
+    }
+
+
+def test_the_agent_of_the_release_before_needs_nothing_that_the_policy_lacks() -> None:
+    assert RELEASED <= ACTIONS
+
+
+def test_the_playbooks_policy_is_written_from_the_agents_list() -> None:
+    """python -m failover_agent.adapters.aws.iam > roles/provision/templates/node-policy.json.j2"""
+    assert TEMPLATE.read_text() == policy()

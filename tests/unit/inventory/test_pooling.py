@@ -1,0 +1,51 @@
+"""Poolers open no more connections than PostgreSQL has, and get settings as their manuals write them."""
+
+from __future__ import annotations
+
+import pytest
+
+from primacy.inventory import Refused, pooling
+
+
+@pytest.mark.parametrize("poolers", [1, 3, 16])
+@pytest.mark.parametrize("addresses", [1, 2, 3])
+def test_all_poolers_together_fit_even_if_every_address_leads_to_one_server(
+    poolers: int, addresses: int
+) -> None:
+    served = pooling.children(135, poolers, addresses)
+
+    assert 135 - poolers * addresses < served * poolers * addresses <= 135
+
+
+def test_the_queue_holds_all_clients_that_may_wait() -> None:
+    assert pooling.backlog_multiplier(1000, 22) * 22 >= 1000
+
+
+def test_settings_are_quoted_for_pgpool_and_plain_for_pgbouncer() -> None:
+    settings = {"client_idle_limit": 600, "log_connections": True, "reset_query_list": "ABORT; DISCARD ALL"}
+
+    assert pooling.pgpool_lines(settings) == [
+        "client_idle_limit = '600'",
+        "log_connections = 'on'",
+        "reset_query_list = 'ABORT; DISCARD ALL'",
+    ]
+    assert pooling.pgbouncer_lines(settings) == [
+        "client_idle_limit = 600",
+        "log_connections = 1",
+        "reset_query_list = ABORT; DISCARD ALL",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("settings", "code"),
+    [
+        ({"listen_port": 5432}, "SettingNotYours"),
+        ({"port = 1\nssl": "off"}, "SettingRefused"),
+        ({"log_prefix": "one\nport = 1"}, "SettingRefused"),
+    ],
+)
+def test_what_the_role_decides_or_would_be_another_line_is_refused(
+    settings: dict[str, object], code: str
+) -> None:
+    with pytest.raises(Refused, match=f"^{code}: "):
+        pooling.pgbouncer_lines(settings)

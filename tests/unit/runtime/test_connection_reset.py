@@ -1,0 +1,106 @@
+"""The next primary tickles the clients of the last one, when their answers can reach it (R2)."""
+
+from __future__ import annotations
+
+import pytest
+from tests.support.world import VIP, World
+
+from failover_agent.core.network import connection_reset
+from failover_agent.core.network.connection_reset import Connection
+from failover_agent.errors import ClientsNotTold
+
+CLIENTS = (Connection(VIP, 5432, "10.0.11.7", 40112), Connection(VIP, 9999, "10.0.12.7", 40114))
+
+
+def with_clients() -> World:
+    world = World("db1", "db2")
+    world.bring_up()
+    world.nodes["db1"].clients.here = list(CLIENTS)
+    world.run(5)
+    return world
+
+
+def lose_the_primary(world: World) -> None:
+    world.power_off("db1")
+    world.run_until(lambda: world.nodes["db2"].agent.report().serving)
+
+
+def test_they_are_tickled_a_few_times_and_then_left_alone() -> None:
+    world = with_clients()
+    assert world.nodes["db2"].clients.tickled == []
+
+    lose_the_primary(world)
+    world.run(0.1)
+    assert world.nodes["db2"].clients.tickled == [CLIENTS]
+
+    world.run(60)
+    assert world.nodes["db2"].clients.tickled == [CLIENTS] * len(connection_reset.AFTER_S)
+
+
+def test_nobody_is_tickled_while_his_answer_would_go_to_the_lost_node() -> None:
+    world = with_clients()
+    world.late_routes.add("db2")
+    lose_the_primary(world)
+    world.run(20)
+    assert world.nodes["db2"].clients.tickled == []
+
+    world.land_routes()
+
+    world.run_until(lambda: world.nodes["db2"].clients.tickled == [CLIENTS])
+
+
+def test_who_had_left_before_is_not_tickled() -> None:
+    world = with_clients()
+    world.nodes["db1"].clients.here.pop()
+    world.run(5)
+
+    lose_the_primary(world)
+    world.run(0.1)
+
+    assert world.nodes["db2"].clients.tickled == [CLIENTS[:1]]
+
+
+def test_an_older_primary_names_nobody_and_is_replaced_all_the_same() -> None:
+    world = with_clients()
+    world.older = ("db1",)
+    world.run(5)
+
+    lose_the_primary(world)
+    world.run(20)
+
+    assert world.acknowledges("db2")
+    assert world.nodes["db2"].clients.tickled == []
+
+
+def test_a_node_that_may_not_tickle_serves_and_says_so() -> None:
+    world = with_clients()
+    world.nodes["db2"].clients.may_send = False
+
+    lose_the_primary(world)
+    world.run(1)
+
+    assert world.acknowledges("db2")
+    assert ClientsNotTold in map(type, world.nodes["db2"].agent.problems())
+
+
+def test_only_members_are_told_who_the_clients_are() -> None:
+    primary = with_clients().nodes["db1"].agent
+
+    assert connection_reset.understood(primary.report_to_standby().clients, frozenset([VIP])) == CLIENTS
+    assert primary.report().clients == ()
+
+
+@pytest.mark.parametrize(
+    "line",
+    ["10.0.11.4 5432 10.0.11.7 40112", f"{VIP} 5432 10.0.11.7 70000", f"{VIP} x 10.0.11.7 40112", VIP, ""],
+)
+def test_nothing_is_sent_in_the_name_of_another_address_or_for_what_is_no_connection(line: str) -> None:
+    assert connection_reset.understood([line], frozenset([VIP])) == ()
+
+
+def test_a_report_names_only_so_many() -> None:
+    many = [Connection(VIP, 5432, "10.0.11.7", port) for port in range(1, 2 * connection_reset.MOST_TOLD)]
+
+    (line,) = connection_reset.told(many)
+
+    assert len(line.split()) == 3 + connection_reset.MOST_TOLD

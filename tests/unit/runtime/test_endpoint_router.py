@@ -1,0 +1,272 @@
+"""Endpoints that lead to standbys: bound before they are routed, and moved only for a reason (R1, G6)."""
+
+from __future__ import annotations
+
+import pytest
+from tests.support.requests import place
+from tests.support.safety import assert_safe, serving
+from tests.support.world import World
+
+from failover_agent.core.model import Endpoint
+from failover_agent.core.network.endpoints import CALM_S
+from failover_agent.core.timings import PROFILES
+from failover_agent.runtime.endpoint_router import HICCUP_S, ROUND_S
+
+READER = Endpoint("reader", "172.16.52.2", 5432, "reader")
+POOL = Endpoint("pool", "172.16.52.3", 9999, "pool")
+MOVED_WITHIN_S = 3.0
+
+
+def with_readers(*names: str, endpoint: Endpoint = READER) -> World:
+    world = World(*names, pulses=True, endpoints=(endpoint,))
+    assert world.bring_up() == "db1"
+    world.run(CALM_S + 5)
+    return world
+
+
+@pytest.fixture
+def world() -> World:
+    return with_readers("db1", "db2", "db3")
+
+
+def led(world: World) -> dict[str, str]:
+    """Where each table leads the readers; never to a node that has not bound the address."""
+    return {table: target.removeprefix("eni-") for table, target in world.led[READER.vip].items()}
+
+
+def carriers(world: World) -> set[str]:
+    return {name for name, node in world.nodes.items() if READER.vip in node.addresses.here}
+
+
+def test_readers_are_led_to_standbys_and_each_zone_to_its_own(world: World) -> None:
+    assert led(world)["rtb-b"] == "db2"
+    assert led(world)["rtb-a"] in ("db2", "db3")
+    assert carriers(world) == {"db2", "db3"}
+
+
+def test_a_lost_reader_is_replaced_soon_and_gets_its_zone_back_when_it_is_calm(world: World) -> None:
+    world.power_off("db2")
+
+    took = world.run_until(lambda: set(led(world).values()) == {"db3"})
+    assert took < MOVED_WITHIN_S
+
+    world.power_on("db2")
+    back = world.run_until(lambda: led(world)["rtb-b"] == "db2")
+    assert back >= CALM_S
+
+
+def test_a_standby_that_is_not_heard_for_a_moment_keeps_its_readers(world: World) -> None:
+    before = led(world)
+    world.freeze("db2")
+    world.run(1)
+    world.thaw("db2")
+    world.run(5)
+
+    assert led(world) == before
+    assert READER.vip in world.nodes["db2"].addresses.here
+
+
+def test_a_standby_that_lags_gets_no_reads_and_gets_them_back() -> None:
+    world = World("db1", "db2", "db3", pulses=True, endpoints=(READER,), lag_limit_bytes=100)
+    world.bring_up()
+    world.run_until(lambda: led(world)["rtb-b"] == "db2")
+
+    world.lagging.add("db2")
+    world.run_until(lambda: "db2" not in led(world).values(), limit_s=10)
+
+    world.lagging.clear()
+    world.run_until(lambda: led(world)["rtb-b"] == "db2")
+
+
+def test_a_primary_that_is_alone_serves_all_and_gives_the_readers_back() -> None:
+    world = with_readers("db1", "db2")
+    assert set(led(world).values()) == {"db2"}
+
+    world.power_off("db2")
+    assert world.run_until(lambda: set(led(world).values()) == {"db1"}) < MOVED_WITHIN_S
+    assert READER.vip in world.nodes["db1"].addresses.here
+
+    world.power_on("db2")
+    world.run_until(lambda: set(led(world).values()) == {"db2"})
+    world.run(5)
+    assert carriers(world) == {"db2"}
+
+
+def test_who_is_promoted_serves_its_readers_until_a_standby_does(world: World) -> None:
+    world.power_off("db1")
+    world.run_until(lambda: serving(world) == ["db2"])
+    assert led(world)["rtb-b"] == "db2"
+
+    world.run_until(lambda: set(led(world).values()) == {"db3"})
+    world.run(5)
+
+    assert carriers(world) == {"db3"}
+    assert_safe(world)
+
+
+def test_a_primary_that_hands_over_drops_the_readers_address_with_its_own() -> None:
+    world = with_readers("db1", "db2")
+    world.power_off("db2")
+    world.run_until(lambda: set(led(world).values()) == {"db1"})
+    world.power_on("db2")
+    world.run_until(lambda: world.postgres("db2").streaming)
+
+    place(world.nodes["db1"].agent, "switchover", to="db2")
+    world.nodes["db1"].agent.wake()
+    world.run_until(lambda: serving(world) == ["db2"])
+    assert_safe(world)
+
+    world.run_until(lambda: set(led(world).values()) == {"db1"} and world.reads("db1"))
+    world.run_until(lambda: carriers(world) == {"db1"})
+
+
+def test_a_primary_that_hands_over_keeps_the_clients_of_its_pooler() -> None:
+    """The pooler goes on, and leads them to the new primary."""
+    world, kept = with_readers("db1", "db2", endpoint=POOL), set()
+    assert world.led[POOL.vip]["rtb-a"] == "eni-db1"
+
+    def handed_over() -> bool:
+        kept.add(POOL.vip in world.nodes["db1"].addresses.here)
+        return serving(world) == ["db2"]
+
+    place(world.nodes["db1"].agent, "switchover", to="db2")
+    world.nodes["db1"].agent.wake()
+    world.run_until(handed_over)
+    world.run(5)
+
+    assert kept == {True}
+    assert world.led[POOL.vip]["rtb-a"] == "eni-db1"
+    assert_safe(world)
+
+
+def test_only_the_named_nodes_serve_in_their_order_whatever_the_zone() -> None:
+    world = with_readers(
+        "db1", "db2", "db3", endpoint=Endpoint("reader", READER.vip, 5432, "reader", ("db3",))
+    )
+    assert set(led(world).values()) == {"db3"}
+    assert carriers(world) == {"db3"}
+
+    world.power_off("db3")
+    world.run_until(lambda: set(led(world).values()) == {"db1"})
+
+
+def test_a_table_that_a_stranger_moved_is_moved_back_and_the_address_stays(world: World) -> None:
+    before = led(world)
+    world.led[READER.vip]["rtb-b"] = "eni-stranger"
+
+    world.run_until(lambda: led(world) == before)
+
+    assert READER.vip in world.nodes["db2"].addresses.here
+
+
+def moves(world: World) -> list[tuple[object, object]]:
+    """Which table was led to whom by an agent, one after the other."""
+    return [(told["table"], told["to"]) for _, told in world.said("endpoint-led")]
+
+
+def address_events(world: World) -> list[str]:
+    return [name for event in ("address-bound", "address-unbound") for name, _ in world.said(event)]
+
+
+@pytest.mark.parametrize("name", ["db1", "db2"])
+def test_a_restarted_agent_moves_no_reader_and_takes_no_address_away(world: World, name: str) -> None:
+    before = led(world), moves(world), address_events(world)
+    world.stop_agent(name)
+    world.run(3 if name == "db2" else 1)
+    world.start_agent(name)
+    world.run(CALM_S)
+
+    assert (led(world), moves(world), address_events(world)) == before
+
+
+def test_a_standby_whose_agent_does_not_come_back_loses_its_readers_when_its_gate_shuts(world: World) -> None:
+    world.stop_agent("db2")
+    shuts_after = world.run_until(lambda: not world.reads("db2"))
+
+    assert world.run_until(lambda: set(led(world).values()) == {"db3"}) < 1
+    assert shuts_after > MOVED_WITHIN_S
+
+
+def test_a_holder_whose_agent_begins_while_a_standby_is_silent_waits_for_its_word(world: World) -> None:
+    """It knows no interface but its own yet: one that it does not know is not a stranger's."""
+    before = led(world)
+    world.stop_agent("db1")
+    world.cut_links |= {frozenset(("db1", "db2")), frozenset(("db1", "db3"))}
+    world.start_agent("db1")
+    world.run(1)
+    world.cut_links.clear()
+    world.run(CALM_S)
+
+    assert led(world) == before
+
+
+def test_two_primaries_lost_in_a_row_leave_the_readers_with_the_last_node(world: World) -> None:
+    world.power_off("db1")
+    world.run_until(lambda: serving(world) == ["db2"])
+    world.power_on("db1")
+    world.run_until(lambda: world.is_whole())
+    world.power_off("db2")
+    world.run_until(lambda: len(serving(world)) == 1)
+    now_primary = serving(world)[0]
+    standby = "db1" if now_primary == "db3" else "db3"
+
+    world.run_until(lambda: set(led(world).values()) == {standby})
+    world.run(5)
+    assert carriers(world) == {standby}
+    assert_safe(world)
+
+
+def test_a_replaced_machine_gets_its_readers_through_its_new_interface(world: World) -> None:
+    world.power_off("db2")
+    world.interfaces = {"db2": "eni-db2-new"}
+    world.power_on("db2")
+
+    world.run_until(lambda: led(world)["rtb-b"] == "db2-new")
+
+
+def test_a_slow_api_delays_a_move_and_does_not_prevent_it() -> None:
+    """A look that takes longer than the pause between two is no sleep, which would excuse every silence."""
+    world = World("db1", "db2", "db3", endpoints=(READER,), timings=PROFILES["patient"])
+    world.bring_up()
+    world.run_until(lambda: led(world)["rtb-b"] == "db2")
+    world.slow_ec2_s = ROUND_S + HICCUP_S + 0.1
+    world.power_off("db2")
+
+    world.run_until(lambda: set(led(world).values()) == {"db3"}, limit_s=25)
+
+
+def test_an_endpoint_whose_routes_are_read_late_holds_up_no_other() -> None:
+    """They are first seen right after the other's were moved, when nobody was chosen for them yet."""
+    late = Endpoint("analytics", "172.16.52.4", 5432, "reader", ("db3",))
+    world = World("db1", "db2", "db3", pulses=True, endpoints=(READER, late))
+    world.unread = {late.vip}
+
+    world.run_until(lambda: set(world.led[late.vip].values()) == {"eni-db3"})
+
+
+def test_an_agent_of_a42a8e5_as_standby_gets_no_readers_and_as_holder_moves_none() -> None:
+    world = World("db1", "db2", "db3", pulses=True, endpoints=(READER,))
+    world.older = {"db2"}
+    world.bring_up()
+    world.run(CALM_S + 5)
+    assert set(led(world).values()) == {"db3"}
+
+    world.older = {"db1"}  # what it does not tell, the others do not hear
+    world.nodes["db1"].agent.carriers.endpoints = ()
+    before = led(world)
+    world.run(CALM_S + 5)
+    assert led(world) == before
+    assert "db3" in carriers(world)
+
+
+def test_every_node_tells_where_each_zone_is_led_and_why(world: World) -> None:
+    for node in world.nodes.values():
+        told = node.agent.cluster()["endpoints"]
+        assert isinstance(told, list)
+        writer, reader = told
+        assert writer["target"] == "db1"
+        assert writer["leads_to"] == "primary"
+        assert reader["leads_to"] == "reader"
+        assert reader["tables"] == led(world)
+        assert {zone["az"]: zone["node"] for zone in reader["zones"]}["az-2"] == "db2"
+        assert all(zone["because"] for zone in reader["zones"])

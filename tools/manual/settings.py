@@ -1,0 +1,151 @@
+"""docs/reference/settings.md, and the same texts as data for `failoverctl explain`.
+
+From what each role says of its variables (meta/argument_specs.yml) and their defaults, and from the profiles.
+A variable whose default follows from another one is no setting: that other one is.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import asdict, dataclass
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from failover_agent.config import LivenessPart, TimingsPart
+from failover_agent.core.monitoring.liveness import LIMITS
+from failover_agent.core.timings import PROFILES
+from manual.table import table
+
+ROOT = Path(__file__).parents[2]
+ROLES = ROOT / "roles"
+FIRST = ("primacy", "failover_agent", "postgresql")  # the others follow by name
+AGENTS = "Restarts the agents one by one; PostgreSQL goes on."
+NOTHING = "Restarts nothing."
+ONE_PLAYBOOK = ("remove", "teardown")
+
+PAGE = """\
+# Settings
+
+They stand in `inventory/NAME/group_vars/all/`, and those of a single node in
+`inventory/NAME/host_vars/NODE.yml`. Run `site.yml` after a change. On a node, `failoverctl explain NAME`
+prints the same text.
+
+"""
+
+PROFILES_HEAD = """\
+## Profiles
+
+`primacy_profile` chooses a column. `failover_agent_timings` replaces single timings, for example
+`failover_agent_timings: {poll_s: 0.5}`, and `failover_agent_liveness` the last two. Values that do not fit
+together are refused, with the sum.
+
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Setting:
+    name: str
+    default: str  # empty: it must be set
+    meaning: str
+    change: str
+
+
+def page() -> str:
+    heads = ("name", "default", "meaning", "after a change")
+    parts = [PAGE]
+    for title, settings in sections().items():
+        rows = ((f"`{s.name}`", s.default or "must be set", s.meaning, s.change) for s in settings)
+        parts.append(f"## {title}\n\n{table(heads, rows)}\n")
+    limits = ((f"`{name}`", meaning, *values) for name, meaning, values in _limits())
+    return "".join((*parts, PROFILES_HEAD, table(("name", "meaning", *PROFILES), limits)))
+
+
+def data() -> list[dict[str, str]]:
+    """What the package takes along to the nodes."""
+    found = [asdict(setting) for settings in sections().values() for setting in settings]
+    for name, meaning, values in _limits():
+        default = ", ".join(
+            f"{value} with `{profile}`" for profile, value in zip(PROFILES, values, strict=True)
+        )
+        found.append(asdict(Setting(name, default, meaning, AGENTS)))
+    return found
+
+
+@cache
+def sections() -> dict[str, list[Setting]]:
+    """What each role has for people to set, by what the role is for."""
+    roles = sorted(path.parent.parent.name for path in ROLES.glob("*/defaults/main.yml"))
+    found = {}
+    for role in (*FIRST, *(name for name in roles if name not in FIRST)):
+        specs = yaml.safe_load((ROLES / role / "meta/argument_specs.yml").read_text())["argument_specs"]
+        if settings := list(_of_role(role, specs)):
+            found[str(next(iter(specs.values()))["short_description"])] = settings
+    return found
+
+
+def _of_role(role: str, specs: Mapping[str, Any]) -> Iterator[Setting]:
+    options = {name: option for entry in specs.values() for name, option in entry["options"].items()}
+    # Those of `primacy` say how they follow from others; its argument specs say it in words.
+    defaults = {} if role == "primacy" else yaml.safe_load((ROLES / role / "defaults/main.yml").read_text())
+    for name, option in options.items():
+        default = option.get("default") if role == "primacy" else _default(name, defaults)
+        if role == "primacy" and default is None:
+            default = _default_where_it_is_read(name)
+        if default is None:
+            continue
+        told = option["description"]
+        meaning, *change = told if isinstance(told, list) else [told]
+        yield Setting(name, default, meaning, change[0] if change else _change(role, name))
+
+
+def _change(role: str, name: str) -> str:
+    """Where the role does not say it: what its reader does."""
+    if role in ONE_PLAYBOOK:
+        return f"Read by `{role}.yml` alone."
+    return AGENTS if role == "failover_agent" or _is_read_by("failover_agent", name) else NOTHING
+
+
+def _default(name: str, defaults: Mapping[str, Any]) -> str | None:
+    """None where it follows from the inventory."""
+    value = defaults.get(name)
+    if isinstance(value, str):
+        value = re.sub(r"{{ (\w+) }}", lambda found: str(defaults.get(found[1], found[0])), value)
+        value = re.sub(r"{{ (\w+) }}", lambda found: str(defaults.get(found[1], found[0])), value)
+        return None if "{{" in value else _shown(value)
+    return _shown(value)
+
+
+def _default_where_it_is_read(name: str) -> str:
+    """As in `{{ primacy_profile | default('balanced') }}`; empty where no role has one.
+
+    `preflight` only judges what others read, and puts up with what is missing.
+    """
+    for path in sorted(set(ROLES.glob("*/defaults/main.yml")) - {ROLES / "preflight/defaults/main.yml"}):
+        if found := re.search(rf"\b{name} \| default\(('[^']*'|[^,()']+)\)", path.read_text()):
+            return _shown(yaml.safe_load(found[1]))
+    return ""
+
+
+def _is_read_by(role: str, name: str) -> bool:
+    return re.search(rf"\b{name}\b", (ROLES / role / "defaults/main.yml").read_text()) is not None
+
+
+def _shown(value: object) -> str:
+    if value in ("", None):
+        return "empty"
+    if not isinstance(value, str):
+        text = yaml.safe_dump(value, default_flow_style=True, width=1000).removesuffix("\n...\n").strip()
+        value = re.sub("'?{{ (.*?) }}'?", r"\1", text)  # what follows from another setting, by its name
+    return f"`{value}`"
+
+
+def _limits() -> Iterator[tuple[str, str, list[str]]]:
+    """Name, meaning, and the value of each profile."""
+    for part, profiles in ((TimingsPart, PROFILES), (LivenessPart, LIMITS)):
+        for name, field in part.model_fields.items():
+            if field.description:
+                yield name, field.description, [f"{getattr(profiles[p], name):g}" for p in PROFILES]

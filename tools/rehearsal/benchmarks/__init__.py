@@ -1,0 +1,1 @@
+"""The benchmarks of `./run measure`, and the tables they write."""

@@ -1,0 +1,142 @@
+"""`./run measure --backups`: how long a database of 2 GB takes to be backed up, and to come back each way."""
+
+from __future__ import annotations
+
+import json
+import math
+import time
+from collections.abc import Callable, Iterator
+from functools import partial
+
+from rehearsal.benchmarks.copies import RESTORE_S, Copy, said
+from rehearsal.benchmarks.series import Reading, pair
+from rehearsal.clients import load
+from rehearsal.cluster import CHANGE_S, Cluster
+from rehearsal.errors import RehearsalError
+from rehearsal.scenarios.faults import POSTGRES_UNIT
+from rehearsal.waiting import wait_for, wait_until
+
+LATE = "db3"
+SETTINGS = {
+    "primacy_backup": True,
+    "failover_agent_copies_from": "backup",
+    "postgresql_replay_delay_min": f"{{{{ 30 if inventory_hostname == '{LATE}' else 0 }}}}",
+}
+SCALE = 130  # of pgbench: 2 GB
+UNIT = "failover-backup.service"
+# 250 MB of WAL, which leave the database as large as it was.
+WAL = """
+create table passing as select repeat(md5(n::text), 32) from generate_series(1, 225000) n;
+drop table passing
+"""
+PAIRS = 3  # in each run: two counts differ by a tenth by themselves
+COUNT_S = 20
+MARK = "select what from mark"
+
+
+def fill(cluster: Cluster) -> None:
+    """Before backups and the delay are switched on."""
+    load.prepare(cluster, SCALE, CHANGE_S)
+    cluster.change("create table if not exists mark as select 'kept' as what")
+    if cluster.primary() == LATE:
+        cluster.switch_over(cluster.heir())
+
+
+def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
+    """A full backup is due at first, and after each way back. It begins when it is to be measured."""
+    _on_all(cluster, "stop", "failover-backup.timer", UNIT)
+    for _ in range(runs):
+        yield _timed("full backup", partial(_back_up, cluster))
+        moment = _make_a_mistake(cluster)
+        yield from _on_an_empty_node(cluster, moment)
+        yield _go_back(cluster, nodes, "way back by the late standby", moment)
+        cluster.switch_over(cluster.heir())
+        cluster.wait_until_whole(nodes)
+        for _ in range(PAIRS):
+            yield from _beside_clients(cluster)
+        _back_up(cluster)
+        yield _go_back(cluster, nodes, "way back in place", _make_a_mistake(cluster), "--from-backup")
+    _on_all(cluster, "start", "failover-backup.timer")
+
+
+def _back_up(cluster: Cluster) -> None:
+    primary, since = cluster.primary(), time.time()
+    cluster.lab.execute(primary, "systemctl", "start", UNIT, timeout_s=RESTORE_S)
+    _expect("a full backup", "event=backup-made kind=full" in cluster.journal(primary, since, UNIT))
+
+
+def _beside_clients(cluster: Cluster) -> Iterator[Reading]:
+    """Each count begins right after a checkpoint, as a backup does: pages go into the WAL whole then."""
+    primary = cluster.primary()
+    load.per_second(cluster, load.WARM_S)
+    cluster.change("checkpoint")
+    alone = load.per_second(cluster, COUNT_S)
+    cluster.lab.execute(primary, "systemctl", "start", "--no-block", UNIT)
+
+    def copies() -> bool:
+        return bool(cluster.lab.execute(primary, "pgrep", "-f", "backup:local", check=False))
+
+    wait_for("a backup that copies files", copies, RESTORE_S)
+    beside = load.per_second(cluster, COUNT_S)
+    _expect("a backup that outlasts the clients", copies())
+    cluster.lab.execute(primary, "systemctl", "stop", UNIT)  # so it stays due
+    yield from pair("a backup", alone, beside)
+
+
+def _make_a_mistake(cluster: Cluster) -> float:
+    """After much WAL. The second before it; the archive has all."""
+    cluster.change("update mark set what = 'kept'")
+    cluster.change(WAL)
+    moment = math.ceil(time.time())
+    wait_until(moment + 0.1)
+    cluster.change("update mark set what = 'a mistake'")
+    cluster.as_superuser(cluster.primary(), "pgbackrest", "--stanza=primacy", "check", timeout_s=RESTORE_S)
+    return moment
+
+
+def _on_an_empty_node(cluster: Cluster, moment: float) -> Iterator[Reading]:
+    lab, node = cluster.lab, cluster.heir()
+    data_dir = cluster.ask(node, "show data_directory")
+    lab.execute(node, "systemctl", "stop", "failover-agent", POSTGRES_UNIT, timeout_s=RESTORE_S)
+    lab.execute(node, "rm", "-r", data_dir, timeout_s=RESTORE_S)
+
+    copy = Copy(cluster, node, moment)
+    yield _timed("restore to a second", copy.restore)
+    _expect("the row of that second", copy.read_and_remove("postgres", MARK) == ["kept"])
+
+    began = time.time()
+    lab.execute(node, "systemctl", "start", "failover-agent", timeout_s=RESTORE_S)
+    yield Reading("new standby from the backup, s", cluster.wait_until_streaming(node, began, RESTORE_S))
+    _expect("a copy of the backup", "event=copy source=2" in cluster.journal(node, began))  # its date
+
+
+def _go_back(cluster: Cluster, nodes: int, what: str, moment: float, *words: str) -> Reading:
+    """From the command's start until clients are served again."""
+    primary = cluster.wait_until_whole(nodes)["holder"]
+    command = ("failoverctl", "restore", "--to", said(moment), "--yes", "--json", *words)
+    began = time.time()
+    told = json.loads(cluster.lab.execute(primary, *command, timeout_s=RESTORE_S))
+    took_s = time.time() - began
+    cluster.lab.execute(cluster.primary(), "systemctl", "stop", UNIT)
+    _expect(f"a {what}", (told.get("by") == LATE) != bool(words))
+    _expect("the row of that second", cluster.ask(cluster.primary(), MARK) == "kept")
+    cluster.wait_until_whole(nodes, RESTORE_S)
+    return Reading(f"{what}, s", took_s)
+
+
+def _timed(what: str, work: Callable[[], None]) -> Reading:
+    began = time.monotonic()
+    work()
+    return Reading(f"{what}, s", time.monotonic() - began)
+
+
+def _on_all(cluster: Cluster, *words: str) -> None:
+    for node in cluster.nodes():
+        cluster.lab.execute(node, "systemctl", *words)
+
+
+def _expect(what: str, is_so: bool) -> None:
+    if not is_so:
+        raise RehearsalError(
+            f"cannot measure: {what} is missing", hint="With --keep the cluster stays for a look."
+        )

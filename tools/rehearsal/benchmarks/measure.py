@@ -1,0 +1,210 @@
+"""`./run measure`: the same faults many times over, medians and ranges instead of one lucky run."""
+
+from __future__ import annotations
+
+import json
+import sys
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from rich.console import Console
+from rich.table import Table
+
+from rehearsal.benchmarks import backups, cost, figures, overhead, page, rewinds, series
+from rehearsal.benchmarks.figures import Measured
+from rehearsal.benchmarks.series import Reading
+from rehearsal.clients import load
+from rehearsal.clients.recorder import Recorder
+from rehearsal.cluster import ORDER_S, Cluster, ClusterSpec
+from rehearsal.demos.demo import KEPT, build, refuse_if_running
+from rehearsal.demos.progress import Story
+from rehearsal.demos.scenario import read_versions
+from rehearsal.lab import Lab
+from rehearsal.scenarios.disturbances import DISTURBANCES, DisturbanceResult, disturb
+from rehearsal.scenarios.faults import (
+    agent_stopped,
+    cut_off,
+    disk_full,
+    host_paused,
+    postmaster_killed,
+    slow_fence,
+    storage_hung,
+)
+from rehearsal.scenarios.sealing import replay_blocked
+from rehearsal.scenarios.steps import StepResult, TestRun, power_loss, switchover
+from rehearsal.waiting import wait_until
+
+LAB = "measure"
+STILL_S = 60.0
+LONG_RUNS_MAX = 1  # of the faults that take a minute each, where nobody asked for more
+
+Perform = Callable[[TestRun], StepResult]
+
+STEPS: dict[str, Perform] = {
+    "power_loss": power_loss,
+    "postmaster_killed": postmaster_killed,
+    "cut_off": cut_off,
+    "switchover": lambda run: switchover(run, to=run.cluster.heir()),
+    "agent_stopped": agent_stopped,
+    "host_paused": host_paused,
+    "storage_hung": storage_hung,
+    "disk_full": disk_full,
+    "replay_blocked": replay_blocked,
+    "slow_fence": slow_fence,
+}
+LONG = ("agent_stopped", "host_paused")
+DEFAULT = tuple(STEPS)[:6]
+KINDS = (*STEPS, *DISTURBANCES)
+SERIES = {"cost": overhead.measure, "rewinds": rewinds.measure, "backups": backups.measure}
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """What `./run measure` was asked for."""
+
+    runs: int = 5
+    nodes: int = 2
+    profiles: tuple[str, ...] = ("fast", "balanced")
+    lab: str = LAB
+    mode: str = ""  # empty: the playbooks' default for so many nodes
+    only: tuple[str, ...] = ()  # of KINDS; empty: DEFAULT
+    still_s: float = STILL_S
+    keep: bool = False  # begin with a cluster that stands, and leave it
+    cost: bool = False  # what the cluster costs while nobody disturbs it, too
+    pooler: str = ""  # beside the client at the writer's address, another comes through this one
+    stack: str = "pgpool"
+    rewinds: bool = False
+    backups: bool = False
+    timings: tuple[tuple[str, float], ...] = ()  # laid over each profile's
+
+    @property
+    def series(self) -> tuple[str, ...]:
+        """Those of SERIES that were asked for."""
+        wanted = {"cost": self.cost, "rewinds": self.rewinds, "backups": self.backups}
+        return tuple(name for name in SERIES if wanted[name])
+
+    def command(self) -> str:
+        words = [f"./run measure --runs {self.runs} --nodes {self.nodes}"]
+        words += [f"--stack {self.stack}"] if self.stack != "pgpool" else []
+        words += [f"--mode {self.mode}"] if self.mode else []
+        words += [f"--profile {profile}" for profile in self.profiles]
+        words += [f"--still {self.still_s:g}"] if self.still_s != STILL_S else []
+        words += ["--calm"] if self.only == tuple(DISTURBANCES) else [f"--only {name}" for name in self.only]
+        words += [f"--pooler {self.pooler}"] if self.pooler else []
+        words += [f"--{name}" for name in self.series]
+        return " ".join([*words, "--page docs/reference/benchmarks.md"])
+
+    def runs_of(self, name: str) -> int:
+        return self.runs if self.only or name not in LONG else min(self.runs, LONG_RUNS_MAX)
+
+
+def measure(asked: Request, json_file: Path | None, page_file: Path | None) -> bool:
+    """Bring one cluster to each profile in turn, repeat every step; True when no run was unsafe."""
+    lab = Lab(asked.lab)
+    if not asked.keep:
+        refuse_if_running(lab)
+    try:
+        lab.up(sys.stderr)
+        measured = [_measure(Cluster(lab), asked, profile) for profile in asked.profiles]
+    finally:
+        if not asked.keep:
+            lab.down()
+    for one in measured:
+        show(Console(), one)
+    ok = all(one.good for one in measured)
+    if json_file is not None:
+        report = {"asked": asdict(asked), "measured": [asdict(one) for one in measured], "ok": ok}
+        json_file.write_text(json.dumps(report, indent=2) + "\n")
+    if page_file is not None:
+        before = page_file.read_text() if page_file.exists() else ""
+        part = figures.as_part(measured, asked.command(), asked.nodes)
+        page_file.write_text(page.put(before, figures.title(measured, asked.nodes), part))
+    return ok
+
+
+def _measure(cluster: Cluster, asked: Request, profile: str) -> Measured:
+    story = Story(Console(stderr=True))
+    busy = set(asked.only) & set(DISTURBANCES)
+    connections = load.CONNECTIONS if busy else 0
+    spec = ClusterSpec(
+        asked.nodes,
+        asked.stack,
+        asked.mode,
+        profile,
+        max_connections=connections,
+        pooler=asked.pooler,
+        timings=dict(asked.timings),
+    )
+    build(cluster, spec, story)  # of a cluster that stands, only what differs
+    spent = cost.measure(cluster, spec.nodes) if asked.cost else None
+    done = list(repeat(cluster, spec, asked, story)) if asked.only or not asked.series else []
+    readings = {name: tuple(read(cluster, spec, name, asked.runs, story)) for name in asked.series}
+    return Measured(
+        profile,
+        tuple(one for one in done if isinstance(one, StepResult)),
+        read_versions(cluster.lab),
+        cluster.mode(),
+        tuple(one for one in done if isinstance(one, DisturbanceResult)),
+        spent,
+        asked.stack,
+        readings,
+    )
+
+
+def read(cluster: Cluster, spec: ClusterSpec, name: str, runs: int, story: Story) -> Iterator[Reading]:
+    """One of SERIES."""
+    if name == "backups":
+        story.say("filling the database, then switching backups on")
+        backups.fill(cluster)
+        log = KEPT / f"{cluster.lab.name}-backup.log"
+        cluster.play("backup.yml", spec, lambda _: None, log, "-e", json.dumps(backups.SETTINGS))
+    for reading in SERIES[name](cluster, spec.nodes, runs):
+        story.say(f"{reading.what}: {reading.value:.1f}")
+        yield reading
+
+
+def repeat(
+    cluster: Cluster, spec: ClusterSpec, asked: Request, story: Story
+) -> Iterator[StepResult | DisturbanceResult]:
+    """Every step and disturbance that was asked for, as often as it was; the cluster whole before each."""
+    with Recorder(cluster.lab, cluster.app, cluster.nodes(), bool(asked.pooler)) as recorder:
+        run = TestRun(cluster, recorder, spec.nodes, story.say, spec.profile, cluster.mode(), asked.still_s)
+        for name in asked.only or DEFAULT:
+            for number in range(asked.runs_of(name)):
+                primary = cluster.wait_until_whole(spec.nodes)["holder"]
+                if spec.stack == "pacemaker":  # it still starts things on a node that has just come back
+                    cluster.lab.execute(primary, "crm_resource", "--wait", timeout_s=ORDER_S)
+                # One fault at a time: who has just come back votes for nobody for one ttl (P1), and a second
+                # fault within that time would be answered as late as that.
+                wait_until(time.time() + run.ttl_s)
+                done = STEPS[name](run) if name in STEPS else disturb(run, name)
+                story.say(f"{number + 1}. {told(done)}")
+                yield done
+
+
+def told(done: StepResult | DisturbanceResult) -> str:
+    if isinstance(done, StepResult):
+        unsafe = f"lost {done.lost}, double {done.double}, late {done.late}"
+        pooled = f", {done.pooled_outage_s:.2f} s through the pooler" if done.pooled_outage_s else ""
+        return f"{done.name}: outage {done.outage_s:.2f} s{pooled}, {unsafe}, phases {done.phases}"
+    gaps = f"longest gap {done.longest_gap_s:.2f} s, the agent's {done.agents_gap_s:.2f} s"
+    return f"{done.name}: {done.failovers} failovers, {gaps}, a control's {done.controls_gap_s:.2f} s"
+
+
+def show(console: Console, measured: Measured) -> None:
+    titled = f"profile {measured.profile}, mode {measured.mode}"
+    for head, rows in (
+        (figures.head(measured.steps), figures.rows(measured.steps)),
+        (figures.DISTURBANCE_HEAD, figures.disturbance_rows(measured.calm)),
+        (cost.HEAD, cost.rows(measured.cost) if measured.cost else []),
+        (series.HEAD, figures.reading_rows(measured)),
+    ):
+        if rows:
+            table = Table(*head, title=titled)
+            for row in rows:
+                table.add_row(*row)
+            console.print(table)
+    for sentence in cost.sentences(measured.cost) if measured.cost else ():
+        console.print(sentence, highlight=False)

@@ -1,0 +1,279 @@
+"""The commands behind `./run`: demo, cluster, ctl, clean, measure."""
+
+from __future__ import annotations
+
+import os
+import sys
+from dataclasses import fields
+from pathlib import Path
+
+import click
+
+from ec2_lab.image.recipe import DEBIAN_OF
+from failover_agent.core.model import Timings
+from rehearsal.errors import NoCluster, RehearsalError
+from rehearsal.lab import Lab
+
+HELP = {"help_option_names": ["-h", "--help"]}
+CLUSTER_LAB = os.environ.get("EC2_LAB", "primacy")
+
+
+class Group(click.Group):
+    """Prints foreseen errors as message and hint instead of a traceback."""
+
+    def invoke(self, ctx: click.Context) -> object:
+        try:
+            return super().invoke(ctx)
+        except RehearsalError as error:
+            click.echo(f"run: {error}", err=True)
+            sys.exit(1)
+
+
+in_mode = click.option(
+    "--mode",
+    type=click.Choice(["async", "quorum", "strict"]),
+    default=None,
+    help="What a commit waits for. Unsaid: quorum from three nodes on, async below.",
+)
+
+
+def in_a_folder(_: click.Context, __: click.Parameter, file: Path | None) -> Path | None:
+    """Refuse at once what could not be written minutes later."""
+    if file is not None and not file.absolute().parent.is_dir():
+        raise click.BadParameter(f"there is no folder {file.absolute().parent}")
+    return file
+
+
+def as_timings(_: click.Context, __: click.Parameter, said: tuple[str, ...]) -> tuple[tuple[str, float], ...]:
+    """Whether the values fit together, the playbook says."""
+    known = [field.name for field in fields(Timings)]
+    pairs = [(name.strip(), value) for name, _, value in (one.partition("=") for one in said)]
+    if unknown := [name for name, _ in pairs if name not in known]:
+        raise click.BadParameter(f"no {', '.join(unknown)}; there are {', '.join(known)}")
+    try:
+        return tuple((name, float(value)) for name, value in pairs)
+    except ValueError as error:
+        raise click.BadParameter("write seconds as a number, such as beat_s=0.4") from error
+
+
+to_json_file = click.option(
+    "--json",
+    "json_file",
+    type=click.Path(path_type=Path, dir_okay=False, writable=True),
+    callback=in_a_folder,
+    help="Write all figures to this file, for programs.",
+)
+by_stack = click.option(
+    "--stack",
+    type=click.Choice(["agents", "pgpool", "pacemaker"]),
+    default="pgpool",
+    show_default=True,
+    help="Who decides: the agents, alone or with pgpool before them, or Pacemaker.",
+)
+with_every_task = click.option("--verbose", is_flag=True, help="Name every task of the playbook, too.")
+
+
+@click.group(cls=Group, context_settings=HELP)
+def main() -> None:
+    """Rehearsals on clusters in the lab."""
+
+
+@main.command()
+@to_json_file
+@click.option(
+    "--svg",
+    "svg_file",
+    type=click.Path(path_type=Path, dir_okay=False, writable=True),
+    callback=in_a_folder,
+    help="Write the plot to this file. Unsaid: beside the file of --json, else to a place that is named.",
+)
+@with_every_task
+def demo(json_file: Path | None, svg_file: Path | None, verbose: bool) -> None:
+    """Build three nodes, cut the primary's power, bring it back, switch over, remove."""
+    from rehearsal.demos.demo import demo as perform_demo
+
+    sys.exit(0 if perform_demo(json_file, svg_file, verbose) else 1)
+
+
+@main.command()
+@click.option(
+    "--nodes", type=click.IntRange(1, 16), default=2, show_default=True, help="How many database nodes."
+)
+@by_stack
+@in_mode
+@click.option(
+    "--profile",
+    type=click.Choice(["fast", "balanced", "patient"]),
+    default="balanced",
+    show_default=True,
+    help="How soon a silent primary counts as lost.",
+)
+@click.option(
+    "--postgres",
+    type=click.Choice([str(version) for version in sorted(DEBIAN_OF)]),
+    help="PostgreSQL's major version; hosts run the Debian that has it. Unsaid: the playbooks' default.",
+)
+@click.option("--fresh", is_flag=True, help="Build from nothing, and neither use nor save a frozen copy.")
+@with_every_task
+def cluster(
+    nodes: int, stack: str, mode: str | None, profile: str, postgres: str | None, fresh: bool, verbose: bool
+) -> None:
+    """Start a cluster with an application host and leave it running; a frozen copy, if one fits."""
+    from rehearsal.cluster import Cluster, ClusterSpec
+    from rehearsal.demos.demo import provide
+
+    spec = ClusterSpec(nodes, stack, mode or "", profile, postgres=int(postgres or 0))
+    provide(Cluster(Lab(CLUSTER_LAB)), spec, fresh, verbose)
+    click.echo(
+        "./run ctl status                          the cluster as its agents see it\n"
+        "./run lab exec app1 -- psql service=writer\n"
+        "./run lab fault crash db1                 cut a host's power; fault start db1 gives it back\n"
+        "./run ctl switchover --yes                hand the primary over\n"
+        "./run clean                               remove it all"
+    )
+
+
+@main.command(context_settings={"ignore_unknown_options": True, "help_option_names": []})
+@click.argument("words", nargs=-1, type=click.UNPROCESSED)
+def ctl(words: tuple[str, ...]) -> None:
+    """Run failoverctl on a node of the running cluster."""
+    lab = Lab(CLUSTER_LAB)
+    if not lab.is_up():
+        raise NoCluster(f"no cluster is running in the lab {lab.name}", hint="./run cluster builds one.")
+    nodes = lab.running("db")
+    if not nodes:
+        raise NoCluster(
+            "no database node is powered on", hint="./run lab hosts lists them, fault start HOST."
+        )
+    command = lab.command("exec", nodes[0], "--", "failoverctl", *words)
+    os.execv(command[0], command)  # noqa: S606  # our own program, by path, without a shell
+
+
+@main.command(context_settings={"ignore_unknown_options": True, "help_option_names": []})
+@click.argument("playbook")
+@click.argument("words", nargs=-1, type=click.UNPROCESSED)
+def play(playbook: str, words: tuple[str, ...]) -> None:
+    """Run one of our playbooks on the running cluster, with ansible-playbook's own options."""
+    from rehearsal.cluster import ROOT
+
+    lab = Lab(CLUSTER_LAB)
+    if not lab.is_up():
+        raise NoCluster(f"no cluster is running in the lab {lab.name}", hint="./run cluster builds one.")
+    os.chdir(ROOT)
+    command = ["ansible-playbook", f"playbooks/{playbook}", "-i", "inventory/lab", *words]
+    os.execvpe(command[0], command, lab.environment())  # noqa: S606  # our own venv's program, without a shell
+
+
+@main.command()
+def clean() -> None:
+    """Remove the running cluster. Never asks."""
+    Lab(CLUSTER_LAB).down()
+
+
+@main.command()
+@click.option(
+    "--runs",
+    type=click.IntRange(1, 100),
+    default=5,
+    show_default=True,
+    help="How often each step is repeated.",
+)
+@click.option(
+    "--nodes", type=click.IntRange(2, 16), default=2, show_default=True, help="How many database nodes."
+)
+@click.option(
+    "--profile",
+    "profiles",
+    type=click.Choice(["fast", "balanced", "patient"]),
+    multiple=True,
+    default=("fast", "balanced"),
+    show_default=True,
+    help="May be repeated; one cluster is brought to each in turn.",
+)
+@by_stack
+@in_mode
+@click.option("--only", multiple=True, metavar="NAME", help="A step or disturbance; may be repeated.")
+@click.option("--calm", is_flag=True, help="All that must not move a primary, instead of the faults.")
+@click.option(
+    "--pooler",
+    type=click.Choice(["pgpool", "pgbouncer"]),
+    help="Show beside each outage that of a client who writes through this pooler.",
+)
+@click.option("--cost", is_flag=True, help="What agents cost nodes, clients and bill while all is well.")
+@click.option(
+    "--rewinds", is_flag=True, help="How soon an old primary is back, with 5, 1 and 0.1 GB of data."
+)
+@click.option("--backups", is_flag=True, help="A backup of 2 GB, and each way to bring it back.")
+@click.option(
+    "--still",
+    type=click.FloatRange(0, min_open=True),
+    default=60.0,
+    show_default=True,
+    help="Seconds that an agent or host stands still.",
+)
+@click.option(
+    "--timing",
+    "timings",
+    multiple=True,
+    metavar="NAME=SECONDS",
+    callback=as_timings,
+    help="One of failover_agent_timings, laid over the profile's; may be repeated.",
+)
+@click.option("--keep", is_flag=True, help="Begin with the cluster that stands, if any, and leave it.")
+@to_json_file
+@click.option("--page", type=click.Path(path_type=Path, dir_okay=False), help="Write its part of this page.")
+def measure(
+    runs: int,
+    nodes: int,
+    profiles: tuple[str, ...],
+    stack: str,
+    mode: str | None,
+    only: tuple[str, ...],
+    calm: bool,
+    pooler: str | None,
+    cost: bool,
+    rewinds: bool,
+    backups: bool,
+    still: float,
+    timings: tuple[tuple[str, float], ...],
+    keep: bool,
+    json_file: Path | None,
+    page: Path | None,
+) -> None:
+    """Repeat the faults and print medians and ranges."""
+    from rehearsal.benchmarks.measure import KINDS, LAB, Request
+    from rehearsal.benchmarks.measure import measure as perform
+    from rehearsal.scenarios.disturbances import DISTURBANCES
+
+    if unknown := sorted(set(only) - set(KINDS)):
+        raise click.BadParameter(f"no {', '.join(unknown)}; there are {', '.join(KINDS)}")
+    if (rewinds or backups) and (nodes < 3 or mode not in (None, "quorum")):
+        raise click.UsageError("--rewinds and --backups need two standbys: type --nodes 3 --mode quorum")
+    if backups and (stack == "pacemaker" or len(profiles) > 1):
+        raise click.UsageError(
+            "--backups changes its cluster for good: type --stack agents --profile balanced"
+        )
+    if timings and page:
+        raise click.UsageError("--page is for the profiles as they are: leave out --timing, or --page")
+    names = (*only, *(DISTURBANCES if calm else ()))
+    asked = Request(
+        runs,
+        nodes,
+        profiles,
+        os.environ.get("EC2_LAB", LAB),
+        mode or "",
+        names,
+        still,
+        keep,
+        cost,
+        pooler or "",
+        stack,
+        rewinds,
+        backups,
+        timings,
+    )
+    sys.exit(0 if perform(asked, json_file, page) else 1)
+
+
+if __name__ == "__main__":
+    main()

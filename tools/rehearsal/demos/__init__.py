@@ -1,0 +1,1 @@
+"""`./run demo`: its scenario, progress report and plot."""

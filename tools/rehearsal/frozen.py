@@ -1,0 +1,90 @@
+"""Clusters that are built once, frozen, and started again as copies while nothing that built them changes."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import os
+import time
+from pathlib import Path
+
+from ec2_lab import frozen
+from ec2_lab.errors import NoSuchFrozenRegion
+from ec2_lab.image import recipe
+from ec2_lab.model import LabPaths
+from rehearsal.cluster import ROOT, Cluster, ClusterSpec
+from rehearsal.errors import BuildFailed
+
+# All that site.yml reads. README.md and LICENSE are in the agent's wheel, and so in its release's name.
+INPUTS = (
+    "LICENSE",
+    "README.md",
+    "ansible.cfg",
+    "inventory/lab",
+    "playbooks",
+    "plugins",
+    "pyproject.toml",
+    "requirements-node.lock",
+    "requirements.lock",
+    "roles",
+    "src/failover_agent",
+    "src/primacy",
+    "tools/ansible_speedups",
+)
+PREFIX = "run-"  # of the names that are ours to delete
+MAX_AGE_S = 24 * 3600  # later, a copy would begin with an overdue backup
+KEPT = 4
+REGIONS = frozen.FrozenRegions(LabPaths("any").frozen)
+
+
+def name_of(spec: ClusterSpec, root: Path = ROOT) -> str:
+    """The name of the frozen region that this checkout would build for `spec`."""
+    image = recipe.content_hash(spec.postgres or recipe.POSTGRES)
+    sped_up = not spec.plain_ansible and "ANSIBLE_ACTION_PLUGINS" in os.environ
+    digest = hashlib.sha256(f"{spec.extra_vars()} {sped_up} {image} {frozen.lab_version()}".encode())
+    for path in sorted(path for name in INPUTS for path in (root / name, *(root / name).rglob("*"))):
+        if path.is_file() and "__pycache__" not in path.parts:
+            executable = path.stat().st_mode & 0o100
+            digest.update(f"{path.relative_to(root)}\0{executable}\0".encode() + path.read_bytes() + b"\0")
+    return f"{PREFIX}{spec.nodes}-{spec.stack}-{digest.hexdigest()[:12]}"
+
+
+def is_usable(name: str) -> bool:
+    try:
+        manifest = REGIONS.manifest(name)
+    except NoSuchFrozenRegion:
+        return False
+    return not manifest.why_outdated() and time.time() - manifest.frozen_at < MAX_AGE_S
+
+
+def freeze(cluster: Cluster, spec: ClusterSpec, name: str) -> bool:
+    """Save a healthy cluster as `name` and remove its lab.
+
+    False, and the cluster keeps running, if the checkout changed during the build or the name is taken.
+    """
+    if name_of(spec) != name or is_usable(name):
+        return False
+    _make_room()
+    cluster.wait_until_whole(spec.nodes)
+    try:
+        cluster.lab.call("freeze", name, timeout_s=600)
+    except BuildFailed:
+        if not is_usable(name):
+            raise
+        return False  # another process was quicker
+    return True
+
+
+def _make_room() -> None:
+    """Delete our regions that cannot be used any more, and all but the most recently used ones."""
+    with contextlib.suppress(NoSuchFrozenRegion, FileNotFoundError):  # another process does the same
+        ours = sorted((n for n in REGIONS.names() if n.startswith(PREFIX)), key=REGIONS.last_used)
+        kept = [name for name in ours if is_usable(name)][-(KEPT - 1) :]
+        for name in set(ours) - set(kept):
+            REGIONS.delete(name)
+
+
+def thaw(cluster: Cluster, spec: ClusterSpec, name: str) -> None:
+    """Start the cluster's lab as a copy of `name`; returns when the cluster is healthy."""
+    cluster.lab.call("up", "--from", name, timeout_s=600)
+    cluster.wait_until_whole(spec.nodes)

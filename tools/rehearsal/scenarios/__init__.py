@@ -1,0 +1,1 @@
+"""The faults and disturbances that a fault test injects."""

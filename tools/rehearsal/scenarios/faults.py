@@ -1,0 +1,167 @@
+"""Faults of a primary whose host is not gone for good, and what its clients saw of each."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import replace
+
+from rehearsal.cluster import Cluster
+from rehearsal.lab import Lab
+from rehearsal.scenarios.phases import read_phases
+from rehearsal.scenarios.steps import (
+    ASYNC_WINDOW_S,
+    StepResult,
+    TestRun,
+    power_loss,
+    reign,
+    result,
+    wait_for_another,
+)
+from rehearsal.waiting import wait_for, wait_until
+
+SLOW_STOP_S = 40
+ORPHANS_S = 0.2  # backends of a killed postmaster may answer for a moment
+DISK_FULL = "disk-full"
+POSTGRES_UNIT = "primacy-postgresql.service"
+AGENT_CGROUP = "/sys/fs/cgroup$(systemctl show -P ControlGroup failover-agent.service)/cgroup.freeze"
+
+Fault = Callable[[str], AbstractContextManager[None]]
+
+
+def postmaster_killed(run: TestRun) -> StepResult:
+    """SIGKILL for the postmaster: handed over to a standby that has every commit, or restarted in place."""
+    cluster, say = run.cluster, run.say
+    victim = cluster.primary()
+    say(f"killing the postmaster of {victim}")
+    kill = f"pid=$(systemctl show -P MainPID {POSTGRES_UNIT}); date +%s.%N; kill -KILL $pid"
+    fault_at = float(cluster.lab.execute(victim, "sh", "-c", kill))
+    # Journals are read only afterwards: that takes a core from the takeover.
+    wait_for("a write after it", lambda: run.recorder.acked_since(fault_at + ORPHANS_S), timeout_s=90)
+    opened_at = wait_for(
+        "a primary that opens its gate", lambda: _opened(run, fault_at), timeout_s=90, every_s=1
+    )
+    wait_for("a write after that", lambda: run.recorder.acked_since(opened_at), timeout_s=60)
+    cluster.wait_until_whole(run.nodes)
+    return result("postmaster_killed", run, fault_at, fault_at, time.time() - fault_at, may_lose_since=None)
+
+
+def slow_fence(run: TestRun) -> StepResult:
+    """A power loss, after which EC2 takes its time to stop the machine. Only who fences waits for that."""
+    with api_fault(run.cluster.lab, "slow-stops", str(SLOW_STOP_S), undo="slow-stops 0"):
+        return replace(power_loss(run), name="slow_fence")
+
+
+def cut_off(run: TestRun) -> StepResult:
+    """No packet of the primary's host arrives anywhere, nor any at it; mended once another node serves."""
+    fault = _fault(run.cluster.lab, "cut", "heal")
+    return _deposed("cut_off", run, fault, seconds=0)
+
+
+def agent_stopped(run: TestRun) -> StepResult:
+    """Freeze the primary's agent with PostgreSQL running on beside it, then thaw it."""
+    return _deposed("agent_stopped", run, lambda node: frozen_agent(run.cluster, node), run.still_s)
+
+
+def agent_ended(run: TestRun) -> StepResult:
+    """The primary's agent is ended by a person who says nothing to the cluster, and started again later."""
+    return _deposed("agent_ended", run, lambda node: _ended_agent(run.cluster.lab, node), run.still_s)
+
+
+def host_paused(run: TestRun) -> StepResult:
+    """The primary's whole host stands still, as a stunned virtual machine does, and wakes up."""
+    return _deposed("host_paused", run, _fault(run.cluster.lab, "pause", "resume"), run.still_s)
+
+
+def storage_hung(run: TestRun) -> StepResult:
+    """The primary's data volume does not answer; it does again once another node serves."""
+    lab = run.cluster.lab
+    return _deposed("storage_hung", run, _fault(lab, "disk-hang", "disk-free"), seconds=0, may_lose=False)
+
+
+def disk_full(run: TestRun) -> StepResult:
+    """The primary's data volume is full until another node serves and the state is seen; then it is not."""
+    cluster = run.cluster
+
+    @contextmanager
+    def full(node: str) -> Iterator[None]:
+        with _fault(cluster.lab, "disk-fill", "disk-empty")(node):
+            yield
+            wait_for("the alarm", lambda: DISK_FULL in (cluster.alarms(node) or ()), timeout_s=60)
+
+    done = _deposed("disk_full", run, full, seconds=0, may_lose=False)
+    wait_for("the alarm's end", lambda: _has_room(cluster.alarms(done.victim)), timeout_s=120)
+    return done
+
+
+def _has_room(alarms: list[str] | None) -> bool:
+    return alarms is not None and DISK_FULL not in alarms
+
+
+def _fault(lab: Lab, verb: str, undo: str) -> Fault:
+    @contextmanager
+    def fault(node: str) -> Iterator[None]:
+        lab.fault(verb, node)
+        try:
+            yield
+        finally:
+            lab.fault(undo, node)
+
+    return fault
+
+
+def _deposed(name: str, run: TestRun, fault: Fault, seconds: float, may_lose: bool = True) -> StepResult:
+    """Keep the fault until another node serves, at least for `seconds`; it comes back as a standby.
+
+    `may_lose`: whether mode async allows a loss.
+    """
+    cluster, say, before = run.cluster, run.say, reign(run)
+    say(f"{name.replace('_', ' ')}: {before.node}" + (f", for {seconds:.0f} s" if seconds else ""))
+    fault_at = time.time()
+    with fault(before.node):
+        first_write = wait_for_another(run, before.node, fault_at)
+        say(f"writes go on after {first_write - fault_at:.2f} s")
+        wait_until(fault_at + seconds)
+    healed_at = time.time()
+    rejoined_s = cluster.wait_until_streaming(before.node, healed_at)
+    say(f"{before.node} streams again {rejoined_s:.1f} s after it was mended")
+    # Until its lease ends the old primary rightly goes on, and async may lose what it took meanwhile.
+    may_lose_since = fault_at - ASYNC_WINDOW_S if may_lose else None
+    return result(name, run, fault_at, healed_at, rejoined_s, may_lose_since, deposed=before)
+
+
+@contextmanager
+def _ended_agent(lab: Lab, node: str) -> Iterator[None]:
+    lab.execute(node, "systemctl", "stop", "failover-agent", timeout_s=120)
+    try:
+        yield
+    finally:
+        lab.execute(node, "systemctl", "start", "failover-agent", timeout_s=120)
+
+
+@contextmanager
+def frozen_agent(cluster: Cluster, node: str) -> Iterator[None]:
+    """The agent's cgroup frozen: unlike SIGSTOP, systemd's watchdog cannot wake it."""
+    cluster.lab.execute(node, "sh", "-c", f"echo 1 > {AGENT_CGROUP}")
+    try:
+        yield
+    finally:
+        cluster.lab.execute(node, "sh", "-c", f"echo 0 > {AGENT_CGROUP}")
+
+
+@contextmanager
+def api_fault(lab: Lab, *words: str, undo: str) -> Iterator[None]:
+    """A fault of the API while the block runs, e.g. `api_fault(lab, "slow", "2", undo="slow 0")`."""
+    lab.fault("api", *words)
+    try:
+        yield
+    finally:
+        lab.fault("api", *undo.split())
+
+
+def _opened(run: TestRun, since: float) -> float | None:
+    """When a gate opened for a primary after `since`."""
+    lab = run.cluster.lab
+    phases = read_phases(lab, lab.running("db"), since)
+    return next((phase.at for phase in phases if phase.name == "opened"), None)
