@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from failover_agent.adapters.aws import client as aws
-from failover_agent.adapters.aws.egress import Ec2WayOut
+from failover_agent.adapters.aws.egress import Ec2Egress
 from failover_agent.adapters.aws.fencing import IsolateSubnet, StopInstance
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
 from failover_agent.adapters.aws.route_tables import Ec2RouteTables
@@ -23,14 +23,14 @@ from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.addresses import DummyAddresses
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.connection_reset import TcpClients
-from failover_agent.adapters.linux.files import JsonNotebook, TokenFile
+from failover_agent.adapters.linux.files import JsonStateFiles, TokenFile
 from failover_agent.adapters.linux.gate import NftGate
 from failover_agent.adapters.linux.pooler import UnitPooler
 from failover_agent.adapters.linux.systemd import NotifySupervisor, SystemdUnit, Unit
 from failover_agent.adapters.pacemaker.attributes import PacemakerTools
 from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan
 from failover_agent.adapters.probes.monitor import NodeProbes
-from failover_agent.adapters.udp.heartbeats import UdpPulses
+from failover_agent.adapters.udp.heartbeats import UdpHeartbeats
 from failover_agent.config import Config, MemberPart
 from failover_agent.core.model import Endpoint, Member
 from failover_agent.errors import AlreadyRunning, CannotListen
@@ -49,7 +49,7 @@ class Wired:
     """A made agent, its doors and its peers, none of them started."""
 
     agent: Agent
-    doors: HttpServers
+    listeners: HttpServers
     peers: HttpPeers
     lock: int  # held for the life of the process
 
@@ -63,26 +63,26 @@ def wire(config: Config, version: str, unit: Unit | None = None) -> Wired:
     clock = SystemClock()
     peers = make_peers(config, clock)
     unit = unit or SystemdUnit(config.postgres.unit)
-    pulses = make_pulses(config, clock, peers)
-    ports = make_ports(config, clock, peers, pulses, unit)
+    heartbeats = make_heartbeats(config, clock, peers)
+    ports = make_ports(config, clock, peers, heartbeats, unit)
     agent = Agent(ports, settings(config, version), lambda: uuid.uuid4().hex)
     members, journal = [m.name for m in config.members], agent.context.journal
-    app = App(agent, members, postgres_uid(config), journal, pulses.key_for, agent.ask_for_pacemaker)
+    app = App(agent, members, postgres_uid(config), journal, heartbeats.key_for, agent.ask_for_pacemaker)
     return Wired(agent, HttpServers(app), peers, lock)
 
 
-def open_doors(config: Config, wired: Wired) -> None:
+def open_listeners(config: Config, wired: Wired) -> None:
     """Answer people and peers, and begin to ask the others. Raises AgentError."""
-    wired.doors.open_unix(config.run_dir / "control.sock")
+    wired.listeners.open_unix(config.run_dir / "control.sock")
     try:  # what PostgreSQL asks for its archive; nobody else needs it
-        wired.doors.open_unix(config.postgres.socket_dir / WAL_SOCKET, config.postgres.user)
+        wired.listeners.open_unix(config.postgres.socket_dir / WAL_SOCKET, config.postgres.user)
     except CannotListen as error:
         wired.agent.context.journal.problem("the socket for PostgreSQL's archive", error)
-    wired.doors.open_https(
+    wired.listeners.open_https(
         config.me.address, config.peers.port, ca=config.tls.ca, cert=config.tls.cert, key=config.tls.key
     )
     if config.peers.check_port:
-        wired.doors.open_checks(config.me.address, config.peers.check_port, Checks(wired.agent.report))
+        wired.listeners.open_checks(config.me.address, config.peers.check_port, Checks(wired.agent.report))
     wired.peers.start()
 
 
@@ -104,7 +104,9 @@ def take_lock(run_dir: Path) -> int:
     return fd
 
 
-def make_ports(config: Config, clock: SystemClock, peers: HttpPeers, pulses: UdpPulses, unit: Unit) -> Ports:
+def make_ports(
+    config: Config, clock: SystemClock, peers: HttpPeers, heartbeats: UdpHeartbeats, unit: Unit
+) -> Ports:
     timing = config.timing()
     credentials = aws.CredentialsAhead()
     dynamodb = aws.client(
@@ -139,25 +141,25 @@ def make_ports(config: Config, clock: SystemClock, peers: HttpPeers, pulses: Udp
             ec2, table_ids=config.ec2.route_table_ids, request_timeout_s=timing.request_timeout_s
         ),
         postgres=postgres,
-        way_back=postgres,
+        in_place_restore=postgres,
         copies=postgres.copies(always=config.copies_from == "backup")
         if config.copies_from != "primary"
         else None,
         peers=peers,
         supervisor=NotifySupervisor(),
-        run_notes=JsonNotebook(config.run_dir),
-        state_notes=JsonNotebook(config.state_dir),
+        run_notes=JsonStateFiles(config.run_dir),
+        state_notes=JsonStateFiles(config.state_dir),
         bootstrap_token=TokenFile(config.secrets.bootstrap_token),
         probes=NodeProbes(postgres_plan(config), config.limits(), clock),
         fence=make_fence(config, ec2),
-        way_out=Ec2WayOut(
+        way_out=Ec2Egress(
             ec2,
             cluster=config.cluster,
             table_ids=config.ec2.route_table_ids,
             members={member.instance_id: member.name for member in config.members},
             request_timeout_s=timing.request_timeout_s,
         ),
-        pulses=pulses,
+        heartbeats=heartbeats,
         clients=TcpClients(clock),
         pooler=make_pooler(config, clock),
         pacemaker=PacemakerTools(),
@@ -191,15 +193,15 @@ def make_peers(config: Config, clock: SystemClock) -> HttpPeers:
     )
 
 
-def make_pulses(config: Config, clock: SystemClock, peers: HttpPeers) -> UdpPulses:
-    return UdpPulses(
+def make_heartbeats(config: Config, clock: SystemClock, peers: HttpPeers) -> UdpHeartbeats:
+    return UdpHeartbeats(
         config.node,
         {m.name: m.address for m in config.members if m.name != config.node},
         address=config.me.address,
         port=config.peers.port,
         pulse_s=config.timing().pulse_s,
         clock=clock,
-        ask_key=peers.ask_pulse_key,
+        ask_key=peers.ask_heartbeat_key,
         ask_otherwise=peers.ask_soon,
     )
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from failover_agent.cli.daemon import live
 from failover_agent.config import load
-from failover_agent.wiring import open_doors, postgres_plan, wire
+from failover_agent.wiring import open_listeners, postgres_plan, wire
 
 from .postgres_nodes import CgroupUnit
 
@@ -22,7 +22,7 @@ def main() -> None:
     config = load(Path(sys.argv[1]))
     unit = CgroupUnit(sys.argv[2], sys.argv[3], postgres_plan(config))
     wired = wire(config, "test", unit)
-    open_doors(config, wired)
+    open_listeners(config, wired)
     live(wired)
 
 

@@ -57,10 +57,10 @@ def restart_agents(cluster: Cluster, nodes: int, method: str, to: str = "") -> N
     standbys = [node for node in cluster.nodes() if node != old]
     for node in standbys:
         restart(cluster, node, method)
-    cluster.wait_until_whole(nodes)
-    cluster.switch_over(to or cluster.heir())
+    cluster.wait_until_healthy(nodes)
+    cluster.switch_over(to or cluster.successor())
     restart(cluster, old, method)
-    cluster.wait_until_whole(nodes)
+    cluster.wait_until_healthy(nodes)
 
 
 def restart(cluster: Cluster, node: str, method: str) -> None:

@@ -96,7 +96,7 @@ def removed_afterwards(name: str) -> Iterator[Lab]:
 @contextmanager
 def written_to(cluster: Cluster, spec: ClusterSpec) -> Iterator[TestRun]:
     """The cluster, whole, with clients writing."""
-    cluster.wait_until_whole(spec.nodes)
+    cluster.wait_until_healthy(spec.nodes)
     nodes = cluster.nodes()
     with Recorder(cluster.lab, cluster.app, nodes, every_s=WRITE_EVERY_S, connect_s=CONNECT_S) as recorder:
         yield TestRun(cluster, recorder, spec.nodes, print, spec.profile, cluster.mode())

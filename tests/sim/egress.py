@@ -101,11 +101,11 @@ class WaysOut:
         return well and calm and self.changed_at < since
 
 
-class SimWayOut:
-    """Implements `ports.WayOut` for one host."""
+class SimEgress:
+    """Implements `ports.Egress` for one host."""
 
-    def __init__(self, world: World, ways_out: WaysOut, host: Host) -> None:
-        self._world, self._ways_out, self._host = world, ways_out, host
+    def __init__(self, world: World, egresses: WaysOut, host: Host) -> None:
+        self._world, self._egresses, self._host = world, egresses, host
 
     def _call(self, work: Callable[[], T]) -> T | Unknown:
         network = self._world.network
@@ -115,17 +115,17 @@ class SimWayOut:
         return self._call(lambda: True) is True
 
     def look(self) -> NatsSeen | Unknown:
-        return self._call(lambda: self._ways_out.region.shown(self._ways_out.shown))
+        return self._call(lambda: self._egresses.region.shown(self._egresses.shown))
 
     def leads_to(self, table_id: str) -> str | Unknown:
-        return self._call(lambda: self._ways_out.shown[table_id])
+        return self._call(lambda: self._egresses.shown[table_id])
 
     def lead(self, table_id: str, interface_id: str) -> Unknown | None:
-        ways_out, world = self._ways_out, self._world
-        ways_out.judge(self._host, table_id, interface_id)
+        egresses, world = self._egresses, self._world
+        egresses.judge(self._host, table_id, interface_id)
 
         def land() -> None:
-            ways_out.lead(table_id, interface_id)
+            egresses.lead(table_id, interface_id)
             world.trace(self._host.name, "way-out", {"table": table_id, "to": interface_id})
 
         answer = self._call(land)
@@ -139,7 +139,7 @@ class NatFaults:
         self._world, self._dice, self._faults = world, dice, faults
 
     def unleash(self, seconds: float) -> None:
-        if self._world.ways_out is None:
+        if self._world.egresses is None:
             return
         kinds = (self.dies, self.dies, self.forwards_nothing, self.looks_dead, self.persons_route)
         for _ in range(self._dice.randint(1, 4)):
@@ -153,15 +153,15 @@ class NatFaults:
 
     def _set(self, host: Host, **values: bool) -> Callable[[], None]:
         """Of the NAT instance of the host's zone; taken back as a whole."""
-        ways_out = self._world.ways_out
-        assert ways_out is not None
-        nat = ways_out.region.nats[host.az]
+        egresses = self._world.egresses
+        assert egresses is not None
+        nat = egresses.region.nats[host.az]
 
         def give(values: dict[str, bool]) -> None:
-            ways_out.changed_at = self._world.scheduler.now
+            egresses.changed_at = self._world.scheduler.now
             for name, value in values.items():
                 setattr(nat, name, value)
-            ways_out.change(lambda: None)
+            egresses.change(lambda: None)
 
         give(values)
         return lambda: give({"forwards": True, "running": True, "checks_fail": False})
@@ -176,13 +176,13 @@ class NatFaults:
         return self._set(host, checks_fail=True)
 
     def persons_route(self, host: Host, _: float) -> Callable[[], None]:
-        ways_out = self._world.ways_out
-        assert ways_out is not None
-        table = ways_out.region.table_of(host.name)
+        egresses = self._world.egresses
+        assert egresses is not None
+        table = egresses.region.table_of(host.name)
 
         def lead(interface: str) -> None:
-            ways_out.changed_at = self._world.scheduler.now
-            ways_out.lead(table, interface)
+            egresses.changed_at = self._world.scheduler.now
+            egresses.lead(table, interface)
 
         lead(FIREWALL)
-        return lambda: lead(ways_out.homes[table])
+        return lambda: lead(egresses.homes[table])

@@ -268,7 +268,7 @@ class Faults(NetworkFaults):
 
     def agent_dies_at(self, _: Host, __: float) -> Undo | None:
         """Whoever next passes one of the agent's points of no return dies there."""
-        elsewhere = IN_ADAPTERS | IN_A_RESTORE | (set() if self._world.ways_out else IN_A_REPAIR)
+        elsewhere = IN_ADAPTERS | IN_A_RESTORE | (set() if self._world.egresses else IN_A_REPAIR)
         points = sorted(killpoints.POINTS.keys() - elsewhere)
         killpoints.arm(self._dice.choice(points), self._die)
         return lambda: killpoints.arm("", self._die)

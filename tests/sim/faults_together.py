@@ -35,7 +35,12 @@ class Back:
 
 
 BACK = (
-    Back((0.1, 0.5), lambda _: Way(away=True), 0.6, hurt=("agent-killed", "agent-killed", "power-loss")),
+    Back(
+        (0.1, 0.5),
+        lambda _: Way(away=True),
+        0.6,
+        hurt=("agent-killed", "agent-killed", "power-loss"),
+    ),
     Back((0.0, 1.0), lambda _: Way(away=True), 0.3, again=True),
     Back((0.0, 0.1), lambda t: Way(slow_s=0.45 * t.request_timeout_s), 0.5, often=3),
     Back((0.0, 0.1), lambda _: Way(lost_answers=1.0), 0.5, renews=False, moment="claim", often=3),
@@ -164,7 +169,9 @@ class Together:
         links = [(host.name, away.name), (away.name, host.name)]
         mend = faults.once(faults.links(links))
         ends, then = [mend], dice.choice(("lags", "lags", "lags at once", "carried", ""))
-        way = dice.choice((Way(lost_answers=1.0), Way(late=1.0, late_s=0.6 * world.timings.ttl_s), None))
+        way = dice.choice(
+            (Way(lost_answers=1.0), RejoinMethod(late=1.0, late_s=0.6 * world.timings.ttl_s), None)
+        )
         delay, length = dice.uniform(0.1, 0.8), world.timings.ttl_s * dice.uniform(0.3, 1.0)
 
         def back() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer
+from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer
 from tests.sim.host import Host
 
 if TYPE_CHECKING:
@@ -16,59 +16,59 @@ DEAF = 0.2  # of the runs: one node answers none, as an agent of a42a8e5, or beh
 NOTHING_TO_SAY_S = 0.3  # between two looks whether this node has the lease by now
 
 
-class SimPulses:
+class SimHeartbeats:
     def __init__(self, world: World, host: Host, life: Life) -> None:
         self._world = world
         self._host = host
         self._life = life
-        self._pulse: Callable[[], Pulse | None] = lambda: None
-        self._answered: Callable[[PulseAnswer, int, float], None] = lambda _answer, _epoch, _at: None
-        self.answer: Callable[[str, Pulse], PulseAnswer] | None = None
+        self._heartbeat: Callable[[], Heartbeat | None] = lambda: None
+        self._answered: Callable[[HeartbeatAnswer, int, float], None] = lambda _answer, _epoch, _at: None
+        self.answer: Callable[[str, Heartbeat], HeartbeatAnswer] | None = None
 
     def begin(
         self,
-        pulse: Callable[[], Pulse | None],
-        answer: Callable[[str, Pulse], PulseAnswer],
-        answered: Callable[[PulseAnswer, int, float], None],
+        heartbeat: Callable[[], Heartbeat | None],
+        answer: Callable[[str, Heartbeat], HeartbeatAnswer],
+        answered: Callable[[HeartbeatAnswer, int, float], None],
     ) -> None:
-        self._pulse, self._answered = pulse, answered
-        if self._host.timings.pulse_s and self._host.name != self._world.deaf_to_pulses:
+        self._heartbeat, self._answered = heartbeat, answered
+        if self._host.timings.pulse_s and self._host.name != self._world.deaf_to_heartbeats:
             self.answer = answer
             self._life.spawn("pulses", self._send_for_ever)
 
     def _send_for_ever(self) -> None:
         host = self._host
         while True:
-            holds = self._pulse() is not None
+            holds = self._heartbeat() is not None
             self.send()
             host.scheduler.sleep((host.timings.pulse_s if holds else NOTHING_TO_SAY_S) / host.rate)
 
     def send(self) -> None:
-        pulse = self._pulse()
-        if pulse is None or self.answer is None:
+        heartbeat = self._heartbeat()
+        if heartbeat is None or self.answer is None:
             return
         for name in self._host.knows:
             if name != self._host.name:
-                self._send(self._world.hosts[name], pulse)
+                self._send(self._world.hosts[name], heartbeat)
 
-    def _send(self, to: Host, pulse: Pulse) -> None:
+    def _send(self, to: Host, heartbeat: Heartbeat) -> None:
         me, network, scheduler = self._host, self._world.network, self._host.scheduler
         sent_at = me.clock.now()
 
         def arrive() -> None:
             there = to.life
-            if there is not None and there.alive and to.up and there.pulses.answer is not None:
+            if there is not None and there.alive and to.up and there.heartbeats.answer is not None:
                 there.spawn_now("pulse", lambda: reply(there))
 
         def reply(there: Life) -> None:
-            assert there.pulses.answer is not None, "looked at when the pulse arrived"
-            answer = there.pulses.answer(me.name, pulse)
+            assert there.heartbeats.answer is not None, "looked at when the pulse arrived"
+            answer = there.heartbeats.answer(me.name, heartbeat)
             if (back_s := network.delay(to.name, me.name)) is not None:
                 scheduler.after(back_s, lambda: take(answer))
 
-        def take(answer: PulseAnswer) -> None:
+        def take(answer: HeartbeatAnswer) -> None:
             if me.up and self._life.alive:
-                self._life.spawn_now("pulse", lambda: self._answered(answer, pulse.epoch, sent_at))
+                self._life.spawn_now("pulse", lambda: self._answered(answer, heartbeat.epoch, sent_at))
 
         if (there_s := network.delay(me.name, to.name)) is not None:
             scheduler.after(there_s, arrive)

@@ -9,12 +9,12 @@ from failover_agent.core.model import Endpoint
 from failover_agent.core.monitoring.liveness import LIMITS
 from failover_agent.core.timings import PROFILES
 from failover_agent.runtime.agent import Agent, Ports, Settings
-from failover_agent.runtime.egress.watch import NoWayOut
+from failover_agent.runtime.egress.watch import NoEgress
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.pacemaker.requests import NoPacemaker
-from tests.sim.egress import SimWayOut
+from tests.sim.egress import SimEgress
 from tests.sim.fence import SimFence
-from tests.sim.heartbeats import SimPulses
+from tests.sim.heartbeats import SimHeartbeats
 from tests.sim.history import Death
 from tests.sim.host import Host
 from tests.sim.pacemaker import SimPacemakerTools
@@ -45,11 +45,11 @@ class Life(Actor):
         self.world = world
         self.host = host
         self.agent: Agent | None = None
-        self.number = world.next_life()
+        self.number = world.next_run()
         self.gate = SimGate(host)
         self.store = SimStore(world, host)
         self.peers = SimPeers(world, host, self)
-        self.pulses = SimPulses(world, host, self)
+        self.heartbeats = SimHeartbeats(world, host, self)
         self.supervisor = SimSupervisor(host)
         self.away_s = RESTART_S  # from its end to the next life
         self._tokens = 0
@@ -73,7 +73,7 @@ class Life(Actor):
         self.ends()
 
     def _ports(self) -> Ports:
-        host, ways_out, pacemaker = self.host, self.world.ways_out, self.world.pacemaker
+        host, egresses, pacemaker = self.host, self.world.egresses, self.world.pacemaker
         return Ports(
             clock=host.clock,
             store=self.store,
@@ -88,8 +88,8 @@ class Life(Actor):
             bootstrap_token=SimToken(host),
             probes=SimProbes(host),
             fence=SimFence(self.world, host),
-            way_out=SimWayOut(self.world, ways_out, host) if ways_out else NoWayOut(),
-            pulses=self.pulses,
+            way_out=SimEgress(self.world, egresses, host) if egresses else NoEgress(),
+            heartbeats=self.heartbeats,
             pacemaker=SimPacemakerTools(pacemaker, host) if pacemaker else NoPacemaker(),
         )
 
@@ -110,7 +110,7 @@ class Life(Actor):
             fencing=world.fencing,
             failsafe=world.failsafe,
             relay=world.relay,
-            way_out="nat-instances" if world.ways_out else "",
+            way_out="nat-instances" if world.egresses else "",
         )
 
     def _journal(self) -> Journal:

@@ -25,8 +25,8 @@ def nobody_takes_over_while_paused(h: History) -> list[str]:
     found = []
     for claim in h.landed:
         item = claim.before
-        heir = item.holder is None and item.offered_to == claim.by
-        if item.paused and claim.by != item.last_holder and not heir and not claim.accepted:
+        successor = item.holder is None and item.offered_to == claim.by
+        if item.paused and claim.by != item.last_holder and not successor and not claim.accepted:
             found.append(f"{claim}")
     return found
 

@@ -23,7 +23,7 @@ from failover_agent.core.model import (
     WriteOutcome,
 )
 from failover_agent.core.monitoring.liveness import Readings, Volume, watched
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import AgentError
 from tests.sim.host import Host
 from tests.sim.readers import READER
@@ -252,7 +252,7 @@ class SimPeers:
         return self._request(name, there)
 
     def forward(
-        self, name: str, order: Order, within_s: float, *, again: bool
+        self, name: str, order: OperatorRequest, within_s: float, *, again: bool
     ) -> Mapping[str, object] | Unknown:
         del within_s, again  # an answer that is lost stays lost here
 

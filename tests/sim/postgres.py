@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from failover_agent.core.failover.promotion import Beginning
+from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.model import Server, ServerState, SyncSet, Unknown
 from failover_agent.core.replication.quorum import NOBODY, at_start
 from failover_agent.core.replication.slots import Change, SlotsSeen
@@ -135,13 +135,13 @@ class SimPostgres(Cutting):
             whole_from=0 if running else self.wal.whole_from,
         )
 
-    def beginning(self) -> Beginning | Unknown:
+    def beginning(self) -> TimelineStart | Unknown:
         self.host.busy(0.002, 0.02)
         if self.wal is None or self.state is not ServerState.PRIMARY:
             return Unknown("PostgreSQL shows no timeline")
         fork = self.wal.history[-1].lsn if self.wal.history else 0
         first = next(p.line for p in self.wal.pieces if p.line.timeline == self.wal.timeline)
-        return Beginning(self.wal.timeline, fork, f"line {first.number}")
+        return TimelineStart(self.wal.timeline, fork, f"line {first.number}")
 
     def wal_end(self) -> int | Unknown:
         self.host.busy(0.005, 0.05)
@@ -201,7 +201,7 @@ class SimPostgres(Cutting):
     def _started(self, process: int, becomes: ServerState) -> None:
         if self.process != process or self.state is not ServerState.STARTING or self.wal is None:
             return
-        if not self.wal.is_whole:  # it lacks what only its upstream may send
+        if not self.wal.is_healthy:  # it lacks what only its upstream may send
             self.host.after(0.1, lambda: self._started(process, becomes))
             return
         if self.has_to_replay_first(becomes):
@@ -220,7 +220,7 @@ class SimPostgres(Cutting):
 
     def takes_wal(self) -> bool:
         """Whether a receiver may run: also before a copy is consistent, which nobody can look into."""
-        incomplete = self.state is ServerState.STARTING and self.wal is not None and not self.wal.is_whole
+        incomplete = self.state is ServerState.STARTING and self.wal is not None and not self.wal.is_healthy
         return self.state is ServerState.STANDBY or incomplete
 
     def slots(self) -> SlotsSeen | Unknown:
@@ -371,7 +371,7 @@ class SimPostgres(Cutting):
         except PostgresFailed as error:
             raise RewindNotBegun("it cannot be reached", hint="It is a simulation.") from error
         assert source.wal is not None
-        if not self.wal.is_whole and self.wal.timeline != source.wal.timeline:
+        if not self.wal.is_healthy and self.wal.timeline != source.wal.timeline:
             raise RewindNotBegun("it cannot read which pages it changed", hint="It is a simulation.")
         shared = self.wal.divergence(source.wal)
         if shared >= self.wal.written and self.wal.timeline in {
@@ -383,7 +383,7 @@ class SimPostgres(Cutting):
             self.half_rewound = True
             copied, _ = self._copy_of(upstream, 0.2, 2.0, lacks=self._rewinds.choice((0, 1, 40)))
             self.wal, self.half_rewound = copied, False
-        if not copied.is_whole:
+        if not copied.is_healthy:
             self.world.trigger(self.world.hosts[upstream], "rewound")
         return {"kept": "diverged", "lost": {}}
 

@@ -32,7 +32,7 @@ def fits(standby: Wal, sender: Wal) -> bool:
 def leaves_too_early(standby: Wal, sender: Wal) -> bool:
     """Whether the sender's line leaves the standby's before the standby, a copy, is consistent."""
     forks = [f.lsn for f in sender.history if f.timeline == standby.timeline]
-    return not standby.is_whole and any(standby.written <= lsn < standby.whole_from for lsn in forks)
+    return not standby.is_healthy and any(standby.written <= lsn < standby.whole_from for lsn in forks)
 
 
 class Receiver:

@@ -70,7 +70,7 @@ def _phases(world: World) -> None:
     _phase(world, "safety", lambda: world.run(safety_s))
     faults.heal()
     bound_s = 40 + 6 * world.slowest.ttl_s
-    _phase(world, "liveness", lambda: _until_whole(world, bound_s))
+    _phase(world, "liveness", lambda: _until_healthy(world, bound_s))
     if world.history.ends[-1].whole:
         _phase(world, "calm", lambda: _calm(world, min(8.0, 1.3 * world.timings_to.ttl_s)))
 
@@ -82,14 +82,14 @@ def _phase(world: World, name: str, run: Callable[[], object]) -> None:
     world.history.ends.append(_at_end(world, name, world.scheduler.now - begin))
 
 
-def _until_whole(world: World, bound_s: float) -> None:
+def _until_healthy(world: World, bound_s: float) -> None:
     end = world.scheduler.now + bound_s
     since: float | None = None
     while world.scheduler.now < end:
         world.run(0.25)
         _move_foreign_data_away(world)
         _start_what_was_fenced(world)
-        if not is_whole(world):
+        if not is_healthy(world):
             since = None
         elif since is None:
             since = world.scheduler.now
@@ -173,10 +173,10 @@ def primary_of(world: World) -> Host | None:
     return found[0] if len(found) == 1 else None
 
 
-def is_whole(world: World) -> bool:
+def is_healthy(world: World) -> bool:
     primary = primary_of(world)
     item = world.item()
-    if item is None or item.paused or not (world.ways_out is None or world.ways_out.everybody_gets_out()):
+    if item is None or item.paused or not (world.egresses is None or world.egresses.everybody_gets_out()):
         return False
     if world.pacemaker is not None and world.pacemaker.fences:
         return False  # who it is about may serve by now
@@ -211,7 +211,7 @@ def _at_end(world: World, phase: str, waited_s: float) -> AtEnd:
     return AtEnd(
         phase,
         world.scheduler.now,
-        is_whole(world),
+        is_healthy(world),
         round(waited_s, 3),
         nodes,
         tuple((table, target.removeprefix("eni-")) for table, target in world.tables.items()),

@@ -315,7 +315,7 @@ def test_a_cluster_that_was_never_written_to_may_be_begun_again_by_anybody() -> 
     assert c.no_claim_without_seals(history) == []
 
 
-def test_the_heir_needs_no_seals_however_late_it_reads_of_its_offer_and_nobody_else_is_one() -> None:
+def test_the_successor_needs_no_seals_however_late_it_reads_of_its_offer_and_nobody_else_is_one() -> None:
     history = clean()
     history.writes.insert(2, write(7.0, "db1", 1, "", "db2"))
     offered = history.writes[2].item.but(sync=SYNC, may_claim=("db1", "db2", "db3"))

@@ -22,7 +22,7 @@ def db3_becomes_a_copy_of_db1(trio: Trio) -> None:
         assert trio.commit()()
     assert trio.db1.wal is not None
     db3.wal = trio.db1.wal.lacking(ALL)
-    assert not db3.wal.is_whole
+    assert not db3.wal.is_healthy
 
 
 def seen(trio: Trio) -> Server:
@@ -49,7 +49,7 @@ def test_a_copy_waits_for_what_it_lacks_and_nobody_can_look_into_it(trio: Trio) 
     assert waiting.whole_from > 0
     assert seen(trio).state is ServerState.STANDBY
     assert db3.wal is not None
-    assert db3.wal.is_whole
+    assert db3.wal.is_healthy
 
 
 def test_a_copy_ends_where_the_line_it_follows_left_too_early(trio: Trio) -> None:

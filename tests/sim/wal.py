@@ -133,7 +133,7 @@ class Wal:
         return copied
 
     @property
-    def is_whole(self) -> bool:
+    def is_healthy(self) -> bool:
         return self.flushed >= self.whole_from
 
     def shares_until(self, other: Wal) -> int:

@@ -19,7 +19,6 @@ from failover_agent.core.lease.promises import Promise
 from failover_agent.core.model import (
     Absent,
     Holder,
-    Landed,
     LeaseItem,
     Member,
     Mode,
@@ -27,6 +26,7 @@ from failover_agent.core.model import (
     SyncSet,
     Timings,
     Version,
+    WriteAccepted,
     WriteOutcome,
 )
 from failover_agent.core.replication.quorum import NOBODY, show
@@ -71,8 +71,8 @@ class World:
         self.fencing = pacemaker.FENCING if has_pacemaker else fencing_of(self.dice_for("fencing"))
         self.data_lost, self.heals = False, 0  # whether a volume has failed; how often faults were taken back
         names = [f"db{i}" for i in range(1, dice.choice(_NODES) + 1)]
-        pulses = self.dice_for("pulses")
-        self.deaf_to_pulses = pulses.choice(names) if pulses.random() < DEAF else ""
+        heartbeats = self.dice_for("pulses")
+        self.deaf_to_heartbeats = heartbeats.choice(names) if heartbeats.random() < DEAF else ""
         spare = [f"db{len(names) + 1}"] if len(names) < 7 and self.dice_for("spare").random() < 0.25 else []
         self.mode: Mode = self.dice_for("mode").choice(_MODES)
         second_ways = self.dice_for("second ways")
@@ -110,7 +110,7 @@ class World:
         for name, host in self.hosts.items():
             self.receivers[name] = Receiver(host, self.hosts, self.network, self.dice_for(f"receiver {name}"))
         self.readers = readers.routes_of(self, TABLES)
-        self.ways_out = WaysOut(self) if self.dice_for("ways out").random() < SHARE else None
+        self.egresses = WaysOut(self) if self.dice_for("ways out").random() < SHARE else None
         if dice.random() < 0.85:
             self._as_if_it_had_run(self.dice_for("past"))
         self.pacemaker = pacemaker.SimPacemaker(self, stack) if has_pacemaker else None
@@ -153,7 +153,7 @@ class World:
                 may_claim=("db1", *others),
                 sync=SyncSet(others, acknowledgements(len(others)), 1, copies),
             )
-        assert isinstance(self.store.write(item, only_if=Absent()), Landed)
+        assert isinstance(self.store.write(item, only_if=Absent()), WriteAccepted)
         self.history.writes.append(LeaseWrite(0.0, "", item, 0.0))
 
     def _clients(self, dice: random.Random) -> None:
@@ -215,7 +215,7 @@ class World:
     def is_handing_over(self) -> bool:
         return any(life.alive for life in self._handing_over)
 
-    def next_life(self) -> int:
+    def next_run(self) -> int:
         return len(self.lives) + 1
 
     def next_write(self) -> int:
@@ -282,7 +282,7 @@ class World:
     def lands(self, host: Host, item: LeaseItem, only_if: Absent | Version) -> WriteOutcome:
         before = self.item()
         outcome = self.store.write(item, only_if=only_if)
-        if isinstance(outcome, Landed):
+        if isinstance(outcome, WriteAccepted):
             now = self.scheduler.now
             self.promises.landed(host, before, item, self._first_sent[item.token])
             by = host.name if host.name == item.last_holder else ""

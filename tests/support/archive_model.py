@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.wal_gaps import Backup
-from failover_agent.core.backup.archive import Line
+from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication import lsn
 from failover_agent.core.replication.history import parse_history
 from failover_agent.restore.planner import plan
@@ -113,7 +113,9 @@ class Model:
 
     def catalog(self):
         lines = {
-            number: Line(number, tuple((fork.timeline, fork.lsn) for fork in parse_history(one.history)))
+            number: TimelineHistory(
+                number, tuple((fork.timeline, fork.lsn) for fork in parse_history(one.history))
+            )
             for number, one in self.timelines.items()
         }
         return Catalog(

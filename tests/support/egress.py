@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, TypeVar
 
 from failover_agent.core.failover.seals import Seal, Sealed, counts_as_heard
-from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer
+from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer
 from failover_agent.core.lease.promises import Promise
 from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
@@ -21,7 +21,7 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import AgentError
 
 if TYPE_CHECKING:
@@ -177,7 +177,7 @@ class NodePeers:
             return Unknown(str(error.args[0]))
 
     def forward(
-        self, name: str, order: Order, within_s: float, *, again: bool
+        self, name: str, order: OperatorRequest, within_s: float, *, again: bool
     ) -> Mapping[str, object] | Unknown:
         del within_s, again
         if not self._hears(name):
@@ -194,7 +194,7 @@ class NodePeers:
     def ask_every(self, seconds: float) -> None: ...
 
 
-class NodePulses:
+class NodeHeartbeats:
     """Of one node; every other is pulsed at once. Whoever is in `world.deaf` answers none."""
 
     def __init__(self, world: World, name: str) -> None:
@@ -203,18 +203,18 @@ class NodePulses:
 
     def begin(
         self,
-        pulse: Callable[[], Pulse | None],
-        answer: Callable[[str, Pulse], PulseAnswer],
-        answered: Callable[[PulseAnswer, int, float], None],
+        heartbeat: Callable[[], Heartbeat | None],
+        answer: Callable[[str, Heartbeat], HeartbeatAnswer],
+        answered: Callable[[HeartbeatAnswer, int, float], None],
     ) -> None:
-        self._pulse, self.answer, self._answered = pulse, answer, answered
+        self._heartbeat, self.answer, self._answered = heartbeat, answer, answered
 
     def round(self) -> None:
-        pulse, sent_at = self._pulse(), self.world.clock.now()
+        heartbeat, sent_at = self._heartbeat(), self.world.clock.now()
         for name, node in self.world.nodes.items():
             hears = name != self.name and name not in self.world.deaf and self.world.can_talk(self.name, name)
-            if pulse is not None and hears:
-                self._answered(node.pulses.answer(self.name, pulse), pulse.epoch, sent_at)
+            if heartbeat is not None and hears:
+                self._answered(node.heartbeats.answer(self.name, heartbeat), heartbeat.epoch, sent_at)
 
     def send(self) -> None:
         self.round()

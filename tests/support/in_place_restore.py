@@ -24,7 +24,7 @@ BY_A_BACKUP = (
     "replayed-before-ready",
     "ready-before-release",
 )
-BY_A_LATE_STANDBY = ("late-ready-before-stop", "stopped-before-handing", "handed-before-release")
+BY_A_DELAYED_STANDBY = ("late-ready-before-stop", "stopped-before-handing", "handed-before-release")
 WHEN_IT_SERVES = (
     "claimed-before-bind",
     "intended-before-promote",
@@ -33,12 +33,12 @@ WHEN_IT_SERVES = (
     "opened-before-record",
 )
 # Only a person's order leads to them; test_restoring.py and test_restoring_late.py die there.
-IN_A_RESTORE = {*BY_A_BACKUP, *BY_A_LATE_STANDBY, "failed-before-undo", "abandoned-before-removal"}
+IN_A_RESTORE = {*BY_A_BACKUP, *BY_A_DELAYED_STANDBY, "failed-before-undo", "abandoned-before-removal"}
 
 
 @dataclass
-class MemoryWayBack:
-    """Implements `ports.WayBack`."""
+class MemoryInPlaceRestore:
+    """Implements `ports.InPlaceRestore`."""
 
     name: str
     world: World

@@ -11,12 +11,12 @@ from collections.abc import Mapping
 from failover_agent.core.model import (
     LEASE_SCHEMA_VERSION,
     Absent,
-    Landed,
     LeaseItem,
     Refused,
     TooNew,
     Unknown,
     Version,
+    WriteAccepted,
     WriteOutcome,
 )
 from failover_agent.errors import AgentError
@@ -58,7 +58,7 @@ class MemoryLeaseStore:
                 current = _readable(self._item)
                 return current if isinstance(current, Unknown) else Refused(current)
             self._item = item
-            return Landed()
+            return WriteAccepted()
 
     def note(self, key: str, value: Mapping[str, str]) -> Unknown | None:
         if self._silent is not None:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from failover_agent.core.backup.archive import Unarchived
-from failover_agent.core.failover.promotion import Beginning
+from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import (
     Fork,
@@ -19,7 +19,7 @@ from failover_agent.core.model import (
     Unknown,
 )
 from failover_agent.core.replication.quorum import NOBODY, at_start
-from failover_agent.core.replication.rejoin import Way, choose_way
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_way
 from failover_agent.errors import AgentError, LeaseMovedOn, PostgresFailed, RewindNotBegun
 from failover_agent.ports import Progress
 from tests.support.slots import MemorySlots
@@ -134,7 +134,7 @@ class MemoryPostgres(MemorySlots):
         mine, needs = self.observe(), self.disk.whole_from
         if self.disk.end >= needs or not isinstance(theirs, Server) or not isinstance(mine, Server):
             return
-        if theirs.state is ServerState.PRIMARY and choose_way(mine, needs, theirs) is Way.REWIND:
+        if theirs.state is ServerState.PRIMARY and choose_way(mine, needs, theirs) is RejoinMethod.REWIND:
             raise PostgresFailed("the timeline does not contain its recovery point", hint="It is a test.")
 
     def start_primary(self, sync_sets_in_force: Iterable[SyncSet] = ()) -> None:
@@ -185,9 +185,9 @@ class MemoryPostgres(MemorySlots):
         self.when_promoted()
         return d.timeline
 
-    def beginning(self) -> Beginning | Unknown:
+    def beginning(self) -> TimelineStart | Unknown:
         fork = self.disk.history[-1].lsn if self.disk.history else 0
-        return Beginning(self.disk.timeline, fork, self.disk.began)
+        return TimelineStart(self.disk.timeline, fork, self.disk.began)
 
     def stop(self, timeout_s: float, *, archives: bool = True) -> None:
         if self.state in (ServerState.PRIMARY, ServerState.STANDBY, ServerState.STARTING):
@@ -291,7 +291,7 @@ class MemoryPostgres(MemorySlots):
             and source is not None
             and source.oldest_wal <= self.disk.end <= theirs.received_lsn
             and (not self.slot or self.slot in source.has_slots)
-            and choose_way(mine, self.disk.end, theirs) is Way.FOLLOW
+            and choose_way(mine, self.disk.end, theirs) is RejoinMethod.FOLLOW
         )
         self.streaming = fits
         if fits and source is not None and self.replays:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from failover_agent.runtime.agent import Agent
 from tests.support.clients import TheirKernels
-from tests.support.egress import NodePulses, NodeStore
+from tests.support.egress import NodeHeartbeats, NodeStore
 from tests.support.machine import Dummy, HandProbes, KernelGate, Pages, Token
 from tests.support.memory_postgres import MemoryPostgres
 from tests.support.pacemaker import HeardPacemaker
@@ -25,7 +25,7 @@ class Node:
     addresses: Dummy
     store: NodeStore
     probes: HandProbes
-    pulses: NodePulses
+    heartbeats: NodeHeartbeats
     clients: TheirKernels = field(default_factory=TheirKernels)
     pacemaker: HeardPacemaker = field(default_factory=HeardPacemaker)
     boots: int = 1

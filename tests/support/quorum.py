@@ -11,9 +11,9 @@ SUSPECT_S = BALANCED.suspect_after_s
 GATE_S = SUSPECT_S - gate_margin_s(SUSPECT_S)  # after the last proof that nobody can have claimed
 
 
-def quorum(*names: str, k: int, failsafe: bool = False, pulses: bool = False) -> World:
+def quorum(*names: str, k: int, failsafe: bool = False, heartbeats: bool = False) -> World:
     """`names[0]` serves, any k of all others acknowledge; every agent has run for longer than a ttl."""
-    world = World(*names, mode="quorum", failsafe=failsafe, pulses=pulses)
+    world = World(*names, mode="quorum", failsafe=failsafe, heartbeats=heartbeats)
     assert world.bring_up() == names[0]
     world.run(10)
     assert (world.lease().sync.members, world.lease().sync.k) == (names[1:], k)

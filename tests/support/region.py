@@ -71,8 +71,8 @@ class Region:
 
 
 @dataclass(slots=True)
-class NodeWayOut:
-    """Implements `ports.WayOut` for one node. `late`: changes take effect when `land` is called."""
+class NodeEgress:
+    """Implements `ports.Egress` for one node. `late`: changes take effect when `land` is called."""
 
     region: Region
     name: str

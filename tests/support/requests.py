@@ -4,23 +4,23 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.runtime.agent import Agent
 from failover_agent.runtime.commands.pending import Ticket
 from tests.support.world import World
 
 
 class Takes(Protocol):
-    def order(self, order: Order, *, from_member: bool) -> dict[str, object]: ...
+    def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]: ...
 
 
 def give(agent: Takes, kind: str, **words: object) -> dict[str, object]:
-    return agent.order(Order(kind, words), from_member=False)
+    return agent.order(OperatorRequest(kind, words), from_member=False)
 
 
 def place(agent: Agent, kind: str, **words: object) -> Ticket:
     """As `give`, but nobody waits: the test drives the rounds that carry it out."""
-    ticket = agent.context.pending.place(Order(kind, words))
+    ticket = agent.context.pending.place(OperatorRequest(kind, words))
     assert ticket is not None, f"another {kind} is under way"
     return ticket
 

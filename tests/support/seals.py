@@ -9,12 +9,12 @@ from failover_agent.core.failover.seals import Seal, Sealed
 from failover_agent.core.lease.promises import Promise
 from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import LeaseItem, NodeReport, Unknown, Version, WriteOutcome
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import PeerRefused
 
 
 class CarriesNothing:
-    def order(self, order: Order, *, from_member: bool) -> dict[str, object]:
+    def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
         raise NotImplementedError(f"{order}, {from_member}")
 
     def promise(self, asked: Promise) -> str:

@@ -17,11 +17,11 @@ from failover_agent.core.model import Endpoint, LeaseItem, Member, Mode, ServerS
 from failover_agent.core.timings import PROFILES
 from failover_agent.runtime.agent import Agent, Ports, Settings
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.lease.no_heartbeats import NoPulses
+from failover_agent.runtime.lease.no_heartbeats import NoHeartbeats
 from tests.support.backup_copies import LastBackup, MemoryCopies
-from tests.support.egress import NodePeers, NodePulses, NodeRoutes, NodeStore
+from tests.support.egress import NodeHeartbeats, NodePeers, NodeRoutes, NodeStore
 from tests.support.fence import Cloud, NodeFence
-from tests.support.in_place_restore import MemoryWayBack
+from tests.support.in_place_restore import MemoryInPlaceRestore
 from tests.support.inline import Inline
 from tests.support.machine import Dummy, HandClock, HandProbes, KernelGate, Pages, Systemd, Token
 from tests.support.memory import MemoryLeaseStore
@@ -59,11 +59,11 @@ class World:
         fencing: Fencing = OFF,
         failsafe: bool = False,  # most promises are about what happens without them
         relay: bool = False,
-        pulses: bool = False,  # most promises hold without
+        heartbeats: bool = False,  # most promises hold without
         endpoints: tuple[Endpoint, ...] = (),  # beside the writer's
     ) -> None:
         self.endpoints = (WRITER, *endpoints)
-        self.pulses, self.deaf = pulses, set[str]()  # who answers none, as an agent of a42a8e5
+        self.heartbeats, self.deaf = heartbeats, set[str]()  # who answers none, as an agent of a42a8e5
         self.fencing = fencing
         self.cloud, self.moments = Cloud(), dict[str, Disk]()  # that a node can be put back to
         self.checked: set[str] = set()  # interfaces whose source/destination check is on
@@ -121,7 +121,7 @@ class World:
             addresses=Dummy(),
             store=NodeStore(self, name),
             probes=HandProbes(self.clock),
-            pulses=NodePulses(self, name),
+            heartbeats=NodeHeartbeats(self, name),
         )
         node.agent = self._agent(node)
         return node
@@ -141,11 +141,11 @@ class World:
             bootstrap_token=node.token,
             probes=node.probes,
             fence=NodeFence(self, node.name),
-            pulses=node.pulses if self.pulses else NoPulses(),
+            heartbeats=node.heartbeats if self.heartbeats else NoHeartbeats(),
             clients=node.clients,
             pooler=WellPooler(),
             pacemaker=node.pacemaker,
-            way_back=MemoryWayBack(node.name, self, self.moments),
+            in_place_restore=MemoryInPlaceRestore(node.name, self, self.moments),
             copies=MemoryCopies(node.name, self, self.last_backup) if self.last_backup else None,
         )
         settings = Settings(
@@ -274,10 +274,14 @@ class World:
             "loop": (agent.loop.round, agent.context.waker, agent.loop.pause_s),
             "router": (agent.router_round, agent.context.routes_waker, agent.router.pause_s),
         }
-        if self.pulses:
-            parts["pulses"] = (node.pulses.round, node.pulses.waker, node.pulses.pause_s)
+        if self.heartbeats:
+            parts["heartbeats"] = (node.heartbeats.round, node.heartbeats.waker, node.heartbeats.pause_s)
         if self.led:
-            parts["carriers"] = (agent.carriers.round, node.unwoken, agent.carriers.pause_s)
+            parts["endpoint_router"] = (
+                agent.endpoint_router.round,
+                node.unwoken,
+                agent.endpoint_router.pause_s,
+            )
         for part, (work, waker, pause_s) in parts.items():
             if waker.is_set() or clock.time >= node.due.get(part, 0.0):
                 waker.clear()
@@ -373,10 +377,10 @@ class World:
 
     def bring_up(self) -> str:
         """Bootstrap; returns the name of the primary once everybody else streams."""
-        self.run_until(self.is_whole)
+        self.run_until(self.is_healthy)
         return self.primary()
 
-    def is_whole(self) -> bool:
+    def is_healthy(self) -> bool:
         up = [n for n in self.nodes.values() if n.up]
         serving = [n for n in up if self.acknowledges(n.name)]
         return len(serving) == 1 and all(n.postgres.streaming for n in up if n is not serving[0])

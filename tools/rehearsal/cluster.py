@@ -165,7 +165,7 @@ class Cluster:
         """The node that serves as primary now; waits for one."""
         return wait_for("a primary", lambda: _primary(self.status()), timeout_s=120)
 
-    def heir(self) -> str:
+    def successor(self) -> str:
         """A standby whom a switchover may name; waits for one: who has just come back may not claim yet."""
 
         def found() -> str | None:
@@ -178,12 +178,12 @@ class Cluster:
 
         return wait_for("a standby that may take over", found, timeout_s=120)
 
-    def wait_until_whole(self, nodes: int, timeout_s: float = 240) -> Status:
+    def wait_until_healthy(self, nodes: int, timeout_s: float = 240) -> Status:
         """One primary running that can be replaced, all others streaming, its endpoints routed to it."""
 
         def whole() -> Status | None:
             status = self.status()
-            return status if status is not None and is_whole(status, nodes) else None
+            return status if status is not None and is_healthy(status, nodes) else None
 
         return wait_for(f"{nodes} nodes running and streaming", whole, timeout_s)
 
@@ -237,7 +237,7 @@ def without_speedups(environment: Mapping[str, str]) -> dict[str, str]:
     return {name: value for name, value in environment.items() if name not in SPEEDUPS}
 
 
-def is_whole(status: Status, nodes: int) -> bool:
+def is_healthy(status: Status, nodes: int) -> bool:
     """Where commits wait for standbys, one at least vouches: else nobody but the holder may claim.
 
     → three volumes hung one after the other; both standbys stood back, as who gave a lease up does for 30 s.

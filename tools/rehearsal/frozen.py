@@ -65,7 +65,7 @@ def freeze(cluster: Cluster, spec: ClusterSpec, name: str) -> bool:
     if name_of(spec) != name or is_usable(name):
         return False
     _make_room()
-    cluster.wait_until_whole(spec.nodes)
+    cluster.wait_until_healthy(spec.nodes)
     try:
         cluster.lab.call("freeze", name, timeout_s=600)
     except BuildFailed:
@@ -87,4 +87,4 @@ def _make_room() -> None:
 def thaw(cluster: Cluster, spec: ClusterSpec, name: str) -> None:
     """Start the cluster's lab as a copy of `name`; returns when the cluster is healthy."""
     cluster.lab.call("up", "--from", name, timeout_s=600)
-    cluster.wait_until_whole(spec.nodes)
+    cluster.wait_until_healthy(spec.nodes)

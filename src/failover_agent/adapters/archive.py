@@ -83,11 +83,11 @@ def _why_not(agent: str, path: str) -> str:
 def ask(agent: str, path: str) -> tuple[str, dict[str, object]]:
     """Why not, and the whole answer. An agent that does not answer allows nothing."""
     try:
-        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC) as door:
-            door.settimeout(ASK_TIMEOUT_S)
-            door.connect(agent)
-            door.sendall(f"GET {path} HTTP/1.0\r\nHost: agent\r\n\r\n".encode())
-            said = b"".join(iter(lambda: door.recv(65536), b""))
+        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC) as listener:
+            listener.settimeout(ASK_TIMEOUT_S)
+            listener.connect(agent)
+            listener.sendall(f"GET {path} HTTP/1.0\r\nHost: agent\r\n\r\n".encode())
+            said = b"".join(iter(lambda: listener.recv(65536), b""))
         head, _, body = said.partition(b"\r\n\r\n")
         answer = json.loads(body)
         allowed = head.split(b" ", 2)[1:2] == [b"200"] and answer.get("may") is True

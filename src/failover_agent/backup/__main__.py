@@ -13,10 +13,10 @@ from pathlib import Path
 from failover_agent.backup import checks, restore_test, schedule, settings
 from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.checks import Check, Checks
-from failover_agent.backup.markers import Ledger
+from failover_agent.backup.markers import RestoreMarkers
 from failover_agent.backup.record import Record
 from failover_agent.backup.repository import Repository
-from failover_agent.backup.runner import Ended, Making, NotAllowed, Permission
+from failover_agent.backup.runner import BackupRunner, Ended, NotAllowed, Permission
 from failover_agent.backup.settings import Settings
 from failover_agent.errors import AgentError, BackupRuns
 
@@ -50,7 +50,7 @@ def main() -> None:
 
 def prepare(known: Settings) -> None:
     """Raises BackupFailed and NotAllowed."""
-    making = Making(known, Permission(known.agent))
+    making = BackupRunner(known, Permission(known.agent))
     if not Repository(known).system_identifier():
         making.stanza()
         print("event=stanza-made", flush=True)
@@ -59,7 +59,7 @@ def prepare(known: Settings) -> None:
 
 def verify(known: Settings) -> None:
     """Raises BackupFailed and NotAllowed."""
-    if wrong := _read_all(known, Making(known, Permission(known.agent)), lambda: None):
+    if wrong := _read_all(known, BackupRunner(known, Permission(known.agent)), lambda: None):
         sys.exit(f"failover-backup: {wrong}")
 
 
@@ -67,14 +67,14 @@ def note(known: Settings) -> None:
     """Nothing on a node that is not primary. Raises LedgerFailed."""
     with contextlib.suppress(NotAllowed):
         Permission(known.agent)
-        Ledger(known).note()
+        RestoreMarkers(known).note()
 
 
-def drop_ledger(known: Settings) -> None:
+def drop_markers(known: Settings) -> None:
     """Raises LedgerFailed."""
     with contextlib.suppress(NotAllowed):
         Permission(known.agent)
-        Ledger(known).drop()
+        RestoreMarkers(known).drop()
 
 
 def end_proof(known: Settings) -> None:
@@ -87,7 +87,7 @@ INSTEAD: Mapping[str, tuple[Callable[[Settings], None], str]] = {
     "prepare": (prepare, "only make the cluster's place in the repository, and see that WAL arrives there"),
     "verify": (verify, "only read all files of the repository, and say what is wrong with them"),
     "ledger": (note, "only note what was committed by now; another timer runs this"),
-    "drop-ledger": (drop_ledger, "only remove what was noted so"),
+    "drop-ledger": (drop_markers, "only remove what was noted so"),
     "end-proof": (end_proof, "only judge and keep what a restore brought back, told as JSON"),
 }
 
@@ -109,7 +109,7 @@ def take_turn(known: Settings) -> int:
 
 def _make_what_is_due(known: Settings, permission: Permission, record: Record) -> None:
     """Raises NotAllowed and BackupFailed."""
-    making = Making(known, permission, paced=True)
+    making = BackupRunner(known, permission, paced=True)
     seen, checked = _look(known, record)
     if _back_up_if_due(known, permission, record, seen):
         return
@@ -131,7 +131,7 @@ def _back_up_if_due(
     known: Settings, permission: Permission, record: Record, seen: Catalog, *options: str
 ) -> bool:
     """Whether one was due. Raises NotAllowed and BackupFailed."""
-    making, began = Making(known, permission, paced=True), time.time()
+    making, began = BackupRunner(known, permission, paced=True), time.time()
     due = seen.due(began, known.hours(), permission.went_back_at)
     if max(due.at, record.read().rests_until) > began:
         return due.at <= began
@@ -152,7 +152,7 @@ def _back_up_if_due(
     return True
 
 
-def _read_all(known: Settings, making: Making, meanwhile: Callable[[], None]) -> str:
+def _read_all(known: Settings, making: BackupRunner, meanwhile: Callable[[], None]) -> str:
     """What is wrong, which is kept in the repository. Raises as Making does."""
     began, repository = time.time(), Repository(known)
     print("event=verify-begins", flush=True)

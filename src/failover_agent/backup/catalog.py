@@ -8,11 +8,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from failover_agent.backup import schedule
-from failover_agent.backup import wal_gaps as holes
-from failover_agent.backup.wal_gaps import USUAL_SEGMENT, Backup, Hole
+from failover_agent.backup import schedule, wal_gaps
+from failover_agent.backup.wal_gaps import USUAL_SEGMENT, Backup, WalGap
 from failover_agent.backup.window import Window
-from failover_agent.core.backup.archive import Line
+from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication import lsn
 from failover_agent.errors import RestoreRefused
 
@@ -31,13 +30,13 @@ class NamedBackup:
 class Catalog:
     has_stanza: bool
     backups: tuple[Backup, ...] = ()
-    line: Line | None = None  # the history of the current timeline
+    line: TimelineHistory | None = None  # the history of the current timeline
     first: str = ""  # the segment from which gaps count
     archived: Mapping[str, str] = field(default_factory=dict)  # the path of each segment, by name
     segment_bytes: int = USUAL_SEGMENT
     wal_stored: int = 0  # the bytes that they take in the repository
     gone_back_from: int = 0  # the timeline that the last in-place restore left
-    lines: Mapping[int, Line] = field(default_factory=dict)  # the history of every timeline
+    lines: Mapping[int, TimelineHistory] = field(default_factory=dict)  # the history of every timeline
     restored: frozenset[int] = frozenset()  # the timelines that a point-in-time recovery began
     highest_timeline: int = 0  # including IDs that were only reserved
     named: Mapping[str, NamedBackup] = field(default_factory=dict)
@@ -48,7 +47,7 @@ class Catalog:
         """The restored node knows of its restore by `went_back_at`. The others read it in the archive."""
         if self.gone_back_from >= max((b.timeline for b in self.backups if b.kind == "full"), default=1):
             went_back_at = now
-        return schedule.due(now, self.backups, self.line, self.holes(), window, went_back_at)
+        return schedule.due(now, self.backups, self.line, self.gaps_in_wal(), window, went_back_at)
 
     def only(self, label: str) -> Catalog:
         """With no other backup than this one; unchanged for an empty label. Raises RestoreRefused."""
@@ -60,16 +59,16 @@ class Catalog:
             )
         return replace(self, backups=backups)
 
-    def holes(self) -> list[Hole]:
+    def gaps_in_wal(self) -> list[WalGap]:
         if self.line is None or not self.first:
             return []
-        return holes.holes(self.archived, self.line, self.first, self.segment_bytes)
+        return wal_gaps.gaps_in_wal(self.archived, self.line, self.first, self.segment_bytes)
 
     @cached_property
     def last_segments(self) -> dict[int, int]:
         """The number of the last archived segment of each timeline."""
         last = {name[:8]: name for name in sorted(self.archived)}
-        return {int(key, 16): holes.number_of(name, self.segment_bytes) for key, name in last.items()}
+        return {int(key, 16): wal_gaps.number_of(name, self.segment_bytes) for key, name in last.items()}
 
 
 @dataclass(frozen=True, slots=True)

@@ -62,7 +62,7 @@ def parse(text: str) -> list[Row]:
     return [Row(int(at) / 1e6, lsn.parse(position), int(xid)) for at, position, xid in rows]
 
 
-class Ledger:
+class RestoreMarkers:
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
 

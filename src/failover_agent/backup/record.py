@@ -39,7 +39,7 @@ WHAT = {
 
 
 @dataclass(frozen=True, slots=True)
-class Known:
+class BackupState:
     last: float = 0  # when the last backup ended
     gap: bool = False
     failures: int = 0  # in a row
@@ -55,16 +55,16 @@ class Record:
     def __init__(self, place: Path) -> None:
         self._state, self._metrics = place / "state.json", place / "backup.prom"
 
-    def read(self) -> Known:
+    def read(self) -> BackupState:
         try:
-            return Known(**json.loads(self._state.read_text()))
+            return BackupState(**json.loads(self._state.read_text()))
         except (OSError, ValueError, TypeError):
-            return Known()
+            return BackupState()
 
     def saw(self, seen: Catalog) -> None:
         """The repository answered, with the archive since the last backup."""
         last = max((backup.ended for backup in seen.backups), default=0)
-        known, gap = self.read(), bool(seen.holes())
+        known, gap = self.read(), bool(seen.gaps_in_wal())
         self._write(replace(known, last=last, gap=gap, failures=known.failures if known.rests_until else 0))
 
     def knows(self, found: Checks) -> None:
@@ -87,7 +87,7 @@ class Record:
         self._state.unlink(missing_ok=True)
         _write(self._metrics, "")
 
-    def _write(self, known: Known) -> None:
+    def _write(self, known: BackupState) -> None:
         _write(self._state, json.dumps(asdict(known)))
         text = TEXT.format(last=known.last, failures=known.failures, gap=int(known.gap))
         for kind, (ended, failed) in known.checked.items():

@@ -19,7 +19,7 @@ from failover_agent.backup.named import NamedBackups
 from failover_agent.backup.settings import Settings
 from failover_agent.backup.storage import Storage, open_storage
 from failover_agent.backup.wal_gaps import Restorable
-from failover_agent.core.backup.archive import Line
+from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication.history import gone_back_from, parse_history, restored_timeline
 from failover_agent.errors import BackupFailed
 from failover_agent.restore import wal_records
@@ -55,9 +55,11 @@ class Repository:
         directories = list(filter(_DIRECTORY.fullmatch, names))
         reserved = [int(name[:8], 16) for name in names if _HISTORY.fullmatch(name)]
         histories = self._histories(archive, reserved, whole)
-        lines = {int(name[:8], 16): Line(int(name[:8], 16), ()) for name in directories}
+        lines = {int(name[:8], 16): TimelineHistory(int(name[:8], 16), ()) for name in directories}
         for timeline, text in histories.items():
-            lines[timeline] = Line(timeline, tuple((fork.timeline, fork.lsn) for fork in parse_history(text)))
+            lines[timeline] = TimelineHistory(
+                timeline, tuple((fork.timeline, fork.lsn) for fork in parse_history(text))
+            )
         line = lines[max(lines)] if lines else None
         usable = [b.first_wal for b in info.backups if line and wal_gaps.is_on(line, b)]
         first = (min if whole else max)(usable, key=lambda name: name[8:], default="")

@@ -11,7 +11,7 @@ from typing import Any
 
 from failover_agent.backup import checks, markers, restore_check
 from failover_agent.backup.checks import Check
-from failover_agent.backup.markers import Ledger
+from failover_agent.backup.markers import RestoreMarkers
 from failover_agent.backup.record import Record
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.runner import Permission
@@ -27,7 +27,7 @@ def begin(known: Settings, typed: str) -> Mapping[str, str]:
     Raises NotAllowed, ProofRefused, RestoreRefused and BackupFailed.
     """
     Permission(known.agent)
-    repository, rows = Repository(known), Ledger(known).rows()
+    repository, rows = Repository(known), RestoreMarkers(known).rows()
     catalog = repository.look(whole=True)
     found = repository.restorable(catalog)
 
@@ -60,9 +60,11 @@ def end(known: Settings, told: Mapping[str, Any]) -> Mapping[str, object]:
     wrong, compared = str(told["wrong"]), 0
     if not wrong:
         restored = markers.parse(told["ledger"])
-        wrong, compared = restore_check.differences(Ledger(known).rows(), restored, at), len(restored)
+        wrong, compared = restore_check.differences(RestoreMarkers(known).rows(), restored, at), len(restored)
     if told["is_random"] and (gaps := repository.restorable(repository.look(whole=True)).gaps):
-        lacks = "; ".join(f"the archive lacks WAL from {gap.hole.first} to {gap.hole.last}" for gap in gaps)
+        lacks = "; ".join(
+            f"the archive lacks WAL from {gap.wal_gap.first} to {gap.wal_gap.last}" for gap in gaps
+        )
         wrong = f"{wrong}; {lacks}" if wrong else lacks
     now = time.time()
     check = Check(now, now - float(told["began"]), wrong, at, compared)

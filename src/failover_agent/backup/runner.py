@@ -79,7 +79,7 @@ class Permission:
         return why, answer.get("serves") is not False
 
 
-class Making:
+class BackupRunner:
     def __init__(self, settings: Settings, permission: Permission, *, paced: bool = False) -> None:
         """`paced`: clients come first."""
         pace = Pace(SystemdUnit(settings.postgres_unit).cpu_s)

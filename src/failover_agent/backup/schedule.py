@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from failover_agent.backup.checks import Check
-from failover_agent.backup.wal_gaps import Backup, Hole, is_closed_by, is_on
+from failover_agent.backup.wal_gaps import Backup, WalGap, is_closed_by, is_on
 from failover_agent.backup.window import DAY_S, Window
-from failover_agent.core.backup.archive import Line
+from failover_agent.core.backup.archive import TimelineHistory
 
 FULL_EVERY_S = 7 * DAY_S
 CHANGES_EVERY_S = 6 * 3600
@@ -36,8 +36,8 @@ class Due:
 def due(
     now: float,
     backups: Sequence[Backup],
-    line: Line | None,
-    holes: Sequence[Hole],
+    line: TimelineHistory | None,
+    gaps_in_wal: Sequence[WalGap],
     window: Window,
     went_back_at: float = 0.0,
 ) -> Due:
@@ -52,8 +52,8 @@ def due(
         return Due("full", now, "the cluster was put back to an earlier moment")
     if line is not None and not is_on(line, last):
         return Due("full", now, f"the last backup is of timeline {last.timeline}, which the cluster has left")
-    if open_hole := next((hole for hole in holes if not is_closed_by(hole, last)), None):
-        return Due("full", now, f"the archive lacks WAL from {open_hole.first} to {open_hole.last}")
+    if open_gap := next((wal_gap for wal_gap in gaps_in_wal if not is_closed_by(wal_gap, last)), None):
+        return Due("full", now, f"the archive lacks WAL from {open_gap.first} to {open_gap.last}")
     at = window.next_in(max(now, last.began + CHANGES_EVERY_S))
     full = max((b.began for b in backups if b.kind == "full"), default=0.0)
     if at - full > FULL_EVERY_S - CHANGES_EVERY_S:

@@ -12,7 +12,7 @@ from itertools import groupby, pairwise
 from math import floor
 from operator import itemgetter
 
-from failover_agent.core.backup.archive import Line
+from failover_agent.core.backup.archive import TimelineHistory
 
 USUAL_SEGMENT = 16 << 20
 
@@ -39,7 +39,7 @@ class Backup:
 
 
 @dataclass(frozen=True, slots=True)
-class Hole:
+class WalGap:
     """Segments that the archive lacks although it has younger ones."""
 
     first: str
@@ -47,21 +47,21 @@ class Hole:
 
 
 @dataclass(frozen=True, slots=True)
-class Gap:
+class UnrecoverablePeriod:
     """Moments that cannot be restored: after `since`, and before `until`, if a backup has ended it."""
 
     since: float
     until: float | None
-    hole: Hole
+    wal_gap: WalGap
 
 
 @dataclass(frozen=True, slots=True)
 class Restorable:
     earliest: float | None  # None: nothing can be restored
     latest: float | None
-    gaps: tuple[Gap, ...]
+    gaps: tuple[UnrecoverablePeriod, ...]
 
-    def gap_at(self, moment: float) -> Gap | None:
+    def gap_at(self, moment: float) -> UnrecoverablePeriod | None:
         """The one that this moment lies in."""
         begun = (gap for gap in self.gaps if gap.since < moment)
         return next((gap for gap in begun if gap.until is None or moment < gap.until), None)
@@ -84,18 +84,20 @@ def segment_bytes(backups: Collection[Backup], likely: int = USUAL_SEGMENT) -> i
     return likely if likely in sizes or not sizes else sizes[0]
 
 
-def is_on(line: Line, backup: Backup) -> bool:
+def is_on(line: TimelineHistory, backup: Backup) -> bool:
     """Whether the cluster's WAL goes on from this backup."""
     end = line.end_of(backup.timeline)
     return backup.timeline == line.timeline or (end is not None and backup.end_lsn <= end)
 
 
-def timeline_of(line: Line, number: int, segment_bytes: int) -> int:
+def timeline_of(line: TimelineHistory, number: int, segment_bytes: int) -> int:
     """The timeline in this segment's file name. The segment with a fork belongs to the later timeline."""
     return next((timeline for timeline, end in line.ends if number < end // segment_bytes), line.timeline)
 
 
-def wal_ranges(names: Iterable[str], line: Line, segment_bytes: int = USUAL_SEGMENT) -> list[range]:
+def wal_ranges(
+    names: Iterable[str], line: TimelineHistory, segment_bytes: int = USUAL_SEGMENT
+) -> list[range]:
     """The numbers of the archived segments along this timeline history, as unbroken ranges."""
     forks = [0, *(end // segment_bytes for _, end in line.ends), 1 << 64]
     timelines = (*(timeline for timeline, _ in line.ends), line.timeline)
@@ -111,28 +113,30 @@ def wal_ranges(names: Iterable[str], line: Line, segment_bytes: int = USUAL_SEGM
     return [range(numbers[start], numbers[stop - 1] + 1) for start, stop in bounds]
 
 
-def holes(names: Iterable[str], line: Line, first: str, segment_bytes: int = USUAL_SEGMENT) -> list[Hole]:
+def gaps_in_wal(
+    names: Iterable[str], line: TimelineHistory, first: str, segment_bytes: int = USUAL_SEGMENT
+) -> list[WalGap]:
     """What is missing of the line from segment `first` to the last one that was archived."""
     ranges = wal_ranges(names, line, segment_bytes)
     return list(_between(ranges, line, number_of(first, segment_bytes), segment_bytes))
 
 
-def _between(ranges: Sequence[range], line: Line, expected: int, size: int) -> Iterator[Hole]:
+def _between(ranges: Sequence[range], line: TimelineHistory, expected: int, size: int) -> Iterator[WalGap]:
     for found in ranges:
         if found.start > expected:
-            yield Hole(*(name_of(timeline_of(line, n, size), n, size) for n in (expected, found.start - 1)))
+            yield WalGap(*(name_of(timeline_of(line, n, size), n, size) for n in (expected, found.start - 1)))
         expected = max(expected, found.stop)
 
 
-def is_closed_by(hole: Hole, backup: Backup) -> bool:
+def is_closed_by(wal_gap: WalGap, backup: Backup) -> bool:
     """Whether this backup begins after the hole, so that it needs nothing of what is missing."""
-    return _position(backup.first_wal) > _position(hole.last)
+    return _position(backup.first_wal) > _position(wal_gap.last)
 
 
 def restorable(
     ranges: Sequence[range],
     backups: Sequence[Backup],
-    line: Line,
+    line: TimelineHistory,
     last_time_before: Callable[[int], float | None],
     segment_bytes: int = USUAL_SEGMENT,
 ) -> Restorable:
@@ -145,9 +149,9 @@ def restorable(
         return max(floor(last_time_before(number) or 0), usable[0].ended)
 
     gaps = []
-    for hole in _between(ranges, line, usable[0].begin_lsn // segment_bytes, segment_bytes):
-        until = next((b.ended for b in usable if is_closed_by(hole, b)), None)
-        gaps.append(Gap(end_before(number_of(hole.first, segment_bytes)), until, hole))
+    for wal_gap in _between(ranges, line, usable[0].begin_lsn // segment_bytes, segment_bytes):
+        until = next((b.ended for b in usable if is_closed_by(wal_gap, b)), None)
+        gaps.append(UnrecoverablePeriod(end_before(number_of(wal_gap.first, segment_bytes)), until, wal_gap))
     open_gaps = [gap.since for gap in gaps if gap.until is None]
     latest = open_gaps[0] if open_gaps else end_before(ranges[-1].stop if ranges else 0)
     return Restorable(usable[0].ended, latest, tuple(gaps))

@@ -62,8 +62,8 @@ def status(_path: Path, usd_per_gib: float, as_json: bool) -> None:
             {
                 "since": _iso(gap.since),
                 "until": _iso(gap.until),
-                "first_wal": gap.hole.first,
-                "last_wal": gap.hole.last,
+                "first_wal": gap.wal_gap.first,
+                "last_wal": gap.wal_gap.last,
             }
             for gap in found.gaps
         ],
@@ -173,7 +173,7 @@ def list_all(_path: Path, as_json: bool) -> None:
 def create(path: Path, name: str | None, hurry: bool, as_json: bool) -> None:
     """Back up now what changed; with NAME all, as a snapshot that you alone delete. On the primary."""
     from failover_agent.backup.repository import Repository
-    from failover_agent.backup.runner import Making, NotAllowed, Permission
+    from failover_agent.backup.runner import BackupRunner, NotAllowed, Permission
 
     words = f"create {_checked(name)}" if name else "create"
     known = _settings_of_primary(path, words)
@@ -182,7 +182,7 @@ def create(path: Path, name: str | None, hurry: bool, as_json: bool) -> None:
     kind = ("full", "--archive-copy") if name else ("incr",)
     earlier = Repository(known).look(whole=False).backups
     try:
-        Making(known, Permission(known.agent), paced=not hurry).backup(*kind, earlier=earlier)
+        BackupRunner(known, Permission(known.agent), paced=not hurry).backup(*kind, earlier=earlier)
     except NotAllowed as why:
         raise _elsewhere(str(why), "", words) from why
     made = max(Repository(known).look(whole=False).backups, key=lambda b: b.ended)
@@ -231,10 +231,10 @@ def _settings_of_primary(path: Path, words: str) -> Settings:
 
     known = settings.load()
     agent = configuration.load(path)
-    door = agent.run_dir / "control.sock"
-    if why := archive.ask(str(door), "/backup")[0]:
-        raise _elsewhere(why, str(ControlClient(door).cluster().get("holder") or ""), words)
-    return replace(known, agent=str(door))
+    listener = agent.run_dir / "control.sock"
+    if why := archive.ask(str(listener), "/backup")[0]:
+        raise _elsewhere(why, str(ControlClient(listener).cluster().get("holder") or ""), words)
+    return replace(known, agent=str(listener))
 
 
 def _elsewhere(why: str, primary: str, words: str) -> BackupElsewhere:

@@ -76,8 +76,8 @@ def switchover(path: Path, target: str, yes: bool, as_json: bool) -> None:
         if (lost := member.get("lost_logical_slots")) and target in ("", member["name"]):
             click.echo(f"{member['name']} lacks the logical slots {', '.join(lost)}: lost there", err=True)
     if not yes:
-        holder, heir = cluster.get("holder") or "nobody", target or "the best standby"
-        confirm(f"Hand over from {holder} to {heir}? Sessions of clients will be ended", "a switchover")
+        holder, successor = cluster.get("holder") or "nobody", target or "the best standby"
+        confirm(f"Hand over from {holder} to {successor}? Sessions of clients will be ended", "a switchover")
     outcome = control.order("switchover", to=target)
     if as_json:
         print_json(outcome)

@@ -17,7 +17,7 @@ import click
 from failover_agent import config as configuration
 from failover_agent.cli.version import own_version
 from failover_agent.errors import AgentError
-from failover_agent.wiring import Wired, open_doors, wire
+from failover_agent.wiring import Wired, open_listeners, wire
 
 gc.freeze()  # nor later, when that would hold up a takeover
 gc.enable()
@@ -38,7 +38,7 @@ def main(path: Path) -> None:
     try:
         config = configuration.load(path)
         wired = wire(config, own_version())
-        open_doors(config, wired)
+        open_listeners(config, wired)
     except AgentError as error:
         click.echo(str(error), err=True)
         sys.exit(1)

@@ -9,7 +9,7 @@ from rich.markup import escape
 from rich.table import Table
 
 _GOOD = frozenset({"running", "streaming", "delayed"})
-WAY_OUT = {"nat-gateway": "a NAT gateway", "endpoints": "interface endpoints"}  # what AWS keeps alive itself
+EGRESS = {"nat-gateway": "a NAT gateway", "endpoints": "interface endpoints"}  # what AWS keeps alive itself
 
 
 def show(cluster: dict[str, Any], console: Console) -> None:
@@ -28,8 +28,8 @@ def show(cluster: dict[str, Any], console: Console) -> None:
     console.print(_members(cluster["members"]))
     console.print(_endpoints(cluster["endpoints"]))
     if zones := cluster.get("way_out", {}).get("zones"):
-        console.print(_ways_out(zones))
-    elif kind := WAY_OUT.get(cluster.get("way_out", {}).get("kind", "")):
+        console.print(_egresses(zones))
+    elif kind := EGRESS.get(cluster.get("way_out", {}).get("kind", "")):
         console.print(f"way out: {kind}; no agent repairs it")
     if (archive := cluster.get("archive")) and archive["failing"]:
         console.print(f"[red]{archive_line(archive)}[/]")
@@ -142,7 +142,7 @@ def _endpoints(endpoints: list[dict[str, Any]]) -> Table:
     return table
 
 
-def _ways_out(zones: list[dict[str, Any]]) -> Table:
+def _egresses(zones: list[dict[str, Any]]) -> Table:
     table = Table("way out of", "route table", "leads to", "open", "repaired", box=None, pad_edge=False)
     for zone in zones:
         is_open = {True: "[green]yes[/]", False: "[red]no[/]"}.get(zone["open"], "-")

@@ -18,7 +18,7 @@ from failover_agent.errors import AgentError
 
 Mode = Literal["async", "quorum", "strict"]
 Stack = Literal["agents", "pacemaker"]  # who decides which node may take the lease
-Way = Literal["open", "closed", ""]  # out of the VPC; empty: not known
+EgressState = Literal["open", "closed", ""]  # out of the VPC; empty: not known
 LeadsTo = Literal["primary", "reader", "pool"]  # which node an endpoint is for
 
 Role = Literal["stopped", "standby", "primary"]  # that Pacemaker gives a node
@@ -128,7 +128,7 @@ class Version:
 
 
 @dataclass(frozen=True, slots=True)
-class Landed:
+class WriteAccepted:
     """The store took the write."""
 
 
@@ -139,7 +139,7 @@ class Refused:
     current: LeaseItem | None
 
 
-WriteOutcome = Landed | Refused | Unknown
+WriteOutcome = WriteAccepted | Refused | Unknown
 
 
 @dataclass(frozen=True, slots=True)
@@ -181,7 +181,7 @@ class Server:
 
 
 @dataclass(frozen=True, slots=True)
-class Told:
+class PacemakerRequest:
     """What Pacemaker last ordered on this node, and when it last asked about that."""
 
     role: Role
@@ -203,7 +203,7 @@ IN_PLACE = SyncProgress()
 
 
 @dataclass(frozen=True, slots=True)
-class ZoneLed:
+class ZoneRoute:
     """Where the clients behind one route table are led, and why."""
 
     table_id: str
@@ -213,12 +213,12 @@ class ZoneLed:
 
 
 @dataclass(frozen=True, slots=True)
-class EndpointLed:
+class EndpointRoutes:
     """What the holder of the lease wants of an endpoint that is not simply the primary's."""
 
     vip: str
-    carriers: tuple[str, ...]  # who shall have the address: who is led to, and who may be next
-    zones: tuple[ZoneLed, ...]
+    endpoint_router: tuple[str, ...]  # who shall have the address: who is led to, and who may be next
+    zones: tuple[ZoneRoute, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -250,10 +250,10 @@ class NodeReport:
     kept: RetainedWal = NOTHING_TOLD  # what WAL it keeps, and for whom; an older agent does not say
     promised: int = 0  # the epoch whose holder it promised not to claim (P1); 0: none
     paused: bool = False  # the lease, as it last knew it, says so; an older agent does not say
-    way_out: Way = ""  # as it finds its own (W1); an older agent does not say
+    way_out: EgressState = ""  # as it finds its own (W1); an older agent does not say
     suspects_after_s: float = 0.0  # of silence of who holds the lease, and no sooner (F6); 0: it does not say
     carries: tuple[str, ...] | None = None  # addresses that a holder has it bind; None: an older agent
-    led: tuple[EndpointLed, ...] = ()  # of who holds the lease
+    led: tuple[EndpointRoutes, ...] = ()  # of who holds the lease
     pooler: bool | None = None  # whether its connection pooler is well; None: none is looked after
     knows_schema: int = 3  # of the lease item; an older agent does not say
     archiving: Archiving | None = None  # of a primary that archives; an older agent does not say

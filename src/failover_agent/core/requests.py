@@ -17,7 +17,7 @@ WITH_A_PATH = ("switchover", "failover", "mode", "pause", "unfence", "confirm-fe
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
+class OperatorRequest:
     kind: str
     words: Mapping[str, object] = field(default_factory=dict)
 
@@ -43,5 +43,5 @@ class Impossible(Exception):
         self.error = error
 
 
-class OnlyHere(Exception):
+class LocalOnly(Exception):
     """Only a person on this very node may order this; another node asked."""

@@ -17,12 +17,12 @@ from failover_agent.core.model import (
     LeaseSeen,
     Member,
     NodeReport,
+    PacemakerRequest,
     PeerReport,
     Server,
     ServerState,
     SyncProgress,
     Timings,
-    Told,
     Unknown,
 )
 from failover_agent.core.monitoring.health import BALANCED, WELL, Health, Limits
@@ -45,7 +45,7 @@ class HeldLease:
 
 
 @dataclass(frozen=True, slots=True)
-class SwitchoverOrder:
+class SwitchoverRequest:
     """A person asked this holder to hand over; `to` is empty for the best standby."""
 
     number: int
@@ -88,7 +88,7 @@ class Snapshot:
     adopts: str = ""  # the system identifier that the playbook's token lets this node begin a cluster with
     half_rewound: bool = False  # a rewind began and did not end (N5)
     standing: PromotionStatus = PromotionStatus.IN_LINE  # of this node's own last promotion (N2)
-    order: SwitchoverOrder | None = None
+    order: SwitchoverRequest | None = None
     pause_sent: bool = False  # in a write of this holder whose fate is not known yet
     accepted_loss: int = 0  # the epoch that a person gave up, with what may be lost by it
     nofailover: bool = False
@@ -102,7 +102,7 @@ class Snapshot:
     fencing: Fencing = OFF
     fences: Fences = NOTHING_KNOWN
     kept: RetainedWal = NOTHING_TOLD  # what WAL this node keeps, and for whom
-    told: Told | None = None  # by Pacemaker, on this node; None: nothing yet
+    told: PacemakerRequest | None = None  # by Pacemaker, on this node; None: nothing yet
     followed: int = 0  # the epoch whose holder this standby streamed from to the end
     archiving: Archiving | None = None  # of this node's primary, where it archives
     restoring: Restoring | None = None  # the last order to put the cluster back to an earlier moment
@@ -129,7 +129,7 @@ class Snapshot:
 
 
 @dataclass(frozen=True, slots=True)
-class DropBeliefs:
+class ResetState:
     """Shut the gate, then forget the lease, the peers and every timer (N7)."""
 
 
@@ -208,7 +208,7 @@ class PublishIdentity:
 
 @dataclass(frozen=True, slots=True)
 class SwitchOver:
-    order: SwitchoverOrder
+    order: SwitchoverRequest
 
 
 @dataclass(frozen=True, slots=True)
@@ -266,7 +266,7 @@ class Clone:
 
 
 Action = (
-    DropBeliefs
+    ResetState
     | ShutGate
     | UnbindVips
     | StopPostgres

@@ -88,7 +88,7 @@ def with_overrides(profile: str, overrides: Mapping[str, float]) -> Timings:
     made = Timings(**plain)
     if "pulse_s" in overrides or "pulse_suspect_after_s" in overrides:
         return made
-    if "suspect_after_s" in overrides or not all(r.holds for r in _relations_of_pulses(made)):
+    if "suspect_after_s" in overrides or not all(r.holds for r in _relations_of_heartbeats(made)):
         return replace(made, pulse_s=0.0, pulse_suspect_after_s=0.0)
     return made
 
@@ -121,11 +121,11 @@ def relations(timings: Timings) -> tuple[Relation, ...]:
             f"beat_s {t.beat_s:g} + poll_s {t.poll_s:g} + request_timeout_s {t.request_timeout_s:g}"
             f" + tolerated blip {BLIP_S:g}",
         ),
-        *_relations_of_pulses(t),
+        *_relations_of_heartbeats(t),
     )
 
 
-def _relations_of_pulses(t: Timings) -> tuple[Relation, ...]:
+def _relations_of_heartbeats(t: Timings) -> tuple[Relation, ...]:
     """A beat that comes in time holds the gate open by itself, and keeps members from suspecting."""
     if not t.pulse_s and not t.pulse_suspect_after_s:
         return ()

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from failover_agent.adapters.aws import client as aws
-from failover_agent.adapters.aws.egress import Ec2WayOut
+from failover_agent.adapters.aws.egress import Ec2Egress
 from failover_agent.adapters.aws.fencing import IsolateSubnet, StopInstance
 from failover_agent.adapters.aws.inspect import Ec2Inspector
 from failover_agent.config import Config
@@ -90,7 +90,7 @@ class Cloud:
         config = self._config
         if config.ec2.way_out != "nat-instances":
             return Finding(f"{config.ec2.way_out}: no agent repairs it")
-        seen = Ec2WayOut(
+        seen = Ec2Egress(
             functools.partial(client, "ec2", config.ec2.region, config.ec2.endpoint_url),
             cluster=config.cluster,
             table_ids=config.ec2.route_table_ids,

@@ -47,7 +47,7 @@ class NatInstanceDead(AgentError):
     remedy = "Start the NAT instance, or run `site.yml`."
 
 
-class NoWayOut(Ec2Unreachable):
+class NoEgress(Ec2Unreachable):
     """No node gets out of the VPC, so nobody can repair a route. The primary goes on."""
 
     remedy = "Start the NAT instances, then run `site.yml`. If they run, EC2's API is away: wait."

@@ -47,7 +47,7 @@ class Held(Protocol):
     def close(self) -> None: ...
 
 
-class Surroundings(Protocol[Connection]):
+class PoolerHost(Protocol[Connection]):
     """What the watch sees and does on this host, for one address."""
 
     @property
@@ -77,7 +77,7 @@ class Moved:
 
 
 def follow(
-    host: Surroundings[Connection],
+    host: PoolerHost[Connection],
     now: Callable[[], float],
     sleep: Callable[[float], None],
     say: Callable[[Moved], None],

@@ -13,7 +13,7 @@ from typing import Protocol
 
 from failover_agent.core.failover.fencing import Membership
 from failover_agent.core.failover.seals import Seal, Sealed
-from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer
+from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer
 from failover_agent.core.lease.promises import Promise
 from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
@@ -28,8 +28,8 @@ from failover_agent.core.model import (
 from failover_agent.core.monitoring.liveness import Readings
 from failover_agent.core.network.connection_reset import Connection
 from failover_agent.core.network.nat import NatsSeen
-from failover_agent.core.requests import Order
-from failover_agent.ports.postgres import BackupCopies, Postgres, Progress, WayBack
+from failover_agent.core.requests import OperatorRequest
+from failover_agent.ports.postgres import BackupCopies, InPlaceRestore, Postgres, Progress
 
 __all__ = [
     "Addresses",
@@ -39,6 +39,7 @@ __all__ = [
     "Clock",
     "Fence",
     "Gate",
+    "InPlaceRestore",
     "LeaseStore",
     "Notebook",
     "Pacemaker",
@@ -50,7 +51,6 @@ __all__ = [
     "Pulses",
     "RouteTables",
     "Supervisor",
-    "WayBack",
     "WayOut",
 ]
 
@@ -189,7 +189,7 @@ class RouteTables(Protocol):
         """Whether the source/destination check of an interface is on: the VIP's packets are dropped then."""
 
 
-class WayOut(Protocol):
+class Egress(Protocol):
     """This node's way to what lies outside the VPC, and the default routes that lead there (W1 to W4)."""
 
     def is_open(self) -> bool:
@@ -277,7 +277,7 @@ class Peers(Protocol):
         """Have a member change a route for us while our lease lasts (R1). Unknown: refused, or no answer."""
 
     def forward(
-        self, name: str, order: Order, within_s: float, *, again: bool
+        self, name: str, order: OperatorRequest, within_s: float, *, again: bool
     ) -> Mapping[str, object] | Unknown:
         """Pass a person's order on to the node that must act; its answer, see `Agent.order`.
 
@@ -291,14 +291,14 @@ class Peers(Protocol):
         """How often each member is asked for its report from now on."""
 
 
-class Pulses(Protocol):
+class Heartbeats(Protocol):
     """Questions of the holder that are small enough to come several times a second (`core.lease.heartbeats`)."""
 
     def begin(
         self,
-        pulse: Callable[[], Pulse | None],
-        answer: Callable[[str, Pulse], PulseAnswer],
-        answered: Callable[[PulseAnswer, int, float], None],
+        heartbeat: Callable[[], Heartbeat | None],
+        answer: Callable[[str, Heartbeat], HeartbeatAnswer],
+        answered: Callable[[HeartbeatAnswer, int, float], None],
     ) -> None:
         """From now on send `pulse()` to every other member, unless it is None, and `answer` theirs.
 
@@ -310,7 +310,7 @@ class Pulses(Protocol):
         """Once more now, from any thread: members are to know a new token as soon as it stands."""
 
 
-class Notebook(Protocol):
+class StateFiles(Protocol):
     """Small notes on this node. One in run_dir (gone after a reboot), one in state_dir (survives it)."""
 
     def load(self, key: str) -> Mapping[str, object] | None:

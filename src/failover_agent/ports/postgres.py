@@ -7,7 +7,7 @@ from typing import Protocol
 
 from failover_agent.core.backup.archive import Unarchived
 from failover_agent.core.backup.restoring import Restoring
-from failover_agent.core.failover.promotion import Beginning
+from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Server, SyncSet, Unknown
 from failover_agent.core.replication.copying import Source
@@ -18,7 +18,7 @@ from failover_agent.core.replication.slots import Change, SlotsSeen
 Progress = Callable[[str], None]
 
 
-class WayBack(Protocol):
+class InPlaceRestore(Protocol):
     """Puts this node's data directory back to an earlier moment (B1): by a backup and the archive, or where
     the node replays late, by its own data and WAL."""
 
@@ -104,7 +104,7 @@ class Postgres(Protocol):
         Raises LeaseMovedOn when it could not be told before `deadline` (CLOCK_BOOTTIME, N2).
         """
 
-    def beginning(self) -> Beginning | Unknown:
+    def beginning(self) -> TimelineStart | Unknown:
         """How the timeline that this primary is on began (N2)."""
 
     def pause_poolers(self, limit_s: float) -> int | None:

@@ -9,7 +9,7 @@ from itertools import groupby
 from failover_agent.backup import wal_gaps
 from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.wal_gaps import Backup
-from failover_agent.core.backup.archive import Line
+from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.restore.wal_records import Record
 
 # Returns the records that begin in the first of these consecutive segments (`wal_records.read`).
@@ -20,7 +20,7 @@ CACHED_SEGMENTS = 8
 
 
 class ArchivedWal:
-    def __init__(self, catalog: Catalog, line: Line, read: Reader) -> None:
+    def __init__(self, catalog: Catalog, line: TimelineHistory, read: Reader) -> None:
         self.line, self.segment_bytes = line, catalog.segment_bytes
         self.ranges = wal_gaps.wal_ranges(catalog.archived, line, self.segment_bytes)
         self.numbers = [number for found in self.ranges for number in found]

@@ -11,7 +11,7 @@ from typing import Any
 
 from failover_agent.adapters.linux import programs
 from failover_agent.backup.repository import Repository
-from failover_agent.backup.runner import SESSION, Making, NotAllowed, Permission
+from failover_agent.backup.runner import SESSION, BackupRunner, NotAllowed, Permission
 from failover_agent.backup.settings import Settings
 from failover_agent.core.backup.restoring import from_plain
 from failover_agent.errors import RestoreRefused
@@ -121,7 +121,7 @@ def _names(known: Settings, database: str, query: str) -> list[str]:
 def archive_until_now(known: Settings) -> None:
     """The target may be in the current WAL segment. Raises AgentError."""
     try:
-        Making(known, Permission(known.agent)).check()
+        BackupRunner(known, Permission(known.agent)).check()
     except NotAllowed as why:
         raise RestoreRefused.about(
             "in-place restore",

@@ -61,7 +61,9 @@ def newest_backup(catalog: Catalog) -> Backup | str:
     if not backups:
         return f"there is no backup in the history of timeline {catalog.line.timeline}"
     backup = max(backups, key=lambda b: b.end_lsn)
-    gap = next((hole for hole in catalog.holes() if not wal_gaps.is_closed_by(hole, backup)), None)
+    gap = next(
+        (wal_gap for wal_gap in catalog.gaps_in_wal() if not wal_gaps.is_closed_by(wal_gap, backup)), None
+    )
     return f"the archive lacks WAL from {gap.first} to {gap.last}" if gap else backup
 
 

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from failover_agent.core.failover.promotion import PromotionStatus
 from failover_agent.core.failover.seals import Seal, Sealed
-from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer
+from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer
 from failover_agent.core.lease.promises import Promise
 from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
@@ -27,15 +27,15 @@ from failover_agent.core.model import (
     WriteOutcome,
 )
 from failover_agent.core.monitoring.problems import problems
-from failover_agent.core.requests import OnlyHere, Order
+from failover_agent.core.requests import LocalOnly, OperatorRequest
 from failover_agent.errors import AgentError
 from failover_agent.runtime import archive
 from failover_agent.runtime.assembly import build_context
-from failover_agent.runtime.commands.command import Asked
+from failover_agent.runtime.commands.command import CommandContext
 from failover_agent.runtime.commands.registry import command_for
 from failover_agent.runtime.context import AgentContext, Ports, Settings
-from failover_agent.runtime.endpoint_router import Carriers
-from failover_agent.runtime.endpoints import Router
+from failover_agent.runtime.endpoint_router import EndpointRouter
+from failover_agent.runtime.endpoints import PrimaryRouter
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.loop import Loop
 from failover_agent.runtime.observe import Observer
@@ -62,8 +62,8 @@ class Agent:
         self.keeper = self.context.keeper
         self.observer = Observer(self.context)
         self.loop = Loop(self.context, self.observer)
-        self.router = Router(self.context)
-        self.carriers = Carriers(self.context, lambda: self.loop.seen)
+        self.router = PrimaryRouter(self.context)
+        self.endpoint_router = EndpointRouter(self.context, lambda: self.loop.seen)
         ports.peers.carry(self._epoch_held, self.keeper.heard_by)
         self._stopping = threading.Event()
         self._failure: BaseException | None = None
@@ -73,7 +73,7 @@ class Agent:
 
     def begin(self) -> None:
         """Take up what an earlier life left, and listen for what must not wait for a round."""
-        self.carriers.begin()
+        self.endpoint_router.begin()
         self._undo_interrupted_start()
         self.keeper.adopt()
         self.context.readers.adopt()
@@ -81,8 +81,10 @@ class Agent:
         self.context.ports.gate.watch(self.keeper.disturbed)
         self.context.ports.postgres.on_death(self.wake)
         self.context.ports.probes.start()
-        self.context.ports.pulses.begin(self.keeper.pulse, self.pulsed_by, self.keeper.pulse_answered)
-        self.keeper.on_renewal(self.context.ports.pulses.send)
+        self.context.ports.heartbeats.begin(
+            self.keeper.heartbeat, self.heartbeat_sent_by, self.keeper.heartbeat_answered
+        )
+        self.keeper.on_renewal(self.context.ports.heartbeats.send)
 
     def _undo_interrupted_start(self) -> None:
         try:
@@ -103,8 +105,10 @@ class Agent:
         self._keeper_seen = clock.now()
         self._spawn("keeper", self._keeper_round, self.keeper.waker, self.keeper.pause_s)
         self._spawn("router", self.router_round, self.context.routes_waker, self.router.pause_s)
-        if self.carriers.endpoints:
-            self._spawn("carriers", self.carriers.round, threading.Event(), self.carriers.pause_s)
+        if self.endpoint_router.endpoints:
+            self._spawn(
+                "carriers", self.endpoint_router.round, threading.Event(), self.endpoint_router.pause_s
+            )
         if self.context.way_out.kind:
             self._spawn(
                 "way-out", self.context.way_out.round, threading.Event(), self.context.way_out.pause_s
@@ -184,15 +188,15 @@ class Agent:
     def report_to_standby(self) -> NodeReport:
         """The same for a member that may have to take this node's clients over (R2)."""
         report = self.report()
-        return replace(report, clients=self.context.tickles.told()) if report.serving else report
+        return replace(report, clients=self.context.connection_reset.told()) if report.serving else report
 
-    def pulsed_by(self, name: str, pulse: Pulse) -> PulseAnswer:
+    def heartbeat_sent_by(self, name: str, heartbeat: Heartbeat) -> HeartbeatAnswer:
         """`report_to` in small: the same is noted, and looked at in the same order (F1, F6)."""
         sealer = self.context.sealer
         sealer.hear(name)
-        self.observer.pulsed(pulse)
+        self.observer.heartbeat_sent(heartbeat)
         sealed, patience_s = sealer.sealed_version(), sealer.suspects_after_s()
-        return PulseAnswer(self.context.me, self._noted(pulse.epoch), sealed, patience_s)
+        return HeartbeatAnswer(self.context.me, self._noted(heartbeat.epoch), sealed, patience_s)
 
     def _noted(self, epoch: int) -> int:
         return epoch if self.observer.last_epoch == epoch else 0
@@ -233,9 +237,9 @@ class Agent:
             paused=bool(self.observer.item and self.observer.item.paused),
             suspects_after_s=self.context.sealer.suspects_after_s(),
             way_out=self.context.way_out.told(),
-            carries=self.carriers.here,
-            led=self.carriers.told,
-            pooler=self.carriers.pooler,
+            carries=self.endpoint_router.here,
+            led=self.endpoint_router.told,
+            pooler=self.endpoint_router.pooler,
             knows_schema=LEASE_SCHEMA_VERSION,
             archiving=self.context.slots.archiving,
         )
@@ -317,7 +321,7 @@ class Agent:
         """What this node's Pacemaker orders or asks: an exit code of the OCF standard, and why."""
         return answer(self.context, what, node)
 
-    def order(self, order: Order, *, from_member: bool) -> dict[str, object]:
+    def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
         """Carry out what a person wants, or have the node do it that must; returns when it is done.
 
         Raises Impossible, OnlyHere, and ValueError where a word is not of its kind.
@@ -325,5 +329,5 @@ class Agent:
         members = [m.name for m in (self.context.settings.me, *self.context.settings.others)]
         command = command_for(order, members)
         if command.only_here and from_member:
-            raise OnlyHere
-        return command.give(Asked(self.context, order, self.loop.seen, self.observer.holder_name))
+            raise LocalOnly
+        return command.give(CommandContext(self.context, order, self.loop.seen, self.observer.holder_name))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from failover_agent.core.backup.archive import (
-    Line,
+    TimelineHistory,
     is_of_today,
     is_streamed,
     line_of,
@@ -28,7 +28,7 @@ def may_restore(context: AgentContext, name: str, segment_bytes: int) -> dict[st
     return _answer(why or _why_stream(context, line, name, segment_bytes))
 
 
-def _why_stream(context: AgentContext, line: Line | None, name: str, segment_bytes: int) -> str:
+def _why_stream(context: AgentContext, line: TimelineHistory | None, name: str, segment_bytes: int) -> str:
     """Why the primary comes before the archive; empty where it does not, or was tried for long enough.
 
     → S3 was away when the primary was lost. Each standby waited for it, for minutes, and none streamed.
@@ -63,7 +63,7 @@ def _answer(why: str) -> dict[str, object]:
     return {"may": not why, "why": why}
 
 
-def _line(context: AgentContext) -> Line | None:
+def _line(context: AgentContext) -> TimelineHistory | None:
     """Of the node that holds the lease, as it said itself lately; None where nobody says so, or two do."""
     now, limit_s = context.ports.clock.now(), context.settings.timings.suspect_after_s
     serving = [

@@ -8,10 +8,10 @@ from dataclasses import replace
 
 from failover_agent.core.model import Holder
 from failover_agent.runtime.actions.promotions import Promotions
-from failover_agent.runtime.connection_reset import Tickles
+from failover_agent.runtime.connection_reset import ConnectionReset
 from failover_agent.runtime.context import AgentContext, Ports, Settings
 from failover_agent.runtime.egress.records import RepairNotes
-from failover_agent.runtime.egress.watch import WayOutWatch
+from failover_agent.runtime.egress.watch import EgressWatch
 from failover_agent.runtime.fencing.fence import Fencer
 from failover_agent.runtime.fencing.records import FenceNotes
 from failover_agent.runtime.fencing.unfence import Unfencer
@@ -24,13 +24,13 @@ from failover_agent.runtime.lease.reads import Readers
 from failover_agent.runtime.lease.relay import Relay, RelayedRoutes, RelayedStore
 from failover_agent.runtime.lease.saved import Identity
 from failover_agent.runtime.pacemaker.fence import FenceForPacemaker
-from failover_agent.runtime.pacemaker.requests import Orders
+from failover_agent.runtime.pacemaker.requests import PacemakerRequests
 from failover_agent.runtime.quorum.collect_seals import Campaign
 from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
 from failover_agent.runtime.quorum.sync_set import Synchroniser
 from failover_agent.runtime.restores import Restores
-from failover_agent.runtime.role_maintenance import Upkeep
+from failover_agent.runtime.role_maintenance import RoleMaintenance
 from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.threads import Workers
 
@@ -91,11 +91,11 @@ def build_context(
         fencer=fencer,
         unfencer=unfencer,
         slots=SlotKeeper(ports.postgres, ports.clock, workers, journal),
-        upkeep=Upkeep(ports.postgres, ports.clock, workers, journal),
+        role_maintenance=RoleMaintenance(ports.postgres, ports.clock, workers, journal),
         restores=Restores(ports.state_notes, keeper, ports.clock, journal),
-        tickles=Tickles(ports.clients, settings.vips(), journal),
+        connection_reset=ConnectionReset(ports.clients, settings.vips(), journal),
         relay=relay,
-        way_out=_way_out(ports, settings, journal),
+        way_out=_egress(ports, settings, journal),
         pacemaker=pacemaker,
         pacemaker_fence=pacemaker_fence,
     )
@@ -103,8 +103,8 @@ def build_context(
 
 def _pacemaker(
     ports: Ports, keeper: Keeper, workers: Workers, journal: Journal, *, wake: Callable[[], None]
-) -> Orders:
-    return Orders(
+) -> PacemakerRequests:
+    return PacemakerRequests(
         ports.pacemaker,
         ports.run_notes,
         postgres=ports.postgres,
@@ -117,7 +117,7 @@ def _pacemaker(
 
 
 def _pacemaker_fence(
-    ports: Ports, settings: Settings, pacemaker: Orders, journal: Journal
+    ports: Ports, settings: Settings, pacemaker: PacemakerRequests, journal: Journal
 ) -> FenceForPacemaker:
     return FenceForPacemaker(
         settings.me,
@@ -131,8 +131,8 @@ def _pacemaker_fence(
     )
 
 
-def _way_out(ports: Ports, settings: Settings, journal: Journal) -> WayOutWatch:
-    return WayOutWatch(
+def _egress(ports: Ports, settings: Settings, journal: Journal) -> EgressWatch:
+    return EgressWatch(
         settings.me.name,
         ports.way_out,
         RepairNotes(ports.store),
@@ -213,7 +213,7 @@ def _fencing(
     workers: Workers,
     journal: Journal,
     *,
-    pacemaker: Orders,
+    pacemaker: PacemakerRequests,
     wake: Callable[[], None],
 ) -> tuple[Fencer, Unfencer, FenceForPacemaker]:
     for_pacemaker = _pacemaker_fence(ports, settings, pacemaker, journal)
@@ -227,7 +227,7 @@ def _fencing(
         clock=ports.clock,
         workers=workers,
         journal=journal,
-        is_vouched_for=for_pacemaker.is_vouched_for,
+        is_acknowledged=for_pacemaker.is_acknowledged,
         closed=wake,
     )
     unfencer = Unfencer(

@@ -21,7 +21,7 @@ class NoClients:
     def tickle(self, connections: tuple[Connection, ...]) -> None: ...
 
 
-class Tickles:
+class ConnectionReset:
     def __init__(self, clients: Clients, vips: frozenset[str], journal: Journal) -> None:
         self._clients = clients
         self._vips = vips

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from failover_agent.core.failover.fencing import OFF, Fencing
 from failover_agent.core.model import Endpoint, Member, Mode, PeerReport, Timings, Unknown
 from failover_agent.core.monitoring.health import BALANCED, Limits
-from failover_agent.core.network.nat import WayOutKind
+from failover_agent.core.network.nat import EgressKind
 from failover_agent.core.replication.sync_choice import MOST_MEMBERS
 from failover_agent.errors import AgentError
 from failover_agent.ports import (
@@ -17,43 +17,43 @@ from failover_agent.ports import (
     BootstrapToken,
     Clients,
     Clock,
+    Egress,
     Fence,
     Gate,
+    Heartbeats,
+    InPlaceRestore,
     LeaseStore,
-    Notebook,
     Pacemaker,
     Peers,
     Pooler,
     Postgres,
     Probes,
-    Pulses,
     RouteTables,
+    StateFiles,
     Supervisor,
-    WayBack,
-    WayOut,
 )
 from failover_agent.runtime.actions.promotions import Promotions
 from failover_agent.runtime.archived import LastArchived
 from failover_agent.runtime.commands.pending import Pending
-from failover_agent.runtime.connection_reset import NoClients, Tickles
-from failover_agent.runtime.egress.watch import NoWayOut, WayOutWatch
+from failover_agent.runtime.connection_reset import ConnectionReset, NoClients
+from failover_agent.runtime.egress.watch import EgressWatch, NoEgress
 from failover_agent.runtime.fencing.fence import Fencer, NoFencing
 from failover_agent.runtime.fencing.unfence import Unfencer
 from failover_agent.runtime.health import HealthMonitor, NoProbes
 from failover_agent.runtime.jobs import Jobs
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import Keeper
-from failover_agent.runtime.lease.no_heartbeats import NoPulses
+from failover_agent.runtime.lease.no_heartbeats import NoHeartbeats
 from failover_agent.runtime.lease.reads import Readers
 from failover_agent.runtime.lease.relay import Relay, RelayedStore
 from failover_agent.runtime.pacemaker.fence import FenceForPacemaker
-from failover_agent.runtime.pacemaker.requests import NoPacemaker, Orders
+from failover_agent.runtime.pacemaker.requests import NoPacemaker, PacemakerRequests
 from failover_agent.runtime.quorum.collect_seals import Campaign
 from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
 from failover_agent.runtime.quorum.sync_set import Synchroniser
-from failover_agent.runtime.restores import NoWayBack, Restores
-from failover_agent.runtime.role_maintenance import Upkeep
+from failover_agent.runtime.restores import NoInPlaceRestore, Restores
+from failover_agent.runtime.role_maintenance import RoleMaintenance
 from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.stream_first import StreamFirst
 from failover_agent.runtime.threads import Workers
@@ -79,17 +79,17 @@ class Ports:
     postgres: Postgres
     peers: Peers
     supervisor: Supervisor
-    run_notes: Notebook  # gone after a reboot
-    state_notes: Notebook  # survives one
+    run_notes: StateFiles  # gone after a reboot
+    state_notes: StateFiles  # survives one
     bootstrap_token: BootstrapToken
     probes: Probes = field(default_factory=NoProbes)
     fence: Fence = field(default_factory=NoFencing)
-    way_out: WayOut = field(default_factory=NoWayOut)
-    pulses: Pulses = field(default_factory=NoPulses)
+    way_out: Egress = field(default_factory=NoEgress)
+    heartbeats: Heartbeats = field(default_factory=NoHeartbeats)
     clients: Clients = field(default_factory=NoClients)
     pooler: Pooler = field(default_factory=NoPooler)
     pacemaker: Pacemaker = field(default_factory=NoPacemaker)
-    way_back: WayBack = field(default_factory=NoWayBack)
+    in_place_restore: InPlaceRestore = field(default_factory=NoInPlaceRestore)
     copies: BackupCopies | None = None  # None: there are no backups, or they are not to be copied
 
 
@@ -114,7 +114,7 @@ class Settings:
     fencing: Fencing = OFF
     failsafe: bool = True  # a holder goes on by promises while the store is away (P1)
     relay: bool = True  # and by peers that reach what it does not (P4)
-    way_out: WayOutKind = ""  # what private subnets get out by; empty: nobody watches it
+    way_out: EgressKind = ""  # what private subnets get out by; empty: nobody watches it
     archive_accepts_repeats: bool = False  # of a segment that it has: what it may lack is offered again (N8)
 
     def vips(self) -> frozenset[str]:
@@ -145,12 +145,12 @@ class AgentContext:
     fencer: Fencer
     unfencer: Unfencer
     slots: SlotKeeper
-    upkeep: Upkeep
+    role_maintenance: RoleMaintenance
     restores: Restores
-    tickles: Tickles
+    connection_reset: ConnectionReset
     relay: Relay
-    way_out: WayOutWatch
-    pacemaker: Orders
+    way_out: EgressWatch
+    pacemaker: PacemakerRequests
     pacemaker_fence: FenceForPacemaker
     pending: Pending = field(default_factory=Pending)  # orders
     archived: LastArchived = field(default_factory=LastArchived)

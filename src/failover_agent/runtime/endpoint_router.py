@@ -13,12 +13,12 @@ from functools import partial
 
 from failover_agent.core.model import (
     Endpoint,
-    EndpointLed,
+    EndpointRoutes,
     PeerReport,
     Server,
     ServerState,
     Unknown,
-    ZoneLed,
+    ZoneRoute,
 )
 from failover_agent.core.network import endpoints as e
 from failover_agent.core.snapshot import Snapshot
@@ -35,13 +35,13 @@ HICCUP_S = 0.5  # a thread of a busy machine may begin its round so late
 Target = tuple[str, str]  # an endpoint's address, a route table
 
 
-class Carriers:
+class EndpointRouter:
     def __init__(self, context: AgentContext, seen: Callable[[], Snapshot | None]) -> None:
         """`seen`: what the last decision of this node rested on."""
         settings = context.settings
         self._context, self._seen, self._routes = context, seen, Routes(context)
         self.endpoints = tuple(x for x in settings.endpoints if x.leads_to != "primary")
-        self.told: tuple[EndpointLed, ...] = ()  # while this node holds the lease
+        self.told: tuple[EndpointRoutes, ...] = ()  # while this node holds the lease
         self.here: tuple[str, ...] | None = (
             None  # of their addresses this node has these; None: not looked yet
         )
@@ -113,7 +113,7 @@ class Carriers:
         known = {x.vip for x in self.endpoints}
         for led in holder.led if holder is not None else ():
             if led.vip in known:
-                self._have(led.vip, wanted=self._context.me in led.carriers)
+                self._have(led.vip, wanted=self._context.me in led.endpoint_router)
 
     def _have(self, vip: str, *, wanted: bool) -> None:
         """What cannot be done is tried again in the next round; no route leads here before it is."""
@@ -151,7 +151,7 @@ class Carriers:
             self._settled = not left
         self._tell(moment, choices)
         for led in self.told:
-            self._have(led.vip, wanted=self._context.me in led.carriers)
+            self._have(led.vip, wanted=self._context.me in led.endpoint_router)
 
     def _remember(self, now: float, reports: Mapping[str, PeerReport]) -> None:
         context, seen = self._context, self._seen()
@@ -165,7 +165,7 @@ class Carriers:
                 self._lacking -= {(vip, name) for vip in has}
                 self._lacking |= {(x.vip, name) for x in self.endpoints if x.vip not in has}
             # It answers pulses more often than questions, and would be asked at once if it did not.
-            at = max(heard.at, context.keeper.pulsed_at(name))
+            at = max(heard.at, context.keeper.heartbeat_sent_at(name))
             for kind in {x.leads_to for x in self.endpoints}:
                 why_not = e.why_not(kind, heard.report, self._lags[name], context.settings.lag_limit_bytes)
                 self._fitness[kind, name] = e.remember(
@@ -270,12 +270,12 @@ class Carriers:
             for table, interface in self._judged(endpoint, choices):
                 choice, leads_to = choices[endpoint.vip, table], self._owner(interface)
                 because = choice.because if choice.node == leads_to else f"to be {choice.node or 'nobody'}"
-                zones.append(ZoneLed(table, self._zones.get(table, ""), leads_to, because))
+                zones.append(ZoneRoute(table, self._zones.get(table, ""), leads_to, because))
                 wanted |= {choice.node, leads_to}
             candidates = self._candidates(endpoint)
             if not zones:  # not known yet: nobody loses the address for that
                 wanted = {c.name for c in candidates if c.has_address and not c.is_primary}
                 wanted |= {self._context.me} if endpoint.vip in (self.here or ()) else set()
-            carriers = e.carriers(endpoint, candidates, wanted, moment)
-            told.append(EndpointLed(endpoint.vip, carriers, tuple(zones)))
+            endpoint_router = e.endpoint_router(endpoint, candidates, wanted, moment)
+            told.append(EndpointRoutes(endpoint.vip, endpoint_router, tuple(zones)))
         self.told = tuple(told)

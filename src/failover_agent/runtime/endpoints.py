@@ -59,7 +59,7 @@ class Routes:
             context.journal.resolved(where)
 
 
-class Router:
+class PrimaryRouter:
     def __init__(self, context: AgentContext) -> None:
         self._context = context
         self._routes = Routes(context)
@@ -87,10 +87,10 @@ class Router:
     def _tickle(self) -> None:
         context = self._context
         epoch, mine = context.keeper.serving_epoch(), context.settings.interface_id
-        if not epoch or not context.tickles.are_awaited(epoch):
+        if not epoch or not context.connection_reset.are_awaited(epoch):
             return
         if any(not isinstance(tables, Unknown) and mine in tables.values() for tables in self.seen.values()):
-            context.tickles.round(epoch, context.ports.clock.now())
+            context.connection_reset.round(epoch, context.ports.clock.now())
 
     def look_at_interface(self) -> None:
         """Now and then: whether EC2 would drop what is sent to this node under a virtual address.
@@ -121,7 +121,7 @@ class Router:
         if not self._context.keeper.gate.epoch_as_primary():
             return LOOK_S
         pause_s = RECONCILE_S if self._settled else RETRY_S
-        due_at = self._context.tickles.due_at(self._context.keeper.serving_epoch())
+        due_at = self._context.connection_reset.due_at(self._context.keeper.serving_epoch())
         if due_at is None or not self._settled:
             return pause_s
         return min(pause_s, max(0.0, due_at - self._context.ports.clock.now()))

@@ -33,7 +33,7 @@ class HealthMonitor:
         self._keeper = keeper
         self._clock = clock
         self._journal = journal
-        self._pulse: HealthHistory | None = None
+        self._heartbeat: HealthHistory | None = None
         self._alarms: dict[str, str] = {}
         self._near_misses = 0
         self.health = Health()
@@ -44,8 +44,8 @@ class HealthMonitor:
         was_primary = known is not None and known.state is ServerState.PRIMARY
         self._probes.watch_primary(was_primary)
         readings = self._probes.readings()
-        self._pulse = liveness.beat(self._pulse, readings, server, was_primary, self._clock.now())
-        health = liveness.judge(self._pulse, self._limits, self._keeper.renewals())
+        self._heartbeat = liveness.beat(self._heartbeat, readings, server, was_primary, self._clock.now())
+        health = liveness.judge(self._heartbeat, self._limits, self._keeper.renewals())
         found = liveness.alarms(health, self._limits)
         self.health = replace(health, alarms=tuple(sorted(found))) if found else health
         self._say(found)
@@ -53,7 +53,7 @@ class HealthMonitor:
 
     def forget(self) -> None:
         """Every silence begins anew: who slept has not watched (N7), and who left has nothing to watch."""
-        self._pulse = None
+        self._heartbeat = None
 
     def _say(self, found: dict[str, str]) -> None:
         for name in found.keys() - self._alarms.keys():

@@ -11,7 +11,7 @@ from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.threads import Workers
 
 REST_S = 1.0  # after a failed job, before the next may start
-STAND_BACK_S = 30.0  # after giving a lease up because PostgreSQL fails here: others go first
+COOLDOWN_S = 30.0  # after giving a lease up because PostgreSQL fails here: others go first
 
 Job = Callable[[Progress], None]
 
@@ -28,7 +28,7 @@ class Jobs:
         self._ended = 0  # how many
         self._last = ""  # the one that ended last
         self._rest_until = 0.0
-        self._stand_back_until = 0.0
+        self._cooldown_until = 0.0
         self.failed_starts = 0  # of PostgreSQL as primary, or promotions; in a row
         self.permit_from = ""  # the holder whose leave for destructive steps we keep (N5)
 
@@ -57,11 +57,11 @@ class Jobs:
     def give_up(self) -> None:
         """PostgreSQL keeps failing here: rest, and be no candidate for a while."""
         self.failed_starts = 0
-        self._stand_back_until = self._clock.now() + STAND_BACK_S
+        self._cooldown_until = self._clock.now() + COOLDOWN_S
         self.rest()
 
     def stands_back(self) -> bool:
-        return self._clock.now() < self._stand_back_until
+        return self._clock.now() < self._cooldown_until
 
     def start(self, name: str, job: Job) -> bool:
         """Run `job` unless one runs already. Its failure is said and followed by a rest."""

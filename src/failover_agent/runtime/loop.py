@@ -37,7 +37,7 @@ class Loop:
         self.rule, self.seen = decision.rule, seen
         self._context.journal.decision(decision, self._observer.last_epoch)
         self._context.sealer.see(seen)
-        self._context.tickles.see(seen)
+        self._context.connection_reset.see(seen)
         if seen.mine is None:
             self._context.sealer.end_or_keep_seal()
         self._context.readers.round(seen)
@@ -64,7 +64,7 @@ class Loop:
         self._keep_slot()
         self._context.archived.round(seen)
         self._context.slots.round(seen)
-        self._context.upkeep.round(seen)
+        self._context.role_maintenance.round(seen)
         self._context.restores.round()
         self._context.ports.peers.ask_every(self._ask_s())
         self._round_ended = clock.now()
@@ -85,11 +85,11 @@ class Loop:
         if not context.settings.timings.pulse_s or seen is None or self.rule not in CALM or seen.job:
             return False
         if seen.mine is None:
-            return self._observer.pulses.come(
+            return self._observer.heartbeats.come(
                 context.ports.clock.now()
             ) and context.sealer.sealed_version() == (0, 0)
         others = [member.name for member in context.settings.others]
-        return bool(others) and seen.sync.in_place and context.keeper.pulses_are_answered(others)
+        return bool(others) and seen.sync.in_place and context.keeper.heartbeats_are_answered(others)
 
     def _refuse_order_unless(self, rule: str, mine: HeldLease | None) -> None:
         """An order that this node cannot carry out is answered, not kept for later."""

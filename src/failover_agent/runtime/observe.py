@@ -7,14 +7,14 @@ from dataclasses import replace
 
 from failover_agent.core.facts.peers import WRONG_PRIMARY_S, i_start_for_somebody_else
 from failover_agent.core.failover.promotion import PromotionStatus
-from failover_agent.core.lease.heartbeats import Pulse
+from failover_agent.core.lease.heartbeats import Heartbeat
 from failover_agent.core.lease.suspicion import expires_at, is_suspected, suspects_after_s
 from failover_agent.core.model import LeaseItem, LeaseSeen, PeerReport, Server, ServerState, Unknown
-from failover_agent.core.replication.delayed_standby import replays_late_first
+from failover_agent.core.replication.delayed_standby import delayed_first
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
 from failover_agent.runtime.context import HALF_REWOUND, AgentContext
-from failover_agent.runtime.lease.received_heartbeats import HeardPulses
+from failover_agent.runtime.lease.received_heartbeats import ReceivedHeartbeats
 
 AHEAD_S = 0.1  # a look that is to end when the primary counts as missed begins this long before
 EDGE_S = 0.001  # beyond a moment, so that no rounding lies before it
@@ -34,7 +34,7 @@ class Observer:
         self._lacks_wal: bool | None = None  # what has been starting since then; None: not read
         self._wal_end = 0  # of the stopped server, 0: not read
         self._ignore_before = 0.0  # reports heard earlier were believed by who slept since
-        self.pulses = HeardPulses(context.settings.timings.pulse_s)
+        self.heartbeats = ReceivedHeartbeats(context.settings.timings.pulse_s)
         self.reaches_ec2 = False
         self._store_read_at = float("-inf")
         self.standing = PromotionStatus.IN_LINE
@@ -51,7 +51,7 @@ class Observer:
         health = context.monitor.round(server, self._server_before)
         settings, ports = context.settings, context.ports
         lease, bound = self._lease_seen(), self._bound()
-        self._end_when_missed(lease)
+        self._end_when_suspected(lease)
         now = clock.now()
         seen = Snapshot(
             now=now,
@@ -186,7 +186,7 @@ class Observer:
         now, position = self._context.ports.clock.now(), max(server.received_lsn, server.replayed_lsn)
         if self._unstreamed_since is None:
             self._unstreamed_since = now
-        if replays_late_first(self._context.settings.replay_delay_min, server):
+        if delayed_first(self._context.settings.replay_delay_min, server):
             self._unmoved = None  # it asks for more only then
         elif self._unmoved is None or self._unmoved[0] != position:
             self._unmoved = (position, now)
@@ -220,12 +220,12 @@ class Observer:
         return self._lease
 
     def _known_since(self, item: LeaseItem, received: float) -> float:
-        told_at = self.pulses.knows_since(item)
+        told_at = self.heartbeats.knows_since(item)
         return received if told_at is None or told_at < self._ignore_before else told_at
 
-    def pulsed(self, pulse: Pulse) -> None:
-        self.pulses.hear(pulse, self._context.ports.clock.now())
-        if pulse.epoch > self.last_epoch:
+    def heartbeat_sent(self, heartbeat: Heartbeat) -> None:
+        self.heartbeats.hear(heartbeat, self._context.ports.clock.now())
+        if heartbeat.epoch > self.last_epoch:
             self._context.wake()
 
     def _learn(self, item: LeaseItem) -> None:
@@ -253,7 +253,7 @@ class Observer:
         self._context.monitor.forget()
         self._ignore_before = self._context.ports.clock.now()
 
-    def _end_when_missed(self, lease: LeaseSeen | Unknown | None) -> None:
+    def _end_when_suspected(self, lease: LeaseSeen | Unknown | None) -> None:
         """Wait out the rest, where all that is missing to miss the primary is a moment of its own silence.
 
         So a look costs nothing of the outage. Nothing is concluded sooner: the beat was missed in this very
@@ -275,7 +275,7 @@ class Observer:
         now, heard_at = self._context.ports.clock.now(), self._context.sealer.heard_at(self.holder_name)
         # A beat is missed by a read that comes after the time, silence by the end of a look.
         due_s = suspects_after_s(self._lease.item, timings)
-        token_at = max(self._lease.token_seen_at, self.pulses.token_since())
+        token_at = max(self._lease.token_seen_at, self.heartbeats.token_since())
         missed = max(token_at, heard_at - AHEAD_S) + due_s
         moments = (expires_at(self._lease), missed)
         return min([at_most_s, *(moment - now + EDGE_S for moment in moments if moment > now)])

@@ -8,15 +8,15 @@ from typing import NoReturn
 from failover_agent.core.backup.restoring import Restoring, from_plain
 from failover_agent.core.replication.delayed_standby import Replayed
 from failover_agent.errors import BackupsOff, RestoreRefused
-from failover_agent.ports import Clock, Notebook, Progress
+from failover_agent.ports import Clock, Progress, StateFiles
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import Keeper
 
 NOTE = "restoring"
 
 
-class NoWayBack:
-    """Implements `ports.WayBack` where there are no backups."""
+class NoInPlaceRestore:
+    """Implements `ports.InPlaceRestore` where there are no backups."""
 
     def archive_all(self, timeout_s: float) -> tuple[str, int]:  # noqa: ARG002  # as the port has it
         _refuse()
@@ -39,7 +39,7 @@ def _refuse() -> NoReturn:
 
 
 class Restores:
-    def __init__(self, notes: Notebook, keeper: Keeper, clock: Clock, journal: Journal) -> None:
+    def __init__(self, notes: StateFiles, keeper: Keeper, clock: Clock, journal: Journal) -> None:
         self._notes, self._keeper, self._clock, self._journal = notes, keeper, clock, journal
         found = notes.load(NOTE)
         self.order: Restoring | None = from_plain(found) if found else None  # the last one, over or not

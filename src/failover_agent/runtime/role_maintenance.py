@@ -20,7 +20,7 @@ APART_S = 3.0  # a standby that follows another node connects within this time
 ROLES, UPSTREAM = "keeping the cluster's own roles", "following the primary"
 
 
-class Upkeep:
+class RoleMaintenance:
     def __init__(self, postgres: Postgres, clock: Clock, workers: Workers, journal: Journal) -> None:
         self._postgres = postgres
         self._clock = clock

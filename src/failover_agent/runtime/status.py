@@ -12,14 +12,14 @@ from failover_agent.core.model import (
     Server,
     ServerState,
     Unknown,
-    ZoneLed,
+    ZoneRoute,
 )
-from failover_agent.core.replication.delayed_standby import replays_late_first
+from failover_agent.core.replication.delayed_standby import delayed_first
 from failover_agent.core.replication.lsn import show
-from failover_agent.core.replication.rejoin import Way, choose_way
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_way
 from failover_agent.core.replication.slots import NOTHING_TOLD, lost_by_promotion
 from failover_agent.runtime.context import AgentContext
-from failover_agent.runtime.endpoints import Router
+from failover_agent.runtime.endpoints import PrimaryRouter
 from failover_agent.runtime.observe import Observer
 
 # What `state` says of a member, where no long job runs there and says so itself.
@@ -39,7 +39,7 @@ MEMBER_STATES = {
 
 
 def cluster_status(
-    context: AgentContext, observer: Observer, router: Router, mine: NodeReport
+    context: AgentContext, observer: Observer, router: PrimaryRouter, mine: NodeReport
 ) -> dict[str, object]:
     heard = context.ports.peers.reports()
     reports: dict[str, NodeReport | Unknown] = {context.me: mine}
@@ -184,15 +184,15 @@ def state_of(report: NodeReport, server: Server, primary: Server | None) -> str:
         return "streaming"
     if report.doing:
         return report.doing
-    if replays_late_first(report.replay_delay_min, server):
-        has_diverged = primary and choose_way(server, server.received_lsn, primary) is Way.REWIND
+    if delayed_first(report.replay_delay_min, server):
+        has_diverged = primary and choose_way(server, server.received_lsn, primary) is RejoinMethod.REWIND
         return "not streaming" if has_diverged else "delayed"
     waits = {ServerState.PRIMARY: "not serving", ServerState.STANDBY: "not streaming"}
     return waits.get(server.state, server.state.value)
 
 
 def _endpoints(
-    context: AgentContext, router: Router, reports: dict[str, NodeReport | Unknown]
+    context: AgentContext, router: PrimaryRouter, reports: dict[str, NodeReport | Unknown]
 ) -> list[dict[str, object]]:
     """The primary's as this node sees the tables, the others' as the holder of the lease tells."""
     heard = [r for r in reports.values() if isinstance(r, NodeReport)]
@@ -206,7 +206,7 @@ def _endpoints(
         if endpoint.leads_to == "primary":
             seen = router.seen.get(endpoint.vip, Unknown("not looked at yet"))
             tables = {} if isinstance(seen, Unknown) else dict(sorted(seen.items()))
-            zones = tuple(ZoneLed(t, azs.get(t, ""), names.get(i, i), "") for t, i in tables.items())
+            zones = tuple(ZoneRoute(t, azs.get(t, ""), names.get(i, i), "") for t, i in tables.items())
         targets = {zone.node for zone in zones}
         rows.append(
             {

@@ -28,9 +28,9 @@ def archive_of(world: World) -> Path:
     archive.mkdir()
     shutil.chown(archive, USER)
     for name, node in world.nodes.items():
-        door = node.plan.socket_dir / ".failover-agent"
+        listener = node.plan.socket_dir / ".failover-agent"
         with node.plan.config_file.open("a") as config:
-            command = behind("archive", world.place, COMMAND.format(archive), door)
+            command = behind("archive", world.place, COMMAND.format(archive), listener)
             config.write(f"archive_mode=on\narchive_command={command}\n")
         settings = yaml.safe_load(world.configs[name].read_text())
         world.configs[name].write_text(yaml.safe_dump(settings | {"archive_accepts_repeats": True}))

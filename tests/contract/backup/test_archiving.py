@@ -16,7 +16,12 @@ import pytest
 
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
-from failover_agent.core.backup.archive import Line, why_not_archive, why_not_back_up, why_not_restore
+from failover_agent.core.backup.archive import (
+    TimelineHistory,
+    why_not_archive,
+    why_not_back_up,
+    why_not_restore,
+)
 from failover_agent.core.model import Holder, LeaseItem, NodeReport, Server, ServerState
 from failover_agent.core.replication import lsn
 from failover_agent.core.snapshot import HeldLease
@@ -40,7 +45,7 @@ class Agent(SealsNothing):
 
     def __init__(self) -> None:
         self.mine: HeldLease | None = HELD
-        self.line: Line | None = None
+        self.line: TimelineHistory | None = None
 
     def may_archive(self, name: str) -> dict[str, object]:
         why = why_not_archive(self.mine, name)
@@ -76,10 +81,10 @@ def place() -> Iterator[Path]:
 @pytest.fixture
 def agent(place: Path) -> Iterator[Agent]:
     agent = Agent()
-    doors = HttpServers(App(agent, ["db1"], postgres_uid=pwd.getpwnam(USER).pw_uid))
-    doors.open_unix(place / "door", USER)
+    listeners = HttpServers(App(agent, ["db1"], postgres_uid=pwd.getpwnam(USER).pw_uid))
+    listeners.open_unix(place / "door", USER)
     yield agent
-    doors.close()
+    listeners.close()
 
 
 @pytest.fixture
@@ -105,7 +110,7 @@ def node(place: Path, agent: Agent) -> Iterator[Node]:
         yield node
 
 
-def behind(what: str, place: Path, command: str, door: Path | None = None) -> str:
+def behind(what: str, place: Path, command: str, listener: Path | None = None) -> str:
     """As a node has it, less its venv: the system's Python and nothing but the files that are needed.
 
     `door` is the agent's socket, if it is not the one of these tests.
@@ -122,7 +127,7 @@ def behind(what: str, place: Path, command: str, door: Path | None = None) -> st
         shutil.copy(SOURCES / "failover_agent" / part, copy)
     script = place / f"program/failover-{what}"
     script.write_text(f"from failover_agent.cli.archive import {what}_main\n\n{what}_main()\n")
-    whole = f"/usr/bin/python3 {script} {door or place / 'door'} %f {shlex.quote(command)}"
+    whole = f"/usr/bin/python3 {script} {listener or place / 'listener'} %f {shlex.quote(command)}"
     return "'" + whole.replace("'", "''") + "'"
 
 
@@ -179,11 +184,11 @@ def test_a_standby_replays_no_old_timeline_past_its_fork(node: Node, agent: Agen
     shutil.rmtree(data)
     before.rename(data)
 
-    agent.line = Line(2, ((1, fork),))
+    agent.line = TimelineHistory(2, ((1, fork),))
     node.postgres.start_standby("")
     log = data.parent / "log"
     until(lambda: f"{beyond} is not taken from the archive" in log.read_text())
     assert node.sql("SELECT count(*) FROM t") == [(rows,)]
 
-    agent.line = Line(1, ())
+    agent.line = TimelineHistory(1, ())
     until(lambda: node.sql("SELECT count(*) FROM t") == [(rows + 1,)])

@@ -16,7 +16,7 @@ from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.backup import __main__ as program
 from failover_agent.backup import restore_test, settings
-from failover_agent.backup.markers import Ledger
+from failover_agent.backup.markers import RestoreMarkers
 from failover_agent.backup.settings import Settings
 from failover_agent.cli import ctl
 from failover_agent.restore import times
@@ -33,13 +33,13 @@ def server() -> Iterator[Server]:
 @pytest.fixture
 def known(server: Server, tmp_path: Path) -> Iterator[Settings]:
     """Of the primary."""
-    doors = HttpServers(App(Referee(), ["db1"], postgres_uid=os.getuid()))
-    doors.open_unix(tmp_path / "door")
+    listeners = HttpServers(App(Referee(), ["db1"], postgres_uid=os.getuid()))
+    listeners.open_unix(tmp_path / "door")
     place = str(server.place)
     yield Settings(
         CLUSTER, 7, "", str(server.config), str(tmp_path / "door"), str(tmp_path), postgres_socket=place
     )
-    doors.close()
+    listeners.close()
 
 
 @pytest.fixture
@@ -63,7 +63,7 @@ def commit(server: Server) -> None:
 def test_a_minute_is_noted_where_somebody_commits_and_waits_for_no_standby(
     server: Server, known: Settings
 ) -> None:
-    ledger = Ledger(known)
+    ledger = RestoreMarkers(known)
     server.ask("alter system set synchronous_standby_names = 'nobody'")
     server.ask("select pg_reload_conf()")
     try:
@@ -87,15 +87,15 @@ def test_rows_beyond_what_can_be_restored_are_removed(server: Server, known: Set
     server.ask("update primacy_backup.ledger set at = at - interval '17 days'")
     program.note(known)
 
-    assert [time.time() - row.at < 3600 for row in Ledger(known).rows()] == [True]
+    assert [time.time() - row.at < 3600 for row in RestoreMarkers(known).rows()] == [True]
 
 
 def test_nothing_of_it_is_left_where_backups_are_switched_off(server: Server, known: Settings) -> None:
     program.note(known)
-    program.drop_ledger(known)
+    program.drop_markers(known)
 
     assert server.ask("select count(*) from pg_namespace where nspname = 'primacy_backup'") == "0"
-    assert Ledger(known).rows() == []
+    assert RestoreMarkers(known).rows() == []
 
 
 def test_the_cost_is_that_of_backups_and_wal(status: Callable[..., dict[str, Any]]) -> None:
@@ -125,7 +125,7 @@ def test_a_file_that_is_lost_from_the_repository_is_found_and_told_everywhere(
 
 def test_a_random_moment_is_named_and_a_copy_judged(server: Server, known: Settings) -> None:
     """The copy of an honest restore, then one that lacks a row."""
-    ledger = Ledger(known)
+    ledger = RestoreMarkers(known)
     for _ in range(5):
         commit(server)
         program.note(known)

@@ -56,10 +56,10 @@ def test_only_connections_of_other_hosts_to_the_virtual_address_are_listed(servi
 def test_a_client_that_waits_for_a_lost_server_is_reset(serving: Net, vip: str) -> None:
     family = socket.AF_INET6 if ":" in vip else socket.AF_INET
     with (
-        socket.create_server((vip, OTHER_PORT), family=family) as door,
+        socket.create_server((vip, OTHER_PORT), family=family) as listener,
         serving.call(vip, OTHER_PORT) as client,
     ):
-        with door.accept()[0] as lost:
+        with listener.accept()[0] as lost:
             known = connected(vip)
             lost.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)  # it ends without a word, as by a power loss
         assert not has_news(client)

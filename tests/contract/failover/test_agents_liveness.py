@@ -98,21 +98,21 @@ def test_a_primary_that_stands_still_whose_volume_hangs_or_is_full_is_left(
     until(lambda: world.settled("db2", "db1") and alarms(world, "db1") == [])
 
 
-def is_left_standing_still(world: World, node: Node, heir: str) -> bool:  # noqa: F811
+def is_left_standing_still(world: World, node: Node, successor: str) -> bool:  # noqa: F811
     """Stops the postmaster of the primary; whether `heir` took over.
 
     False: restarted in place, which is right where a record of the background writer had not reached it.
     """
     # A standby connects anew when it learns of its slot, and a postmaster that stands still lets nobody in.
-    until(lambda: node.sql(STREAMS_BY_ITS_SLOT) == [(heir,)])
+    until(lambda: node.sql(STREAMS_BY_ITS_SLOT) == [(successor,)])
     postmaster = process.postmaster(node.unit, node.plan.program("postgres"))
     assert postmaster is not None
     os.kill(postmaster, signal.SIGSTOP)
     until(lambda: "no-progress" in alarms(world, node.name))
     assert world.status(node.name)["holder"] == node.name, "first people hear of it"
     until(lambda: is_gone(postmaster))  # killed: a stop would have hung
-    until(lambda: world.settled(heir, node.name) or world.settled(node.name, heir))
-    return world.settled(heir, node.name)
+    until(lambda: world.settled(successor, node.name) or world.settled(node.name, successor))
+    return world.settled(successor, node.name)
 
 
 def is_gone(pid: int) -> bool:

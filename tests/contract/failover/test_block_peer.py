@@ -30,9 +30,9 @@ def test_nothing_passes_on_a_connection_that_stands_until_the_cut_ends(
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     cut = PeerBlock([OTHER_PORT])
     with (
-        socket.create_server((address, OTHER_PORT), family=family) as door,
+        socket.create_server((address, OTHER_PORT), family=family) as listener,
         net.call(address, OTHER_PORT) as here,
-        door.accept()[0] as there,
+        listener.accept()[0] as there,
     ):
         sender, receiver = (there, here) if way == "in" else (here, there)
         with entered(net.client):

@@ -15,11 +15,11 @@ import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.udp import packets
-from failover_agent.adapters.udp.heartbeats import IDLE_S, UdpPulses
-from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer
+from failover_agent.adapters.udp.heartbeats import IDLE_S, UdpHeartbeats
+from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer
 
 ADDRESSES = {"db1": "127.0.0.1", "db2": "127.0.0.2", "db3": "127.0.0.3"}
-PULSE = Pulse(7, "5e1f")
+HEARTBEAT = Heartbeat(7, "5e1f")
 
 
 def wait_until(fact: Callable[[], bool]) -> None:
@@ -40,18 +40,18 @@ class Members:
     """Each with an agent that keeps what it was told; `keys` asks as mTLS would."""
 
     port: int
-    parts: dict[str, UdpPulses] = field(default_factory=dict)
-    told: dict[str, list[tuple[str, Pulse]]] = field(default_factory=dict)
-    answered: list[tuple[PulseAnswer, int, float]] = field(default_factory=list)
+    parts: dict[str, UdpHeartbeats] = field(default_factory=dict)
+    told: dict[str, list[tuple[str, Heartbeat]]] = field(default_factory=dict)
+    answered: list[tuple[HeartbeatAnswer, int, float]] = field(default_factory=list)
     asked_otherwise: list[str] = field(default_factory=list)
 
-    def start(self, name: str, pulse: Callable[[], Pulse | None] = lambda: None) -> None:
-        def answer(by: str, pulse: Pulse) -> PulseAnswer:
-            self.told.setdefault(name, []).append((by, pulse))
-            return PulseAnswer(name, pulse.epoch, (0, 0), 1.6)
+    def start(self, name: str, heartbeat: Callable[[], Heartbeat | None] = lambda: None) -> None:
+        def answer(by: str, heartbeat: Heartbeat) -> HeartbeatAnswer:
+            self.told.setdefault(name, []).append((by, heartbeat))
+            return HeartbeatAnswer(name, heartbeat.epoch, (0, 0), 1.6)
 
         others = {other: address for other, address in ADDRESSES.items() if other != name}
-        part = self.parts[name] = UdpPulses(
+        part = self.parts[name] = UdpHeartbeats(
             name,
             others,
             address=ADDRESSES[name],
@@ -61,7 +61,7 @@ class Members:
             ask_key=lambda other: self.key(name, other),
             ask_otherwise=self.asked_otherwise.append,
         )
-        part.begin(pulse, answer, lambda *came: self.answered.append(came))
+        part.begin(heartbeat, answer, lambda *came: self.answered.append(came))
 
     def key(self, asker: str, other: str) -> bytes | None:
         there = self.parts.get(other)
@@ -83,20 +83,20 @@ def test_every_member_hears_the_holder_and_is_heard(members: Members) -> None:
     began = SystemClock().now()
     members.start("db2")
     members.start("db3")
-    members.start("db1", lambda: PULSE)
+    members.start("db1", lambda: HEARTBEAT)
 
     wait_until(lambda: members.heard_of("db2", began) and members.heard_of("db3", began))
 
     answer, epoch, sent_at = members.answered[0]
     assert (answer.noted, answer.sealed, answer.suspects_after_s, epoch) == (7, (0, 0), 1.6, 7)
     assert began <= sent_at <= SystemClock().now()
-    assert set(members.told["db2"]) == {("db1", PULSE)}
+    assert set(members.told["db2"]) == {("db1", HEARTBEAT)}
 
 
 def test_one_that_starts_anew_is_found_again(members: Members) -> None:
     """With another secret: what was signed for its last life is worth nothing."""
     members.start("db2")
-    members.start("db1", lambda: PULSE)
+    members.start("db1", lambda: HEARTBEAT)
     wait_until(lambda: members.heard_of("db2", 0))
     members.parts["db2"].stop()
     wait_until(lambda: not members.heard_of("db2", SystemClock().now() - 0.5))
@@ -112,7 +112,7 @@ def test_one_that_stops_answering_is_asked_another_way_at_once_and_the_others_ar
 ) -> None:
     members.start("db2")
     members.start("db3")
-    members.start("db1", lambda: PULSE)
+    members.start("db1", lambda: HEARTBEAT)
     wait_until(lambda: members.heard_of("db2", 0) and members.heard_of("db3", 0))
 
     members.parts["db2"].stop()
@@ -124,12 +124,12 @@ def test_one_that_stops_answering_is_asked_another_way_at_once_and_the_others_ar
 
 
 def test_a_lease_that_was_just_taken_is_told_without_waiting_for_the_next_look(members: Members) -> None:
-    held: list[Pulse] = []
+    held: list[Heartbeat] = []
     members.start("db2")
     members.start("db1", lambda: held[0] if held else None)
     time.sleep(0.1)  # nothing to say yet: that it waits has no condition
 
-    held.append(PULSE)
+    held.append(HEARTBEAT)
     members.parts["db1"].send()
     began = SystemClock().now()
 
@@ -146,13 +146,13 @@ def test_who_holds_nothing_sends_nothing(members: Members) -> None:
     assert members.told == {}
 
 
-def test_a_stranger_a_changed_pulse_and_a_recorded_one_get_no_answer(members: Members) -> None:
+def test_a_stranger_a_changed_heartbeat_and_a_recorded_one_get_no_answer(members: Members) -> None:
     members.start("db2")
     key = members.key("db1", "db2")
     assert key is not None
 
     def signed(by: str = "db1") -> bytes:
-        return packets.pulse_packet(key, packets.SentPulse(by, SystemClock().now(), PULSE))
+        return packets.heartbeat_packet(key, packets.SentHeartbeat(by, SystemClock().now(), HEARTBEAT))
 
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
         stranger.settimeout(0.1)
@@ -160,10 +160,10 @@ def test_a_stranger_a_changed_pulse_and_a_recorded_one_get_no_answer(members: Me
         def answers(packet: bytes) -> int:
             """How many come until one that was surely sent after it is answered."""
             stranger.sendto(packet, (ADDRESSES["db2"], members.port))
-            last = packets.SentPulse("db1", round(SystemClock().now(), 6), PULSE)
+            last = packets.SentHeartbeat("db1", round(SystemClock().now(), 6), HEARTBEAT)
             came = 0
             while True:
-                stranger.sendto(packets.pulse_packet(key, last), (ADDRESSES["db2"], members.port))
+                stranger.sendto(packets.heartbeat_packet(key, last), (ADDRESSES["db2"], members.port))
                 with contextlib.suppress(TimeoutError):
                     answer = packets.read_answer({"db2": key}, stranger.recv(packets.MOST_BYTES))
                     assert answer is not None
@@ -180,27 +180,29 @@ def test_a_stranger_a_changed_pulse_and_a_recorded_one_get_no_answer(members: Me
         assert answers(b"\xff" * packets.MOST_BYTES) == 0
 
 
-def test_pulses_have_real_time_priority_and_what_they_start_has_not(members: Members) -> None:
+def test_heartbeats_have_real_time_priority_and_what_they_start_has_not(members: Members) -> None:
     if subprocess.run(("chrt", "--rr", "1", "true"), capture_output=True).returncode:
         pytest.skip("this kernel gives us no real-time priority")
     policies: list[int] = []
 
-    def pulse() -> None:
+    def heartbeat() -> None:
         child = subprocess.check_output((sys.executable, "-c", "import os; print(os.sched_getscheduler(0))"))
         policies.extend((os.sched_getscheduler(0) & ~os.SCHED_RESET_ON_FORK, int(child)))
 
-    members.start("db1", pulse)
+    members.start("db1", heartbeat)
     wait_until(lambda: bool(policies))
 
     assert policies[:2] == [os.SCHED_RR, os.SCHED_OTHER]
 
 
-def test_pulses_flow_without_real_time_priority(members: Members, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_heartbeats_flow_without_real_time_priority(
+    members: Members, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def refuse(*_: object) -> None:
         raise PermissionError
 
     monkeypatch.setattr(os, "sched_setscheduler", refuse)
     members.start("db2")
-    members.start("db1", lambda: PULSE)
+    members.start("db1", lambda: HEARTBEAT)
 
     wait_until(lambda: members.heard_of("db2", 0))

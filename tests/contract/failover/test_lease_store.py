@@ -13,12 +13,12 @@ from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.core.model import (
     Absent,
     Holder,
-    Landed,
     LeaseItem,
     Refused,
     SyncSet,
     Unknown,
     Version,
+    WriteAccepted,
 )
 from failover_agent.ports import LeaseStore
 from tests.contract.moto_server import TABLE, MotoServer, dynamodb_client
@@ -69,14 +69,14 @@ def test_no_item_is_none_and_not_unknown(store: LeaseStore) -> None:
 def test_what_was_written_is_read_back_in_every_field(store: LeaseStore) -> None:
     released = FULL.but(holder=None, sync=SyncSet(), may_claim=(), offered_to="", token="t2", paused="")
 
-    assert store.write(FULL, only_if=Absent()) == Landed()
+    assert store.write(FULL, only_if=Absent()) == WriteAccepted()
     assert store.read() == FULL
-    assert store.write(released, only_if=Version(7, "t1")) == Landed()
+    assert store.write(released, only_if=Version(7, "t1")) == WriteAccepted()
     assert store.read() == released
 
 
 def test_the_first_item_is_written_once(store: LeaseStore) -> None:
-    assert store.write(FULL, only_if=Absent()) == Landed()
+    assert store.write(FULL, only_if=Absent()) == WriteAccepted()
     assert store.write(FULL.but(token="t2"), only_if=Absent()) == Refused(FULL)
     assert store.read() == FULL
 
@@ -100,7 +100,7 @@ def test_the_retry_of_a_write_that_landed_is_refused_and_shows_our_own_token(sto
     """L3: how a holder learns that an ambiguous write had landed."""
     store.write(FULL, only_if=Absent())
     renewal = FULL.but(token="t2")
-    assert store.write(renewal, only_if=Version(7, "t1")) == Landed()
+    assert store.write(renewal, only_if=Version(7, "t1")) == WriteAccepted()
 
     assert store.write(renewal, only_if=Version(7, "t1")) == Refused(renewal)
 
@@ -119,10 +119,10 @@ def test_of_eight_racing_claims_exactly_one_lands(store: LeaseStore, round_: int
         outcomes = list(pool.map(claim, range(8)))
 
     winner = store.read()
-    assert [o for o in outcomes if o == Landed()] == [Landed()]
+    assert [o for o in outcomes if o == WriteAccepted()] == [WriteAccepted()]
     assert isinstance(winner, LeaseItem)
-    assert outcomes[int(winner.token.removeprefix("claim-"))] == Landed()
-    assert all(o == Refused(winner) for o in outcomes if o != Landed())
+    assert outcomes[int(winner.token.removeprefix("claim-"))] == WriteAccepted()
+    assert all(o == Refused(winner) for o in outcomes if o != WriteAccepted())
 
 
 def test_a_note_is_replaced_only_where_it_still_reads_as_it_was_read(store: LeaseStore) -> None:

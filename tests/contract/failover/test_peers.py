@@ -21,7 +21,6 @@ from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
     Fork,
     Holder,
-    Landed,
     LeaseItem,
     Member,
     NodeReport,
@@ -33,9 +32,10 @@ from failover_agent.core.model import (
     SyncSet,
     Unknown,
     Version,
+    WriteAccepted,
     WriteOutcome,
 )
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import PeerRefused
 from failover_agent.ports import Clock, Peers
 from tests.support.certificates import Authority
@@ -107,7 +107,7 @@ class StubAgent(SealsNothing):
         self.asked.append(("rejoin", name))
         return self.grants
 
-    def order(self, order: Order, *, from_member: bool) -> dict[str, object]:
+    def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
         assert from_member
         self.asked.append((order.kind, str(next(iter(order.words.values())))))
         return self.outcome
@@ -161,15 +161,15 @@ def in_memory() -> Ring:
 
 def over_https(place: Path) -> Iterator[Ring]:
     authority, agents, clock = Authority(place), stub_agents(), SystemClock()
-    doors: dict[str, HttpServers] = {}
+    listeners: dict[str, HttpServers] = {}
     with ExitStack() as stack:
         port = 0
         for name in ("db2", "db3"):
             cert, key = authority.certificate(name, ADDRESSES[name])
-            doors[name] = HttpServers(App(agents[name], MEMBERS))
-            doors[name].open_https(ADDRESSES[name], port, ca=authority.ca, cert=cert, key=key)
-            stack.callback(doors[name].close)
-            port = doors[name].https_port()
+            listeners[name] = HttpServers(App(agents[name], MEMBERS))
+            listeners[name].open_https(ADDRESSES[name], port, ca=authority.ca, cert=cert, key=key)
+            stack.callback(listeners[name].close)
+            port = listeners[name].https_port()
         peers = HttpPeers(
             ME,
             tuple(member for name, member in MEMBERS.items() if name != ME),
@@ -181,7 +181,7 @@ def over_https(place: Path) -> Iterator[Ring]:
         )
         peers.start()
         stack.callback(peers.stop)
-        yield Ring(peers, agents, clock, lambda name: doors[name].close())
+        yield Ring(peers, agents, clock, lambda name: listeners[name].close())
 
 
 @pytest.fixture(params=["memory", "https"])
@@ -266,7 +266,7 @@ def test_who_is_no_member_is_unknown(ring: Ring) -> None:
     assert isinstance(ring.peers.ask("db9"), Unknown)
     assert isinstance(ring.peers.ask_rejoin("db9"), Unknown)
     assert isinstance(
-        ring.peers.forward("db9", Order("switchover", {"to": "db2"}), 100, again=False), Unknown
+        ring.peers.forward("db9", OperatorRequest("switchover", {"to": "db2"}), 100, again=False), Unknown
     )
     ring.peers.wake("db9")
 
@@ -288,13 +288,15 @@ def test_the_slot_is_asked_for_in_our_own_name_and_no_is_not_silence(ring: Ring,
 def test_an_order_is_passed_on_once_and_its_answer_comes_back(ring: Ring, outcome: dict[str, object]) -> None:
     ring.agents["db2"].outcome = outcome
 
-    assert ring.peers.forward("db2", Order("switchover", {"to": "db3"}), 100, again=False) == outcome
+    assert (
+        ring.peers.forward("db2", OperatorRequest("switchover", {"to": "db3"}), 100, again=False) == outcome
+    )
     assert ring.agents["db2"].asked == [("switchover", "db3")]
     assert ring.agents["db3"].asked == []
 
     ring.silence("db2")
     assert isinstance(
-        ring.peers.forward("db2", Order("switchover", {"to": "db3"}), 100, again=False), Unknown
+        ring.peers.forward("db2", OperatorRequest("switchover", {"to": "db3"}), 100, again=False), Unknown
     )
     assert len(ring.agents["db2"].asked) == 1
 
@@ -313,7 +315,9 @@ def test_an_order_to_a_member_that_takes_no_connection_is_answered_soon(tmp_path
             request_timeout_s=REQUEST_S,
         )
         began = clock.now()
-        assert isinstance(peers.forward("db2", Order("switchover", {"to": "db3"}), 100, again=False), Unknown)
+        assert isinstance(
+            peers.forward("db2", OperatorRequest("switchover", {"to": "db3"}), 100, again=False), Unknown
+        )
         assert clock.now() - began < 50
 
 
@@ -321,12 +325,14 @@ def test_an_order_to_switch_the_mode_is_passed_on_and_its_answer_comes_back(ring
     ring.agents["db2"].outcome = {"ok": True, "mode": "quorum", "changed": True}
 
     assert (
-        ring.peers.forward("db2", Order("mode", {"mode": "quorum"}), 20, again=True)
+        ring.peers.forward("db2", OperatorRequest("mode", {"mode": "quorum"}), 20, again=True)
         == ring.agents["db2"].outcome
     )
     assert ring.agents["db2"].asked == [("mode", "quorum")]
     ring.silence("db2")
-    assert isinstance(ring.peers.forward("db2", Order("mode", {"mode": "quorum"}), 20, again=True), Unknown)
+    assert isinstance(
+        ring.peers.forward("db2", OperatorRequest("mode", {"mode": "quorum"}), 20, again=True), Unknown
+    )
 
 
 @pytest.mark.parametrize("pause", [True, False])
@@ -334,12 +340,14 @@ def test_an_order_to_pause_or_resume_is_passed_on_and_its_answer_comes_back(ring
     ring.agents["db2"].outcome = {"ok": True, "paused": pause, "changed": True}
 
     assert (
-        ring.peers.forward("db2", Order("pause", {"pause": pause}), 20, again=True)
+        ring.peers.forward("db2", OperatorRequest("pause", {"pause": pause}), 20, again=True)
         == ring.agents["db2"].outcome
     )
     assert ring.agents["db2"].asked == [("pause", str(pause))]
     ring.silence("db2")
-    assert isinstance(ring.peers.forward("db2", Order("pause", {"pause": pause}), 20, again=True), Unknown)
+    assert isinstance(
+        ring.peers.forward("db2", OperatorRequest("pause", {"pause": pause}), 20, again=True), Unknown
+    )
 
 
 HOLDER = Holder(ME, f"i-{ME}", "nonce")
@@ -361,7 +369,7 @@ def test_a_promise_is_a_yes_and_nothing_else_is(ring: Ring, granted: bool) -> No
     assert isinstance(ring.peers.ask_promise("db9", promise), Unknown)
 
 
-@pytest.mark.parametrize("outcome", [Landed(), Refused(None), Refused(ITEM.but(epoch=8, token="t9"))])
+@pytest.mark.parametrize("outcome", [WriteAccepted(), Refused(None), Refused(ITEM.but(epoch=8, token="t9"))])
 def test_what_came_of_a_carried_write_comes_back_whole(ring: Ring, outcome: WriteOutcome) -> None:
     ring.agents["db2"].carried = {"t0": outcome}
 

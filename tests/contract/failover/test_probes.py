@@ -50,7 +50,7 @@ class Watch:
         self._node = node
         self._probes = NodeProbes(node.plan, LIMITS, SystemClock())
         self._over = threading.Event()
-        self._pulse: HealthHistory | None = None
+        self._heartbeat: HealthHistory | None = None
         self.health = Health()
         self.worst_stuck_s = 0.0
 
@@ -70,8 +70,8 @@ class Watch:
         while not self._over.wait(0.2):
             seen = self._node.postgres.observe()
             readings, now = self._probes.readings(), SystemClock().now()
-            self._pulse = liveness.beat(self._pulse, readings, seen, True, now)
-            self.health = liveness.judge(self._pulse, LIMITS, Renewals())
+            self._heartbeat = liveness.beat(self._heartbeat, readings, seen, True, now)
+            self.health = liveness.judge(self._heartbeat, LIMITS, Renewals())
             self.worst_stuck_s = max(self.worst_stuck_s, liveness.stuck_s(self.health))
 
     def begin_anew(self) -> None:

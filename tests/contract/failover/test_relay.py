@@ -22,7 +22,6 @@ from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
     Absent,
     Holder,
-    Landed,
     LeaseItem,
     Member,
     NodeReport,
@@ -31,6 +30,7 @@ from failover_agent.core.model import (
     ServerState,
     Unknown,
     Version,
+    WriteAccepted,
     WriteOutcome,
 )
 from failover_agent.core.snapshot import HeldLease
@@ -124,16 +124,16 @@ def way(server: MotoServer, tmp_path: Path) -> Iterator[Way]:
     report = NodeReport("db2", "a", "i-db2", Server(ServerState.STANDBY), 4, False, reaches_ec2=True)
     carrier = Carrier(Relay(good, good_routes, frozenset({VIP}), clock), report)
     with ExitStack() as stack:
-        doors = HttpServers(App(carrier, ADDRESSES))
+        listeners = HttpServers(App(carrier, ADDRESSES))
         cert, key = authority.certificate("db2", ADDRESSES["db2"])
-        doors.open_https(ADDRESSES["db2"], 0, ca=authority.ca, cert=cert, key=key)
-        stack.callback(doors.close)
+        listeners.open_https(ADDRESSES["db2"], 0, ca=authority.ca, cert=cert, key=key)
+        stack.callback(listeners.close)
         peers_of = {}
         for name in ("db1", "db3"):
             peers = HttpPeers(
                 name,
                 (MEMBERS[1],),
-                port=doors.https_port(),
+                port=listeners.https_port(),
                 context=client_context(authority.ca, *authority.certificate(name, ADDRESSES[name])),
                 clock=clock,
                 ask_s=0.2,
@@ -159,7 +159,7 @@ def test_a_renewal_lands_through_a_peer_as_it_was_sent(way: Way) -> None:
     way.good.write(ITEM, only_if=Absent())
     renewal = ITEM.but(token="t2", lsn=2**63 + 5)
 
-    assert way.store.write(renewal, only_if=Version(4, "t1")) == Landed()
+    assert way.store.write(renewal, only_if=Version(4, "t1")) == WriteAccepted()
     assert way.good.read() == renewal
     assert way.store.through == "db2"
 

@@ -7,18 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.adapters.linux.files import JsonNotebook, TokenFile
-from failover_agent.ports import BootstrapToken, Notebook
+from failover_agent.adapters.linux.files import JsonStateFiles, TokenFile
+from failover_agent.ports import BootstrapToken, StateFiles
 from tests.support.machine import Pages, Token
 
-Open = Callable[[], Notebook]
+Open = Callable[[], StateFiles]
 
 
 @pytest.fixture(params=["memory", "json"])
 def opened(request: pytest.FixtureRequest, tmp_path: Path) -> Open:
     """Opens the same notebook again, as the agent's next life does."""
     pages = Pages()
-    return (lambda: pages) if request.param == "memory" else lambda: JsonNotebook(tmp_path / "notes")
+    return (lambda: pages) if request.param == "memory" else lambda: JsonStateFiles(tmp_path / "notes")
 
 
 @pytest.fixture(params=["memory", "file"])

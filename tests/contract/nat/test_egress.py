@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from failover_agent.adapters.aws.egress import EVERYWHERE, Ec2WayOut
+from failover_agent.adapters.aws.egress import EVERYWHERE, Ec2Egress
 from failover_agent.core.model import Unknown
 from failover_agent.core.network.nat import Nat, Table
 from failover_agent.errors import RouteDidNotMove
@@ -52,8 +52,8 @@ class Vpc:
         )["Instances"]
         return made["InstanceId"], made["NetworkInterfaces"][0]["NetworkInterfaceId"]
 
-    def way_out(self, *tables: str) -> Ec2WayOut:
-        return Ec2WayOut(
+    def way_out(self, *tables: str) -> Ec2Egress:
+        return Ec2Egress(
             lambda: self.ec2,
             cluster=self.cluster,
             table_ids=tables or (self.table,),
@@ -106,7 +106,7 @@ def test_a_table_that_is_gone_makes_the_look_unknown(vpc: Vpc) -> None:
 def test_a_way_is_open_where_a_connection_comes_about_whatever_the_api_says() -> None:
     with socket.create_server(("127.0.0.1", 0)) as deaf:
         port = deaf.getsockname()[1]
-        way_out = Ec2WayOut(
+        way_out = Ec2Egress(
             lambda: client("ec2", f"http://127.0.0.1:{port}", 1),
             cluster="c",
             table_ids=["rtb-1"],

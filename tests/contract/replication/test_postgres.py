@@ -14,7 +14,7 @@ from failover_agent import killpoints
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.rebuild import diverged
-from failover_agent.core.failover.promotion import Beginning
+from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.model import Server, ServerState, Unknown
 from failover_agent.core.replication import lsn
 from failover_agent.errors import DataDirectoryRefused, LeaseMovedOn, PostgresFailed, RewindNotBegun
@@ -127,14 +127,14 @@ def lose_power(db1: Node, db2: Node) -> None:
     assert on_disk.wal_end(db1.plan, on_disk.Flushed(2, end + 8192)) == end
 
 
-def promote(db2: Node) -> Beginning:
+def promote(db2: Node) -> TimelineStart:
     """How the new timeline began; a promotion after its deadline changes nothing."""
     with pytest.raises(LeaseMovedOn):
         db2.postgres.promote(10, SystemClock().now() - 0.01, above=1)
     assert look(db2).state is ServerState.STANDBY, "a promotion after its deadline changes nothing"
     assert db2.postgres.promote(60, SystemClock().now() + 60, above=1) == 2
     began = db2.postgres.beginning()
-    assert isinstance(began, Beginning)
+    assert isinstance(began, TimelineStart)
     assert (began.timeline, began.fork) == (2, look(db2).history[-1].lsn)
     assert len(began.digest) == 64
     promoted = look(db2)
@@ -145,7 +145,7 @@ def promote(db2: Node) -> Beginning:
     return began
 
 
-def rewind(db1: Node, db2: Node, began: Beginning) -> None:
+def rewind(db1: Node, db2: Node, began: TimelineStart) -> None:
     """db1 writes on its own beyond the fork: it diverges, and what it loses is kept and told."""
     db1.postgres.start_primary()
     db1.sql("INSERT INTO t SELECT generate_series(5000, 5999)")

@@ -16,7 +16,7 @@ import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.systemd import looks
-from failover_agent.core.failover.promotion import Beginning
+from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.model import Server, ServerState
 from failover_agent.doctor.host import look_again
 from failover_agent.errors import LeaseMovedOn
@@ -113,7 +113,7 @@ def test_a_pair_is_made_loses_its_primary_and_follows_the_next_one(pair: Pair) -
     assert (second.state, second.timeline, second.upstream) == (ServerState.PRIMARY, 2, "")
     assert [fork.timeline for fork in second.history] == [1]
     began = db2.beginning()
-    assert isinstance(began, Beginning)
+    assert isinstance(began, TimelineStart)
     assert (began.timeline, began.fork) == (2, second.history[-1].lsn)
     db2.checkpoint()
 

@@ -194,11 +194,11 @@ def test_a_life_that_begins_in_the_middle_ends_who_may_acknowledge_by_a_list_bef
     until(lambda: "db2" in seen(db1).flushed)
     (receiver,) = receivers(db2)
     (sender,) = senders(db1)
-    next_life = LocalPostgres(db1.plan, db1.unit, SystemClock())
+    next_run = LocalPostgres(db1.plan, db1.unit, SystemClock())
 
     os.kill(receiver, signal.SIGSTOP)  # it flushes nothing, so its walsender shows no sign of the new list
     try:
-        taken(lambda: next_life.set_sync(waits(["db9"], 1)))
+        taken(lambda: next_run.set_sync(waits(["db9"], 1)))
         assert sender not in senders(db1)
     finally:
         os.kill(receiver, signal.SIGCONT)

@@ -143,7 +143,7 @@ def test_back_to_a_time_and_forward_again_with_a_tablespace_that_is_younger_than
     assert cluster.go_back(cluster.order({"time": again, "timeline": 2})) == 4
     assert cluster.rows() == ["1 in the backup", "2 kept", "4 after the restore"]
     db1.postgres.archive_all(60)  # no timeline ID was given twice: the archive takes all
-    assert cluster.catalog().holes() == []
+    assert cluster.catalog().gaps_in_wal() == []
 
 
 def test_what_a_restore_loses_besides_commits_is_named_and_a_file_of_root_is_refused(cluster):

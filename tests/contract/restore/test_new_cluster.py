@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from failover_agent.backup import markers, restore_check
-from failover_agent.backup.markers import Ledger
+from failover_agent.backup.markers import RestoreMarkers
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.settings import Settings
 from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
@@ -153,7 +153,7 @@ def test_data_that_it_did_not_bring_is_left_alone(server, marks):
 
 
 def test_a_restore_test_has_the_markers_as_they_were_and_reads_every_row(server, marks):
-    notes = Ledger(Settings(CLUSTER, 7, postgres_socket=str(server.place)))
+    notes = RestoreMarkers(Settings(CLUSTER, 7, postgres_socket=str(server.place)))
     for _ in range(3):
         notes.note()
         then = now(server)

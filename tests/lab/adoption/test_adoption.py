@@ -59,7 +59,7 @@ def test_data_that_nobody_named_is_refused_untouched_and_data_that_is_named_begi
 
     cluster.play("site.yml", SPEC, print, tmp_path / "adopt.log", *NAMED)
 
-    status = cluster.wait_until_whole(SPEC.nodes)
+    status = cluster.wait_until_healthy(SPEC.nodes)
     assert status["holder"] == "db1"
     for node in ("db1", "db2"):
         assert on(lab, node, rows, "/run/postgresql") == "1000", node

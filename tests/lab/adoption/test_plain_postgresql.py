@@ -9,7 +9,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 @pytest.mark.smoke
 def test_clients_write_at_the_same_address_without_any_agent(cluster, tmp_path):
-    primary = cluster.wait_until_whole(SPEC.nodes)["holder"]
+    primary = cluster.wait_until_healthy(SPEC.nodes)["holder"]
 
     cluster.play("remove.yml", SPEC, print, tmp_path / "remove.log", "-e", "remove_confirm=primacy")
 

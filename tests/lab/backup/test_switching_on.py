@@ -32,17 +32,17 @@ def cluster() -> Iterator[Cluster]:
 
 
 def test_backups_are_switched_on_and_go_where_the_primary_goes(run: TestRun, tmp_path: Path) -> None:
-    cluster, before = run.cluster, run.cluster.wait_until_whole(SPEC.nodes)
+    cluster, before = run.cluster, run.cluster.wait_until_healthy(SPEC.nodes)
 
     cluster.play("backup.yml", SPEC, print, tmp_path / "backup.log")
 
-    assert cluster.wait_until_whole(SPEC.nodes)["epoch"] == before["epoch"] + 1, "one switchover"
+    assert cluster.wait_until_healthy(SPEC.nodes)["epoch"] == before["epoch"] + 1, "one switchover"
     old = cluster.primary()
     cluster.lab.execute(old, "systemctl", "start", "failover-backup", timeout_s=BACKUP_S)
     assert backups(cluster, old, "status")["last_backup"]["kind"] == "full"
 
     cluster.as_superuser(old, "psql", "-h", "/run/postgresql", "-c", MUCH, timeout_s=BACKUP_S)
-    new = cluster.heir()
+    new = cluster.successor()
     with ThreadPoolExecutor(1) as elsewhere:
         made = elsewhere.submit(backups, cluster, old, "create", "too-late")
         runs = ("pgrep", "-f", "pgbackrest.* backup$")
@@ -51,7 +51,7 @@ def test_backups_are_switched_on_and_go_where_the_primary_goes(run: TestRun, tmp
         assert made.result()["error"] == "BackupElsewhere"
     assert cluster.lab.execute(old, *runs, check=False) == "", "nothing of it is left"
 
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
     assert backups(cluster, new, "create", "--hurry")["label"], (
         "a full one, where the other's rest is in the way"
     )

@@ -48,7 +48,7 @@ def interface_of(ec2: Any, cluster: Cluster, node: str) -> str:
 def test_a_whole_cluster_has_no_problem_and_a_check_left_on_is_named_until_it_is_off(
     cluster: Cluster,
 ) -> None:
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
     for node in cluster.nodes():
         wait_until_fine(cluster, node)
     endpoint = Endpoint.read(LabPaths(cluster.lab.name))

@@ -48,13 +48,13 @@ def is_led_to(cluster: Cluster, port: int, address: str) -> bool:
 def test_writers_come_to_the_primary_and_readers_to_the_standbys_also_after_a_switchover(
     proxy: Cluster,
 ) -> None:
-    nodes, old, new = proxy.nodes(), proxy.primary(), proxy.heir()
+    nodes, old, new = proxy.nodes(), proxy.primary(), proxy.successor()
     wait_for("a way to the primary", partial(is_led_to, proxy, WRITER, nodes[old]), SOON_S)
 
     proxy.switch_over(new)
 
     wait_for("a way to the new primary", partial(is_led_to, proxy, WRITER, nodes[new]), SOON_S)
-    proxy.wait_until_whole(len(nodes))
+    proxy.wait_until_healthy(len(nodes))
     standbys = {address for name, address in nodes.items() if name != new}
     wait_for("a way to a standby", lambda: led_to(proxy, READER) in standbys, SOON_S)
     assert {led_to(proxy, READER) for _ in range(6)} <= standbys

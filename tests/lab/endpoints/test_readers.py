@@ -51,7 +51,7 @@ def test_reads_go_on_when_the_zones_own_standby_loses_its_power_and_come_back_to
 
     assert instead != primary, "another standby is there"
     wait_for(f"reads from {own} again", lambda: reads_from(cluster) == own, BACK_S)
-    assert cluster.wait_until_whole(SPEC.nodes)["holder"] == primary
+    assert cluster.wait_until_healthy(SPEC.nodes)["holder"] == primary
     assert_one_writer(run.recorder)
     assert_all_there(run.recorder)
 

@@ -35,7 +35,7 @@ def assert_deposed_in_time(run: TestRun, fault: Callable[[TestRun], StepResult])
 
     assert_safe(step)
     assert_in_order(step, "detected", "claimed", "promoted", "opened", "first_write")
-    status = run.cluster.wait_until_whole(SPEC.nodes)
+    status = run.cluster.wait_until_healthy(SPEC.nodes)
     assert status["holder"] != victim
 
 

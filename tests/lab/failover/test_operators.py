@@ -63,7 +63,7 @@ def test_while_failover_is_paused_nobody_replaces_a_dead_primary_until_a_person_
     step = result("paused", run, fault_at, powered_at, rejoined_s, may_lose_since=None)
     assert_safe(step)
     assert step.lost == 0
-    assert cluster.wait_until_whole(SPEC.nodes)["holder"] != victim
+    assert cluster.wait_until_healthy(SPEC.nodes)["holder"] != victim
 
 
 def test_a_primary_whose_agent_is_ended_for_good_is_replaced_without_a_loss(run: TestRun) -> None:
@@ -75,7 +75,7 @@ def test_a_primary_whose_agent_is_ended_for_good_is_replaced_without_a_loss(run:
     assert_safe(step)
     assert step.lost == 0
     assert_in_order(step, "detected", "claimed", "promoted", "opened", "first_write")
-    assert run.cluster.wait_until_whole(SPEC.nodes)["holder"] != victim
+    assert run.cluster.wait_until_healthy(SPEC.nodes)["holder"] != victim
 
 
 @contextmanager

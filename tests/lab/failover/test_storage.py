@@ -30,5 +30,5 @@ def test_a_primary_leaves_a_volume_that_fails_it_without_a_loss_and_comes_back(
     assert_safe(step)
     assert step.lost == 0
     assert_in_order(step, "detected", "claimed", "promoted", "opened", "first_write")
-    status = run.cluster.wait_until_whole(SPEC.nodes)
+    status = run.cluster.wait_until_healthy(SPEC.nodes)
     assert status["holder"] != victim

@@ -37,7 +37,7 @@ def test_a_late_route_change_of_a_deposed_holder_is_repaired(run: TestRun) -> No
     """
     cluster, lab, tables = run.cluster, run.cluster.lab, Tables(run.cluster)
     old = cluster.primary()
-    new = cluster.heir()
+    new = cluster.successor()
     began = time.time()
     with api_fault(lab, "late-routes", str(LATE_S), undo="late-routes 0"):
         tables.point_one_at(new)
@@ -52,7 +52,7 @@ def test_a_late_route_change_of_a_deposed_holder_is_repaired(run: TestRun) -> No
 
     assert_safe(step)
     assert_safe(result("late_route", run, step.began_at, time.time(), 0.0, may_lose_since=None))
-    assert cluster.wait_until_whole(SPEC.nodes)["holder"] == new
+    assert cluster.wait_until_healthy(SPEC.nodes)["holder"] == new
 
 
 class Tables:
@@ -120,7 +120,7 @@ class Tables:
 
 def test_all_nat_instances_and_then_node_after_node_may_be_rebooted(cluster: Cluster) -> None:
     """NAT instances and standbys cost nobody anything, the primary a failover at most."""
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
     with Recorder(cluster.lab, cluster.app, cluster.nodes()) as recorder:
         run = TestRun(cluster, recorder, SPEC.nodes, print, SPEC.profile, cluster.mode())
         primary = cluster.primary()
@@ -135,12 +135,12 @@ def test_all_nat_instances_and_then_node_after_node_may_be_rebooted(cluster: Clu
                 assert cluster.primary() == primary, f"{hosts} rebooted, and the primary moved"
     reboot(cluster.lab, [cluster.app])
     with Recorder(cluster.lab, cluster.app, cluster.nodes()):
-        assert cluster.wait_until_whole(SPEC.nodes)
+        assert cluster.wait_until_healthy(SPEC.nodes)
 
 
 def settled_after(run: TestRun, what: str, began: float) -> StepResult:
     """The cluster whole again, with clients writing."""
-    run.cluster.wait_until_whole(SPEC.nodes)
+    run.cluster.wait_until_healthy(SPEC.nodes)
     now = time.time()
     wait_for("a write", lambda: run.recorder.acked_since(now), SOON_S)
     return result(what, run, began, now, now - began, may_lose_since=began)

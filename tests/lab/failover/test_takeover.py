@@ -45,7 +45,7 @@ def test_after_a_power_loss_the_standby_takes_over_and_the_old_primary_comes_bac
         assert has_given_up(), "R2: else it waits for hours"
     assert_safe(step)
     assert_in_order(step, "detected", "claimed", "promoted", "opened", "first_write")
-    status = run.cluster.wait_until_whole(SPEC.nodes)
+    status = run.cluster.wait_until_healthy(SPEC.nodes)
     assert status["holder"] != victim
     led = [e["target"] for e in status["endpoints"] if e["leads_to"] == "primary"]
     assert led == [status["holder"]]
@@ -53,7 +53,7 @@ def test_after_a_power_loss_the_standby_takes_over_and_the_old_primary_comes_bac
 
 @pytest.mark.smoke
 def test_a_switchover_loses_nothing_and_needs_no_rewind(run: TestRun) -> None:
-    target = run.cluster.heir()
+    target = run.cluster.successor()
 
     step = switchover(run, to=target)
 

@@ -71,7 +71,7 @@ def let_back(run: TestRun, victim: str, since: float) -> None:
     rejoined_s = cluster.wait_until_streaming(victim, healed_at)
     wait_for("nobody to be fenced", lambda: named_fenced(cluster, victim) == [], SOON_S)
     assert_safe(result("fenced", run, since, healed_at, rejoined_s, may_lose_since=None))
-    assert cluster.wait_until_whole(SPEC.nodes)["holder"] != victim
+    assert cluster.wait_until_healthy(SPEC.nodes)["holder"] != victim
 
 
 @pytest.mark.smoke
@@ -110,7 +110,7 @@ def test_with_policy_promote_a_cut_off_primary_is_stopped_first_and_a_refusal_ho
     assert_safe(step)
     assert step.phases["first_write"] < TIMEOUT_S
     assert passed_over(cluster, began)
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
 
 
 @contextmanager

@@ -19,7 +19,7 @@ def wait_until_agreed(cluster: Cluster) -> str:
     nodes = set(cluster.nodes())
 
     def agreed() -> str | None:
-        primary = str(cluster.wait_until_whole(len(nodes))["holder"])
+        primary = str(cluster.wait_until_healthy(len(nodes))["holder"])
         roles = dict(re.findall(r"(Promoted|Unpromoted): \[ (.*) \]", shown(cluster, primary)))
         wanted = {"Promoted": primary, "Unpromoted": " ".join(sorted(nodes - {primary}))}
         return primary if roles == wanted else None

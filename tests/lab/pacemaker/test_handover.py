@@ -18,12 +18,12 @@ PACEMAKER = replace(SPEC, stack="pacemaker")
 
 @pytest.mark.smoke
 def test_pacemaker_takes_the_cluster_over_and_promotes_a_standby_after_a_power_loss(cluster, tmp_path):
-    before = cluster.wait_until_whole(SPEC.nodes)
+    before = cluster.wait_until_healthy(SPEC.nodes)
 
     cluster.play("change_stack.yml", PACEMAKER, print, tmp_path / "change.log")
 
     assert wait_until_agreed(cluster) == before["holder"]
-    assert cluster.wait_until_whole(SPEC.nodes)["stack"] == "pacemaker"
+    assert cluster.wait_until_healthy(SPEC.nodes)["stack"] == "pacemaker"
     with written_to(cluster, PACEMAKER) as run:
         assert_safe(power_loss(run))
     assert wait_until_agreed(cluster) != before["holder"]

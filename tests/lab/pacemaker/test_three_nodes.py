@@ -51,7 +51,7 @@ def test_another_node_takes_over(run: TestRun, fault: Callable[[TestRun], StepRe
 @pytest.mark.parametrize("word", WORDS)
 def test_while_ec2_is_away_nobody_is_promoted_until_a_person_says_one_word(run: TestRun, word: str) -> None:
     cluster, lab = run.cluster, run.cluster.lab
-    old, other, nats = cluster.primary(), cluster.heir(), lab.running("nat")
+    old, other, nats = cluster.primary(), cluster.successor(), lab.running("nat")
     try:
         for host in (*nats, old):
             lab.fault("crash", host)
@@ -68,7 +68,7 @@ def test_while_ec2_is_away_nobody_is_promoted_until_a_person_says_one_word(run: 
 
 def test_a_move_moves_the_primary_and_the_doctor_names_what_it_leaves(run: TestRun) -> None:
     cluster, lab = run.cluster, run.cluster.lab
-    old, new, began = cluster.primary(), cluster.heir(), time.time()
+    old, new, began = cluster.primary(), cluster.successor(), time.time()
 
     lab.execute(old, "crm_resource", "--move", "--resource", "postgresql-clone", "--promoted", "--node", new)
 
@@ -96,7 +96,7 @@ def test_a_node_in_standby_hands_over_and_runs_no_postgresql(run: TestRun) -> No
 
 def test_in_maintenance_mode_a_lost_primary_is_not_replaced(run: TestRun) -> None:
     cluster, lab = run.cluster, run.cluster.lab
-    old, other = cluster.primary(), cluster.heir()
+    old, other = cluster.primary(), cluster.successor()
     lab.execute(other, "crm_attribute", "--name", "maintenance-mode", "--update", "true")
     try:
         lab.fault("crash", old)
@@ -111,7 +111,7 @@ def test_in_maintenance_mode_a_lost_primary_is_not_replaced(run: TestRun) -> Non
 def test_postgresql_is_stopped_without_its_agent_and_nobody_is_fenced_for_it(run: TestRun) -> None:
     """D7."""
     cluster = run.cluster
-    node = cluster.heir()
+    node = cluster.successor()
 
     with frozen_agent(cluster, node):
         wait_for("PostgreSQL's end", lambda: not runs_postgresql(cluster, node), SOON_S, every_s=1)

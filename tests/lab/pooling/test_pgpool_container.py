@@ -123,7 +123,7 @@ def engine(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterat
 def test_sessions_of_a_writer_that_vanished_end_and_the_next_are_served(
     engine: Engine, cluster: Cluster, capability: str
 ) -> None:
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
     old = cluster.primary()
     engine.serve(capability)
     asked = "create temp table mine (id int)", "select pg_sleep(600)"
@@ -142,7 +142,7 @@ def test_sessions_of_a_writer_that_vanished_end_and_the_next_are_served(
     assert engine.state() == ("running", 0)
     assert "event=address-moved" in engine("logs", "pool")
     assert ("event=without-net-admin" in engine("logs", "pool")) == (capability == "--cap-drop=NET_ADMIN")
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
 
 
 def test_it_ends_when_told_and_when_pgpool_ends_and_starts_again(engine: Engine) -> None:

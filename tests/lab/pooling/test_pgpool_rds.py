@@ -40,7 +40,7 @@ RETIRE = "systemctl disable --now primacy-pgpool primacy-pool-watch"
 def named(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]]:
     """Name by node; the primary has the writer's."""
     place = tmp_path_factory.mktemp("rds")
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
     primary = cluster.primary()
     first, second = sorted(set(cluster.nodes()) - {primary})
     names = {primary: WRITER, first: HEAVY, second: LIGHT}
@@ -94,7 +94,7 @@ def test_reads_are_spread_by_weight_and_a_replica_that_is_away_keeps_nobody_wait
     finally:
         cluster.lab.fault("start", away)
     wait_for("reads by both again", lambda: address[LIGHT] in reads(cluster), SOON_S)
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
 
 
 def test_what_pgpool_remembers_is_old_for_no_longer_than_allowed(

@@ -38,7 +38,7 @@ for session, statement in ((first, "select pg_sleep(600)"), (second, "select 1")
 @pytest.mark.smoke
 def test_every_statement_lands_where_it_can_work(cluster: Cluster) -> None:
     """By the simple and the extended protocol alike."""
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
     own = own_standby(cluster)
     wait_for(f"readers who stay at {own}", lambda: reads_from(cluster) == own, BACK_S)
     primary = cluster.primary()
@@ -61,13 +61,13 @@ def test_every_statement_lands_where_it_can_work(cluster: Cluster) -> None:
 
 @pytest.mark.smoke
 def test_no_session_of_a_pooler_waits_for_a_primary_that_left(cluster: Cluster) -> None:
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
     command = cluster.lab.command("exec", cluster.app, "--", "python3", "-c", TWO_SESSIONS)
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as sessions:
         assert sessions.stdout is not None, "opened as a pipe"
         assert sessions.stdout.readline() == "begun\n"
 
-        cluster.switch_over(cluster.heir())
+        cluster.switch_over(cluster.successor())
 
         said, _ = sessions.communicate(timeout=60)
     assert said.split() == ["ended", "ended"]

@@ -52,8 +52,8 @@ def is_settled(cluster: Cluster) -> bool:
 
 
 def switch_over(cluster: Cluster) -> None:
-    cluster.switch_over(cluster.heir())
-    cluster.wait_until_whole(len(cluster.nodes()))
+    cluster.switch_over(cluster.successor())
+    cluster.wait_until_healthy(len(cluster.nodes()))
 
 
 def announce_and_stay(cluster: Cluster) -> None:

@@ -10,7 +10,7 @@ pytestmark = pytest.mark.lab
 
 @pytest.mark.smoke
 def test_the_cluster_is_healthy_and_serves_writers_readers_and_pooled_clients(cluster):
-    status = cluster.wait_until_whole(SPEC.nodes)
+    status = cluster.wait_until_healthy(SPEC.nodes)
 
     assert status["mode"] == "quorum"
     assert backups(cluster, status["holder"], "status")["last_backup"]

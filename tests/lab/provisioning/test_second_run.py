@@ -23,7 +23,7 @@ def test_a_second_run_of_the_playbooks_changes_nothing(
     if after_a_failover:
         with written_to(cluster, SPEC) as run:
             assert_safe(power_loss(run))
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
     before = cluster.primary()
 
     totals = cluster.play("site.yml", SPEC, print, log)

@@ -92,7 +92,7 @@ def assert_without_a_gap(run: TestRun, consumer: Consumer, since: float) -> None
 
 @pytest.mark.smoke
 def test_every_member_has_its_physical_slot_on_every_node(cluster: Cluster) -> None:
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
     for node in cluster.nodes():
         wanted = sorted(slot_name(other) for other in cluster.nodes() if other != node)
         wait_for(f"the slots on {node}", partial(has_slots, cluster, node, wanted), SOON_S)
@@ -112,17 +112,17 @@ def test_a_logical_slot_and_its_consumer_go_on_after_a_switchover_and_a_power_lo
     began = max(ack.received for ack in run.recorder.acks())
     wait_until_brought_over(run, consumer, would_lose=[LEFT])
 
-    told = json.loads(cluster.switch_over(cluster.heir()))
+    told = json.loads(cluster.switch_over(cluster.successor()))
 
     assert told["lost_logical_slots"] == [LEFT]
     wait_for_another(run, old, began)
     assert_safe(result("switchover", run, began, began, 0, may_lose_since=None))
     assert_without_a_gap(run, consumer, began)
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
     wait_until_brought_over(run, consumer, would_lose=[])
 
     step = power_loss(run)
 
     assert_safe(step)
     assert_without_a_gap(run, consumer, began)
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)

@@ -56,7 +56,7 @@ def restore(cluster: Cluster, *words: str) -> dict[str, Any]:
 
 def two_rows(cluster: Cluster) -> str:
     """Returns a time between them."""
-    cluster.wait_until_whole(SPEC.nodes, RESTORE_S)
+    cluster.wait_until_healthy(SPEC.nodes, RESTORE_S)
     cluster.change("create table if not exists history (what text); truncate history")
     write(cluster, "1 kept")
     target = target_time(cluster)
@@ -65,7 +65,7 @@ def two_rows(cluster: Cluster) -> str:
 
 
 def all_nodes_have(cluster: Cluster, wanted: list[str]) -> dict[str, Any]:
-    status = cluster.wait_until_whole(SPEC.nodes, RESTORE_S)
+    status = cluster.wait_until_healthy(SPEC.nodes, RESTORE_S)
     for node in cluster.nodes():
         wait_for(f"the rows on {node}", partial(has_rows, cluster, node, wanted), 60)
     return status
@@ -73,7 +73,7 @@ def all_nodes_have(cluster: Cluster, wanted: list[str]) -> dict[str, Any]:
 
 @pytest.mark.smoke
 def test_all_nodes_go_back_to_a_time(cluster: Cluster) -> None:
-    target, before = two_rows(cluster), cluster.wait_until_whole(SPEC.nodes)
+    target, before = two_rows(cluster), cluster.wait_until_healthy(SPEC.nodes)
 
     restore(cluster, "--to", target, "--yes")
 
@@ -84,14 +84,14 @@ def test_all_nodes_go_back_to_a_time(cluster: Cluster) -> None:
 
 def test_back_to_the_time_that_a_backup_prints_and_forward_as_printed(cluster: Cluster) -> None:
     """With a switchover and a backup in the time that is discarded, on a node in Chicago's time zone."""
-    primary = cluster.wait_until_whole(SPEC.nodes, RESTORE_S)["holder"]
+    primary = cluster.wait_until_healthy(SPEC.nodes, RESTORE_S)["holder"]
     cluster.change("create table if not exists history (what text); truncate history")
     write(cluster, "1 kept")
     back_up_what_is_due(cluster)  # a full one follows every restore
     create = ("env", "TZ=America/Chicago", "failoverctl", "backup", "create", "--hurry", "--json")
     target = json.loads(cluster.lab.execute(primary, *create, timeout_s=RESTORE_S))["ended"]
     cluster.order(primary, "switchover", "--yes")
-    primary = cluster.wait_until_whole(SPEC.nodes)["holder"]
+    primary = cluster.wait_until_healthy(SPEC.nodes)["holder"]
     write(cluster, "2 thrown away")
     back_up_what_is_due(cluster)
     assert "label" in backups(cluster, primary, "create", "--hurry")
@@ -129,7 +129,7 @@ def test_a_restore_that_fails_its_verification_ends_with_the_old_data(cluster: C
 
 def test_a_named_backup_of_release_24e36fc_is_listed_and_restored(cluster: Cluster) -> None:
     """That release's own code takes it, on a node."""
-    primary = cluster.wait_until_whole(SPEC.nodes, RESTORE_S)["holder"]
+    primary = cluster.wait_until_healthy(SPEC.nodes, RESTORE_S)["holder"]
     cluster.change("create table if not exists history (what text); truncate history")
     write(cluster, "1 kept")
     back_up_what_is_due(cluster)
@@ -175,7 +175,7 @@ def test_a_host_that_is_lost_meanwhile_goes_on_and_nobody_takes_its_place(cluste
     assert "running" not in states
 
     cluster.lab.fault("start", primary)
-    cluster.wait_until_whole(SPEC.nodes, RESTORE_S)
+    cluster.wait_until_healthy(SPEC.nodes, RESTORE_S)
     assert cluster.primary() == primary
     for node in cluster.nodes():
         wait_for(f"the rows on {node}", partial(has_rows, cluster, node, ["1 kept"]), 60)

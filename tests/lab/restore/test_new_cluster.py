@@ -53,6 +53,6 @@ def test_a_new_cluster_has_the_rows_of_the_target_time_and_no_later_ones(cluster
     new.play("restore.yml", NEW, on_task, tmp_path / "restore.log", *words)
 
     assert cut
-    assert new.wait_until_whole(NEW.nodes)["cluster"] == "copy"
+    assert new.wait_until_healthy(NEW.nodes)["cluster"] == "copy"
     assert rows(new, "db1") == ["1 kept"]
     assert cluster.lab.execute(new.app, "psql", "service=pool", "-XAtc", "select 1") == "1\n"

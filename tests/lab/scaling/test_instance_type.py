@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 
 def test_another_instance_type_costs_a_switchover_and_loses_nothing(run: TestRun, tmp_path: Path) -> None:
-    cluster, before = run.cluster, run.cluster.wait_until_whole(SPEC.nodes)
+    cluster, before = run.cluster, run.cluster.wait_until_healthy(SPEC.nodes)
     types = {"db": "m7i.large", "app": "t3.small", "nat": "t3.nano"}
     began = time.time()
 
@@ -27,7 +27,7 @@ def test_another_instance_type_costs_a_switchover_and_loses_nothing(run: TestRun
     cluster.play("change_instance_type.yml", SPEC, print, tmp_path / "types.log", *wish)
 
     ended = time.time()
-    after = cluster.wait_until_whole(SPEC.nodes)
+    after = cluster.wait_until_healthy(SPEC.nodes)
     assert {instance(cluster.lab, node)["InstanceType"] for node in cluster.nodes()} == {types["db"]}
     assert after["epoch"] == before["epoch"] + 1, "one switchover"
     wait_for("a write after the change", lambda: run.recorder.acked_since(ended), timeout_s=30)

@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 @pytest.mark.smoke
 def test_an_upgrade_of_the_agents_is_no_failover_and_loses_nothing(run: TestRun, tmp_path: Path) -> None:
-    cluster, before = run.cluster, run.cluster.wait_until_whole(SPEC.nodes)
+    cluster, before = run.cluster, run.cluster.wait_until_healthy(SPEC.nodes)
     source = another_release(tmp_path / "source")
     began = time.time()
 
@@ -27,7 +27,7 @@ def test_an_upgrade_of_the_agents_is_no_failover_and_loses_nothing(run: TestRun,
     cluster.play("upgrade_agent.yml", SPEC, print, log, "-e", f"failover_agent_source={source}")
 
     ended = time.time()
-    after = cluster.wait_until_whole(SPEC.nodes)
+    after = cluster.wait_until_healthy(SPEC.nodes)
     assert (after["holder"], after["epoch"]) == (before["holder"], before["epoch"])
     assert all(member["version"].startswith(CHANGED_VERSION) for member in after["members"]), after
     assert restarted_in_order(log.read_text())[-1] == before["holder"], "the holder is the last"

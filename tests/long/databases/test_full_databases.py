@@ -32,7 +32,7 @@ FOLDER = ("install", "-d", "-o", "postgres", "-g", "postgres", "-m", "0700", "/s
 
 
 def switched(run: TestRun) -> StepResult:
-    return switchover(run, to=run.cluster.heir())
+    return switchover(run, to=run.cluster.successor())
 
 
 FAILOVERS = [
@@ -48,7 +48,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with fresh_lab(LAB) as lab:
         cluster = Cluster(lab)
         cluster.play("site.yml", SPEC, print, tmp_path_factory.mktemp("site") / "site.log")
-        cluster.wait_until_whole(SPEC.nodes)
+        cluster.wait_until_healthy(SPEC.nodes)
         for node in cluster.nodes():
             lab.execute(node, *FOLDER)
         fill(cluster)
@@ -80,15 +80,15 @@ def test_all_data_and_definitions_are_there_after_a_failover(
 ) -> None:
     cluster = run.cluster
     if number in COPIED_BEFORE:
-        lose_data(cluster, cluster.heir())
-        cluster.wait_until_whole(SPEC.nodes)
+        lose_data(cluster, cluster.successor())
+        cluster.wait_until_healthy(SPEC.nodes)
     wait_until_none_is_at_risk(cluster)
     shop = partial(ask, cluster, SHOP)
     shop(PREPARE.format(number))
 
     assert_safe(failover(run))
 
-    cluster.wait_until_whole(SPEC.nodes)
+    cluster.wait_until_healthy(SPEC.nodes)
     assert shop("select gid from pg_prepared_xacts") == f"step {number}"
     shop(f"commit prepared 'step {number}'")
     assert shop("delete from public.promised returning step") == str(number)

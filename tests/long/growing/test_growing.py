@@ -50,7 +50,7 @@ class Grown:
     def begin_with(self, nodes: int, zones: int) -> None:
         if len(self.cluster.nodes()) != nodes:
             self.play("site.yml", nodes, zones)
-        self.cluster.wait_until_whole(nodes)
+        self.cluster.wait_until_healthy(nodes)
 
     def watch(
         self, name: str, playbook: str, nodes: int, zones: int, *words: str, terminated: str = ""
@@ -70,7 +70,7 @@ class Grown:
             seen = watch(run, name, act)
         print(seen)
         assert_kept(seen)
-        self.cluster.wait_until_whole(nodes)
+        self.cluster.wait_until_healthy(nodes)
         return seen
 
 
@@ -111,7 +111,7 @@ def test_a_machine_replaced_and_a_node_more_make_no_client_wait(grown: Grown) ->
     grown.begin_with(3, 3)
     cluster = grown.cluster
     wait_for("commits that any standby may confirm", partial(waits_for, cluster, 2), 120)
-    gone = cluster.heir()
+    gone = cluster.successor()
     before = cluster.lab.instance_id(gone)
 
     seen = grown.watch("a machine replaced", "site.yml", 4, 3, terminated=gone)
@@ -119,20 +119,20 @@ def test_a_machine_replaced_and_a_node_more_make_no_client_wait(grown: Grown) ->
     assert seen.good, seen
     assert_settled(grown, 4, 3)
     assert cluster.lab.instance_id(gone) != before
-    tables = cluster.wait_until_whole(4)["endpoints"][0]["tables"]
+    tables = cluster.wait_until_healthy(4)["endpoints"][0]["tables"]
     assert len(tables) == len(ZONES), "the virtual address leads somewhere from every zone"
 
 
 def test_a_lower_number_by_itself_ends_no_node_and_a_second_run_changes_nothing(grown: Grown) -> None:
     grown.begin_with(4, 3)
     grown.cluster.switch_over("db4")
-    before = grown.cluster.wait_until_whole(4)
+    before = grown.cluster.wait_until_healthy(4)
 
     totals = grown.play("site.yml", 3, 3)
 
     assert totals["changed"] == 0, what_changed(grown.log)
     assert "shrink.yml" in grown.log
-    after = grown.cluster.wait_until_whole(4)
+    after = grown.cluster.wait_until_healthy(4)
     assert (after["holder"], after["epoch"]) == ("db4", before["epoch"])
 
 
@@ -145,12 +145,12 @@ def test_a_node_that_leaves_hands_over_first_and_only_its_volume_stays(grown: Gr
     for named in ((), ("-e", "shrink_confirm=db3")):
         with pytest.raises(BuildFailed):
             grown.play("shrink.yml", 3, 3, *named)
-    assert cluster.wait_until_whole(4)["holder"] == "db4"
+    assert cluster.wait_until_healthy(4)["holder"] == "db4"
 
     seen = grown.watch("a node less", "shrink.yml", 3, 3, "-e", "shrink_confirm=db4")
 
     assert seen.failovers == 1, seen
-    status = cluster.wait_until_whole(3)
+    status = cluster.wait_until_healthy(3)
     assert "db4" not in status["sync"]["members"]
     for node in cluster.nodes():
         wait_for(f"no slot for db4 on {node}", partial(answers, cluster, node, SLOTS, "0"), 60)

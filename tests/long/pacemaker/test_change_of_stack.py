@@ -68,7 +68,7 @@ def run(cluster: Cluster) -> Iterator[TestRun]:
 
 
 def test_with_a_node_off_it_is_refused(cluster: Cluster, tmp_path: Path) -> None:
-    node = cluster.heir()
+    node = cluster.successor()
     cluster.lab.fault("crash", node)
     try:
         with pytest.raises(BuildFailed, match=node):
@@ -76,12 +76,12 @@ def test_with_a_node_off_it_is_refused(cluster: Cluster, tmp_path: Path) -> None
     finally:
         give_power_back(cluster.lab, node)
 
-    assert cluster.wait_until_whole(AGENTS.nodes)["stack"] == "agents"
+    assert cluster.wait_until_healthy(AGENTS.nodes)["stack"] == "agents"
 
 
 def test_on_the_way_to_pacemaker_the_primary_serves_on(run: TestRun, tmp_path: Path) -> None:
     cluster = run.cluster
-    before = cluster.wait_until_whole(AGENTS.nodes)
+    before = cluster.wait_until_healthy(AGENTS.nodes)
     for task in THERE:
         kill_at(task, cluster, PACEMAKER, tmp_path)
         assert_one_authority_at_most(run, before["epoch"])
@@ -97,9 +97,9 @@ def test_on_the_way_to_pacemaker_the_primary_serves_on(run: TestRun, tmp_path: P
     assert wait_until_agreed(cluster) != before["holder"]
 
 
-def test_on_the_way_back_the_primary_serves_on(run: TestRun, tmp_path: Path) -> None:
+def test_on_the_in_place_restore_the_primary_serves_on(run: TestRun, tmp_path: Path) -> None:
     cluster = run.cluster
-    before = cluster.wait_until_whole(AGENTS.nodes)
+    before = cluster.wait_until_healthy(AGENTS.nodes)
     assert before["stack"] == "pacemaker", "the test before this one leaves it so"
     for task in BACK:
         kill_at(task, cluster, AGENTS, tmp_path)
@@ -119,12 +119,12 @@ def test_the_first_backup_leads_through_all_that_and_a_change_of_settings(
     cluster.play("hosts.yml", replace(AGENTS, max_connections=333), print, tmp_path / "more.log", *BACKED_UP)
     first = cluster.primary()
     for node in (*sorted(cluster.nodes().keys() - {first}), first):  # the old primary restarts each time
-        cluster.wait_until_whole(AGENTS.nodes)
+        cluster.wait_until_healthy(AGENTS.nodes)
         cluster.switch_over(node)
-    primary = cluster.wait_until_whole(AGENTS.nodes)["holder"]
+    primary = cluster.wait_until_healthy(AGENTS.nodes)["holder"]
     assert cluster.ask(primary, "show max_connections") == "333"
     cluster.change("create table last as select 'row'")
-    copy, count = Copy(cluster, cluster.heir(), time.time()), "select count(*) from rehearsal"
+    copy, count = Copy(cluster, cluster.successor(), time.time()), "select count(*) from rehearsal"
     cluster.change("drop table last")
     cluster.as_superuser(primary, "pgbackrest", "--stanza=primacy", "check", timeout_s=RESTORE_S)
 
@@ -154,7 +154,7 @@ def kill_at(task: str, cluster: Cluster, spec: ClusterSpec, logs: Path) -> None:
 
 def assert_one_authority_at_most(run: TestRun, epoch: int) -> str:
     """And the same primary serves. Who decides, by the lease."""
-    now, status = time.time(), run.cluster.wait_until_whole(AGENTS.nodes)
+    now, status = time.time(), run.cluster.wait_until_healthy(AGENTS.nodes)
     wait_for("a write", lambda: run.recorder.acked_since(now), SOON_S)
     assert (status["epoch"], serving(run.cluster)) == (epoch, [status["holder"]])
     said = shown(run.cluster, status["holder"])

@@ -26,7 +26,7 @@ def test_a_standby_that_was_away_and_boots_alone_waits_and_says_for_whom(tmp_pat
     with fresh_lab("third-vote") as lab:
         cluster = Cluster(lab)
         cluster.play("site.yml", SPEC, print, tmp_path / "site.log")
-        primary, standby = wait_until_agreed(cluster), cluster.heir()
+        primary, standby = wait_until_agreed(cluster), cluster.successor()
         with written_to(cluster, SPEC) as run:
             switch_off(lab, standby)
             later = time.time() + ALONE_S

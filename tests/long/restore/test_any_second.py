@@ -57,7 +57,7 @@ def test_a_restore_to_any_second_has_exactly_what_was_committed_by_then(tmp_path
                     kill_a_backup(cluster)
             write_until(run, began + WRITES_S)
             acks = run.recorder.acks()
-        primary = cluster.wait_until_whole(SPEC.nodes)["holder"]
+        primary = cluster.wait_until_healthy(SPEC.nodes)["holder"]
         cluster.as_superuser(primary, "pgbackrest", "--stanza=primacy", "check", timeout_s=BACKUP_S)
         told = failoverctl(cluster, "backup", "status")
         assert told["gaps"] == []
@@ -87,7 +87,7 @@ def lose_primary(run: TestRun, lose: Callable[[TestRun], StepResult], s3_is_away
         write_until(run, time.time() + AWAY_BEFORE_S)
     assert_safe(lose(run))
     run.cluster.lab.call("fault", "s3", "up")
-    run.cluster.wait_until_whole(SPEC.nodes)
+    run.cluster.wait_until_healthy(SPEC.nodes)
 
 
 def back_up(cluster: Cluster) -> None:

@@ -105,7 +105,7 @@ def test_with_real_servers(seed, monkeypatch):
 def test_on_hosts():
     chance, restored = random.Random(0), 0  # noqa: S311  # seeded
     with copy_of(BUILT) as cluster:
-        lab, primary = cluster.lab, cluster.wait_until_whole(BUILT.nodes)["holder"]
+        lab, primary = cluster.lab, cluster.wait_until_healthy(BUILT.nodes)["holder"]
         bin_dir = lab.execute(primary, "sh", "-c", "echo /usr/lib/postgresql/*/bin").strip()
 
         def sql(database, statement, node=None):
@@ -122,7 +122,7 @@ def test_on_hosts():
                 writer.step()
             if chance.random() < 0.3:
                 cluster.order(primary, "switchover", "--yes")
-                primary = cluster.wait_until_whole(BUILT.nodes)["holder"]
+                primary = cluster.wait_until_healthy(BUILT.nodes)["holder"]
             if chance.random() < 0.3:
                 backups(cluster, primary, "create", "--hurry")
             mark = chance.choice(writer.marks[-20:])
@@ -136,7 +136,7 @@ def test_on_hosts():
             assert "error" not in told
             restored += 1
             writer.continue_from(mark)
-            primary = cluster.wait_until_whole(BUILT.nodes, RESTORE_S)["holder"]
+            primary = cluster.wait_until_healthy(BUILT.nodes, RESTORE_S)["holder"]
             amcheck(partial(cluster.as_superuser, primary), bin_dir, writer)
             end = sql("postgres", "select pg_current_wal_flush_lsn()")
             for node in cluster.nodes():

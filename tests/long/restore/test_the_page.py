@@ -113,7 +113,7 @@ def test_go_back_by_a_late_standby_and_forward_again(reader: Reader) -> None:
     assert_everywhere(cluster, KEPT)
     reader.on_the_primary(re.findall(r"failoverctl restore .*", said)[-1])
     assert_everywhere(cluster, BOTH)
-    cluster.heir()
+    cluster.successor()
     reader.on_the_primary("failoverctl switchover")
     wait_for(
         "db3 to replay late", lambda: cluster.ask("db3", "show recovery_min_apply_delay") == "1h", RESTORE_S
@@ -136,7 +136,7 @@ def test_a_new_cluster_begins_where_only_the_bucket_is_left(reader: Reader) -> N
     assert cluster.lab.running("") == []
     reader.on_the_controller(command.replace(" --tags plan", ""))
 
-    status = cluster.wait_until_whole(2)
+    status = cluster.wait_until_healthy(2)
     assert (status["cluster"], status["epoch"]) == ("copy", 1)
     assert rows(cluster, "db1") == rows(cluster, "db2") == KEPT
 
@@ -156,7 +156,7 @@ def make_a_mistake(reader: Reader) -> None:
 
 
 def assert_everywhere(cluster: Cluster, wanted: list[str]) -> None:
-    assert not cluster.wait_until_whole(NODES, RESTORE_S)["paused"]
+    assert not cluster.wait_until_healthy(NODES, RESTORE_S)["paused"]
     for node in cluster.nodes():
         wait_for(f"the rows on {node}", partial(has_rows, cluster, node, wanted), 180)
 

@@ -68,8 +68,8 @@ def test_a_released_cluster_is_upgraded_node_by_node_and_may_go_back(
     released: Checkout, tmp_path: Path
 ) -> None:
     cluster = Cluster(released.lab)
-    began = cluster.wait_until_whole(SPEC.nodes)
-    old, first = began["members"][0]["version"], cluster.heir()
+    began = cluster.wait_until_healthy(SPEC.nodes)
+    old, first = began["members"][0]["version"], cluster.successor()
 
     add_wheels(cluster, tmp_path / "wheels")
 
@@ -101,7 +101,7 @@ def test_a_released_cluster_is_upgraded_node_by_node_and_may_go_back(
         assert set(versions(cluster).values()) == {new}
         undisturbed("the rest of the changelog's steps", play("hosts.yml"))
 
-        assert_safe(switchover(run, cluster.heir()))
+        assert_safe(switchover(run, cluster.successor()))
         assert_one_writer(recorder)
         assert_all_there(recorder)
 
@@ -124,13 +124,13 @@ def people_order_from_both_kinds(run: TestRun, upgraded: str) -> None:
             cluster.order(orders_from, *words)
             for node in cluster.nodes():
                 wait_for(f"{node} to hear of it", partial(says_paused, cluster, node, paused), 30)
-        before = cluster.wait_until_whole(SPEC.nodes)["holder"]
-        target = upgraded if before != upgraded else cluster.heir()
+        before = cluster.wait_until_healthy(SPEC.nodes)["holder"]
+        target = upgraded if before != upgraded else cluster.successor()
         answer = cluster.lab.execute(
             orders_from, "failoverctl", "switchover", "--to", target, "--yes", "--json", timeout_s=120
         )
         print(json.loads(answer))
-        assert cluster.wait_until_whole(SPEC.nodes)["holder"] == target
+        assert cluster.wait_until_healthy(SPEC.nodes)["holder"] == target
 
 
 def is_calm(seen: DisturbanceResult) -> bool:
@@ -138,7 +138,7 @@ def is_calm(seen: DisturbanceResult) -> bool:
 
 
 def versions(cluster: Cluster) -> dict[str, str]:
-    members = cluster.wait_until_whole(SPEC.nodes)["members"]
+    members = cluster.wait_until_healthy(SPEC.nodes)["members"]
     return {member["name"]: member["version"] for member in members}
 
 

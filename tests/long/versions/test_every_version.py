@@ -32,7 +32,7 @@ def test_a_standby_takes_over_after_a_power_loss(run: TestRun) -> None:
 
 
 def test_a_switchover_loses_nothing(run: TestRun) -> None:
-    step = switchover(run, to=run.cluster.heir())
+    step = switchover(run, to=run.cluster.successor())
 
     assert_safe(step)
     assert step.lost == 0
@@ -49,23 +49,23 @@ def test_a_primary_that_wrote_on_alone_is_rewound(run: TestRun) -> None:
 
 def test_a_standby_without_its_data_copies_the_primary(run: TestRun, spec: ClusterSpec) -> None:
     cluster, began = run.cluster, time.time()
-    standby = cluster.heir()
+    standby = cluster.successor()
 
     lose_data(cluster, standby)
 
-    cluster.wait_until_whole(spec.nodes)
+    cluster.wait_until_healthy(spec.nodes)
     assert "clone" in rules(cluster, standby, began)
 
 
 def test_the_agents_are_upgraded_without_a_failover(
     run: TestRun, spec: ClusterSpec, tmp_path: Path, log: Path
 ) -> None:
-    cluster, before = run.cluster, run.cluster.wait_until_whole(spec.nodes)
+    cluster, before = run.cluster, run.cluster.wait_until_healthy(spec.nodes)
     source = another_release(tmp_path / "source")
 
     cluster.play("upgrade_agent.yml", spec, print, log, "-e", f"failover_agent_source={source}")
 
-    after = cluster.wait_until_whole(spec.nodes)
+    after = cluster.wait_until_healthy(spec.nodes)
     assert (after["holder"], after["epoch"]) == (before["holder"], before["epoch"])
     assert all(member["version"].startswith(CHANGED_VERSION) for member in after["members"]), after
     assert_one_writer(run.recorder)

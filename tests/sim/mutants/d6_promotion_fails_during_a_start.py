@@ -1,10 +1,10 @@
-from failover_agent.runtime.pacemaker.requests import Orders
+from failover_agent.runtime.pacemaker.requests import PacemakerRequests
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="D6",
     wrong="an order to promote fails where PostgreSQL has yet to start",
-    function=Orders.order,
+    function=PacemakerRequests.order,
     text='    if verb == "promote":\n',
     instead='    if verb == "promote":\n'
     "        if seen.state() is not ServerState.STANDBY and seen.mine is None:\n"

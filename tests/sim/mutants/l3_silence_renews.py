@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="L3",
     wrong="a renewal without an answer is taken for one that landed",
     function=lease_desk.has_landed,
-    text="isinstance(outcome, Landed)",
-    instead="isinstance(outcome, Landed | Unknown)",
+    text="isinstance(outcome, WriteAccepted)",
+    instead="isinstance(outcome, WriteAccepted | Unknown)",
 )

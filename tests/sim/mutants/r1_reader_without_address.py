@@ -1,5 +1,5 @@
 from failover_agent.core.network import endpoints
-from failover_agent.runtime.endpoint_router import Carriers
+from failover_agent.runtime.endpoint_router import EndpointRouter
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
@@ -11,7 +11,7 @@ MUTANT = Mutant(
     also=Mutant(
         rule="R1",
         wrong="and nobody looks again before the call",
-        function=Carriers._has_address,
+        function=EndpointRouter._has_address,
         text="isinstance(heard, PeerReport) and",
         instead="isinstance(heard, PeerReport) or",
     ),

@@ -48,21 +48,21 @@ def referee() -> Referee:
 
 
 @pytest.fixture
-def door(referee: Referee, tmp_path: Path) -> Iterator[Path]:
-    doors = HttpServers(App(referee, ["db1"], postgres_uid=os.getuid()))
-    doors.open_unix(tmp_path / "door")
+def listener(referee: Referee, tmp_path: Path) -> Iterator[Path]:
+    listeners = HttpServers(App(referee, ["db1"], postgres_uid=os.getuid()))
+    listeners.open_unix(tmp_path / "door")
     yield tmp_path / "door"
-    doors.close()
+    listeners.close()
 
 
-def start(program: str, door: Path, command: str, cwd: Path) -> subprocess.Popen[str]:
+def start(program: str, listener: Path, command: str, cwd: Path) -> subprocess.Popen[str]:
     code = f"from failover_agent.cli.archive import {program}_main; {program}_main()"
-    argv = (sys.executable, "-c", code, str(door), NAME, command)
+    argv = (sys.executable, "-c", code, str(listener), NAME, command)
     return subprocess.Popen(argv, cwd=cwd, stderr=subprocess.PIPE, text=True)
 
 
-def run(program: str, door: Path, command: str, cwd: Path) -> tuple[int, str]:
-    process = start(program, door, command, cwd)
+def run(program: str, listener: Path, command: str, cwd: Path) -> tuple[int, str]:
+    process = start(program, listener, command, cwd)
     _out, err = process.communicate(timeout=SOON_S)
     return process.returncode, err
 
@@ -71,43 +71,45 @@ def until_there(path: Path) -> None:
     assert any(path.exists() for _left in looks(SOON_S, 0.02)), path
 
 
-def test_what_the_agent_allows_is_archived(referee: Referee, door: Path, tmp_path: Path) -> None:
-    assert run("archive", door, "touch copied", tmp_path) == (0, "")
+def test_what_the_agent_allows_is_archived(referee: Referee, listener: Path, tmp_path: Path) -> None:
+    assert run("archive", listener, "touch copied", tmp_path) == (0, "")
     assert (tmp_path / "copied").exists()
     assert referee.asked == [(NAME, 0), (NAME, 0)], "before and after"
 
 
-def test_what_it_refuses_is_not_and_the_reason_is_told(referee: Referee, door: Path, tmp_path: Path) -> None:
+def test_what_it_refuses_is_not_and_the_reason_is_told(
+    referee: Referee, listener: Path, tmp_path: Path
+) -> None:
     referee.why = "this node does not hold the lease"
 
-    status, err = run("archive", door, "touch copied", tmp_path)
+    status, err = run("archive", listener, "touch copied", tmp_path)
 
     assert status == 1
     assert referee.why in err
     assert not (tmp_path / "copied").exists()
 
 
-def test_an_agent_that_does_not_answer_allows_nothing(door: Path, tmp_path: Path) -> None:
+def test_an_agent_that_does_not_answer_allows_nothing(listener: Path, tmp_path: Path) -> None:
     for program in ("archive", "restore"):
         assert run(program, tmp_path / "nobody", "touch copied", tmp_path)[0] == 1
     assert not (tmp_path / "copied").exists()
 
 
 def test_a_lease_lost_meanwhile_does_not_count_as_archived(
-    referee: Referee, door: Path, tmp_path: Path
+    referee: Referee, listener: Path, tmp_path: Path
 ) -> None:
     referee.refuse_after = 1
 
-    status, err = run("archive", door, "true", tmp_path)
+    status, err = run("archive", listener, "true", tmp_path)
 
     assert status == 1
     assert "the lease is gone" in err
 
 
 def test_a_command_that_outlives_the_lease_is_killed_with_its_children(
-    referee: Referee, door: Path, tmp_path: Path
+    referee: Referee, listener: Path, tmp_path: Path
 ) -> None:
-    process = start("archive", door, "touch begun; sleep 600; touch late", tmp_path)
+    process = start("archive", listener, "touch begun; sleep 600; touch late", tmp_path)
     until_there(tmp_path / "begun")
     referee.why = "the lease is gone"
 
@@ -119,10 +121,10 @@ def test_a_command_that_outlives_the_lease_is_killed_with_its_children(
 
 
 def test_a_restore_that_hangs_does_not_outlive_the_primary(
-    referee: Referee, door: Path, tmp_path: Path
+    referee: Referee, listener: Path, tmp_path: Path
 ) -> None:
     """PostgreSQL waits for it before it lets itself be promoted."""
-    process = start("restore", door, "touch begun; sleep 600", tmp_path)
+    process = start("restore", listener, "touch begun; sleep 600", tmp_path)
     until_there(tmp_path / "begun")
     referee.why = "no node serves"
 
@@ -132,8 +134,8 @@ def test_a_restore_that_hangs_does_not_outlive_the_primary(
     assert "no node serves" in err
 
 
-def test_who_ends_the_program_ends_the_command(door: Path, tmp_path: Path) -> None:
-    process = start("archive", door, "echo $$ > pid.new && mv pid.new pid; sleep 600", tmp_path)
+def test_who_ends_the_program_ends_the_command(listener: Path, tmp_path: Path) -> None:
+    process = start("archive", listener, "echo $$ > pid.new && mv pid.new pid; sleep 600", tmp_path)
     until_there(tmp_path / "pid")
     child = int((tmp_path / "pid").read_text())
 
@@ -144,24 +146,24 @@ def test_who_ends_the_program_ends_the_command(door: Path, tmp_path: Path) -> No
     assert any(not Path(f"/proc/{child}/cmdline").exists() for _left in looks(SOON_S, 0.02))
 
 
-def test_a_command_that_fails_fails_and_never_ends_postgresql(door: Path, tmp_path: Path) -> None:
-    assert run("archive", door, "exit 3", tmp_path)[0] == 3
-    assert run("archive", door, "exit 200", tmp_path)[0] == 125
-    assert run("archive", door, "kill -9 $$", tmp_path)[0] == 1
+def test_a_command_that_fails_fails_and_never_ends_postgresql(listener: Path, tmp_path: Path) -> None:
+    assert run("archive", listener, "exit 3", tmp_path)[0] == 3
+    assert run("archive", listener, "exit 200", tmp_path)[0] == 125
+    assert run("archive", listener, "kill -9 $$", tmp_path)[0] == 1
 
 
 def test_a_restore_tells_the_size_of_the_segments_that_are_here(
-    referee: Referee, door: Path, tmp_path: Path
+    referee: Referee, listener: Path, tmp_path: Path
 ) -> None:
     (tmp_path / "pg_wal").mkdir()
     with (tmp_path / "pg_wal" / NAME).open("wb") as segment:
         segment.truncate(1 << 20)
 
-    assert run("restore", door, "touch fetched", tmp_path)[0] == 0
+    assert run("restore", listener, "touch fetched", tmp_path)[0] == 0
     assert referee.asked == [(NAME, 1 << 20)]
     referee.why = "past the fork"
     (tmp_path / "fetched").unlink()
-    assert run("restore", door, "touch fetched", tmp_path)[0] == 1
+    assert run("restore", listener, "touch fetched", tmp_path)[0] == 1
     assert not (tmp_path / "fetched").exists()
 
 
@@ -170,23 +172,23 @@ def test_postgresql_may_ask_about_its_wal_and_nothing_else(referee: Referee) -> 
     nobody = 65534
     with tempfile.TemporaryDirectory() as place:
         Path(place).chmod(0o755)
-        doors = HttpServers(App(referee, ["db1"], postgres_uid=nobody))
-        doors.open_unix(Path(place) / "door", owner="nobody")
+        listeners = HttpServers(App(referee, ["db1"], postgres_uid=nobody))
+        listeners.open_unix(Path(place) / "door", owner="nobody")
         try:
             for path, status in (("/archive?file=x", 200), ("/backup", 200), ("/cluster", 403)):
                 assert asked_by(nobody, Path(place) / "door", path) == status, path
             assert asked_by(nobody - 1, Path(place) / "door", "/archive?file=x") is None, "it is closed"
         finally:
-            doors.close()
+            listeners.close()
 
 
-def asked_by(uid: int, door: Path, path: str) -> int | None:
+def asked_by(uid: int, listener: Path, path: str) -> int | None:
     """The status that a process of this user gets; None when it cannot even connect."""
     code = (
         "import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]);"
         " s.sendall(f'GET {sys.argv[2]} HTTP/1.0\\r\\n\\r\\n'.encode());"
         " print(s.recv(99).split()[1].decode())"
     )
-    argv = ("/usr/bin/python3", "-c", code, str(door), path)
+    argv = ("/usr/bin/python3", "-c", code, str(listener), path)
     done = subprocess.run(argv, user=uid, cwd="/", capture_output=True, text=True, check=False)
     return int(done.stdout) if done.returncode == 0 else None

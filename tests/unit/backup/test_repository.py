@@ -13,8 +13,8 @@ from failover_agent.backup.catalog import parse_backup_info
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.settings import Settings
 from failover_agent.backup.storage import LocalStorage
-from failover_agent.backup.wal_gaps import Hole, is_on, name_of
-from failover_agent.core.backup.archive import Line
+from failover_agent.backup.wal_gaps import WalGap, is_on, name_of
+from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.errors import BackupFailed
 
 
@@ -33,8 +33,8 @@ def test_a_backup_is_read_with_its_place_in_the_wal():
 
     assert (found.kind, found.began, found.ended) == ("full", 1798130817, 1798130819), "its end is rounded up"
     assert (found.size, found.stored, found.damaged) == (31048938, 3736934, False)
-    assert is_on(Line(2, ((1, 0x5000120),)), found), "the cluster left timeline 1 right behind it"
-    assert not is_on(Line(2, ((1, 0x5000119),)), found)
+    assert is_on(TimelineHistory(2, ((1, 0x5000120),)), found), "the cluster left timeline 1 right behind it"
+    assert not is_on(TimelineHistory(2, ((1, 0x5000119),)), found)
 
 
 @pytest.mark.parametrize("whole", [False, True])
@@ -44,7 +44,7 @@ def test_the_current_timeline_is_the_highest_that_is_not_only_reserved(tmp_path,
 
     found = local(tmp_path, files | {segment(name_of(1, 5)): b""}).look(whole=whole)
 
-    assert (found.line, found.highest_timeline) == (Line(2, ((1, 0xA001000),)), 3)
+    assert (found.line, found.highest_timeline) == (TimelineHistory(2, ((1, 0xA001000),)), 3)
     assert (found.restored, found.gone_back_from) == ({2}, 1)
 
 
@@ -70,7 +70,7 @@ def test_a_segment_that_is_there_twice_with_different_content_is_missing(tmp_pat
         segment(name_of(1, number), content): content for number, content in ((5, b"a"), (5, b"b"), (6, b""))
     }
 
-    assert local(tmp_path, files).look(whole=True).holes() == [Hole(name_of(1, 5), name_of(1, 5))]
+    assert local(tmp_path, files).look(whole=True).gaps_in_wal() == [WalGap(name_of(1, 5), name_of(1, 5))]
 
 
 def test_a_large_archive_is_listed_in_full_pages_and_its_gaps_are_found(monkeypatch):
@@ -83,5 +83,5 @@ def test_a_large_archive_is_listed_in_full_pages_and_its_gaps_are_found(monkeypa
         bucket = Bucket("backups", "eu-central-1", endpoint, style="path")
         found = Repository(Settings("c", 7), (bucket, Path("/primacy"))).look(whole=True)
 
-    assert (len(found.archived), found.holes()) == (count - 1, [Hole(missing, missing)])
+    assert (len(found.archived), found.gaps_in_wal()) == (count - 1, [WalGap(missing, missing)])
     assert len(requests) < 2 * math.ceil(count / 1000), "pgBackRest needs one for every 256 segments"

@@ -11,7 +11,7 @@ from failover_agent.backup.markers import Row, parse
 from failover_agent.backup.restore_check import choose, differences, refuse_what_cannot_be_compared, span
 from failover_agent.backup.runner import faults_in
 from failover_agent.backup.schedule import is_to_be_read
-from failover_agent.backup.wal_gaps import Backup, Gap, Hole, Restorable, name_of
+from failover_agent.backup.wal_gaps import Backup, Restorable, UnrecoverablePeriod, WalGap, name_of
 from failover_agent.backup.window import DAY_S, Window, parse_window
 from failover_agent.errors import ProofRefused
 
@@ -22,7 +22,7 @@ BACKUP = Backup("b", "full", 100, 130, FIRST, FIRST, 2 * SEGMENT + 40, 2 * SEGME
 ROWS = [Row(60.0 * n + 0.5, n * SEGMENT + 200, 700 + n) for n in range(2, 20)]
 
 
-def seen(*gaps: Gap, latest: float = 840) -> Restorable:
+def seen(*gaps: UnrecoverablePeriod, latest: float = 840) -> Restorable:
     return Restorable(BACKUP.ended, latest, gaps)
 
 
@@ -45,7 +45,7 @@ def test_a_moment_that_cannot_be_compared_is_refused_with_those_that_can(at: flo
 
 
 def test_the_random_moment_lies_in_no_gap_and_the_planner_accepts_it() -> None:
-    gap = Gap(480, 700, Hole(FIRST, FIRST))
+    gap = UnrecoverablePeriod(480, 700, WalGap(FIRST, FIRST))
     chances = (random.Random(seed) for seed in range(200))  # noqa: S311  # no secret
 
     found = [choose(seen(gap), ROWS, chance, lambda at: at > 250) for chance in chances]

@@ -7,15 +7,15 @@ from itertools import pairwise
 import pytest
 
 from failover_agent.backup.schedule import CHANGES_EVERY_S, FULL_EVERY_S, LONGEST_REST_S, due, rest_s
-from failover_agent.backup.wal_gaps import Backup, Hole, name_of
+from failover_agent.backup.wal_gaps import Backup, WalGap, name_of
 from failover_agent.backup.window import DAY_S, Window, parse_window
-from failover_agent.core.backup.archive import Line
+from failover_agent.core.backup.archive import TimelineHistory
 
 HOUR = 3600.0
 NOW = 20_000 * DAY_S + 12 * HOUR  # noon
 ALL_DAY = Window()
 NIGHT = parse_window("02:00-04:00")
-LINE = Line(1, ())
+LINE = TimelineHistory(1, ())
 
 
 def made(hours_ago: float, kind: str = "full", number: int = 5, timeline: int = 1) -> Backup:
@@ -65,21 +65,21 @@ def test_a_window_has_one_backup_each_night_and_a_full_one_each_week() -> None:
 
 @pytest.mark.parametrize("window", [ALL_DAY, NIGHT])
 def test_what_makes_the_present_unrestorable_is_mended_at_once(window: Window) -> None:
-    forked = Line(2, ((1, 5 << 24),))
-    hole = Hole(name_of(1, 6), name_of(1, 7))
+    forked = TimelineHistory(2, ((1, 5 << 24),))
+    wal_gap = WalGap(name_of(1, 6), name_of(1, 7))
 
     abandoned = due(NOW, [made(1, number=9)], forked, [], window)
-    missing = due(NOW, [made(1)], LINE, [hole], window)
+    missing = due(NOW, [made(1)], LINE, [wal_gap], window)
 
     assert (abandoned.kind, abandoned.at) == (missing.kind, missing.at) == ("full", NOW)
     assert "timeline 1" in abandoned.why
-    assert hole.first in missing.why
+    assert wal_gap.first in missing.why
 
 
 def test_a_hole_before_the_last_backup_is_no_reason_for_another() -> None:
-    hole = Hole(name_of(1, 3), name_of(1, 4))
+    wal_gap = WalGap(name_of(1, 3), name_of(1, 4))
 
-    assert due(NOW, [made(1)], LINE, [hole], ALL_DAY).at > NOW
+    assert due(NOW, [made(1)], LINE, [wal_gap], ALL_DAY).at > NOW
 
 
 def test_a_window_may_span_midnight() -> None:

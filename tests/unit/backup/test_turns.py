@@ -19,11 +19,11 @@ from failover_agent.backup.__main__ import note, take_turn
 from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.checks import Check, Checks
 from failover_agent.backup.record import Record
-from failover_agent.backup.runner import Making, NotAllowed, Permission, label_zone
+from failover_agent.backup.runner import BackupRunner, NotAllowed, Permission, label_zone
 from failover_agent.backup.settings import Settings
 from failover_agent.backup.wal_gaps import Backup, name_of
 from failover_agent.backup.window import Window
-from failover_agent.core.backup.archive import Line
+from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication.history import gone_back_from
 from failover_agent.errors import LedgerFailed
 
@@ -43,10 +43,10 @@ def referee() -> Referee:
 
 @pytest.fixture
 def settings(referee: Referee, tmp_path: Path) -> Iterator[Settings]:
-    doors = HttpServers(App(referee, ["db1"], postgres_uid=os.getuid()))
-    doors.open_unix(tmp_path / "door")
+    listeners = HttpServers(App(referee, ["db1"], postgres_uid=os.getuid()))
+    listeners.open_unix(tmp_path / "door")
     yield Settings("c", 7, agent=str(tmp_path / "door"), state_dir=str(tmp_path))
-    doors.close()
+    listeners.close()
 
 
 def test_a_standby_does_nothing_and_tells_nothing(
@@ -92,7 +92,7 @@ def test_a_backup_that_fails_because_postgresql_was_stopped_for_another_node_was
 def test_the_record_tells_of_failures_until_a_backup_is_made(tmp_path: Path) -> None:
     record, wal = Record(tmp_path), name_of(1, 2)
     made = Backup("b", "full", 100, 200, wal, wal, 2 << 24, (2 << 24) + 9, 1, 1)
-    seen = Catalog(True, (made,), Line(1, ()), wal, {wal: "", name_of(1, 5): ""})
+    seen = Catalog(True, (made,), TimelineHistory(1, ()), wal, {wal: "", name_of(1, 5): ""})
 
     record.failed("S3 is away")
     assert record.read().rests_until == 0, "the next look is no burden"
@@ -127,7 +127,7 @@ def test_reading_all_files_goes_on_while_backups_are_taken(settings, tmp_path, m
     ):
         monkeypatch.setenv(name, value)
     mine = replace(settings, user=pwd.getpwuid(os.getuid()).pw_name)
-    making = Making(mine, Permission(mine.agent))
+    making = BackupRunner(mine, Permission(mine.agent))
 
     assert making.read_all(meanwhile=lambda: making.backup("incr")) == ""
 
@@ -150,10 +150,13 @@ def test_a_full_backup_follows_a_restore_at_once_and_only_one():
     wal = name_of(1, 2)
     full = Backup("F", "full", 100, 200, wal, wal, 2 << 24, (2 << 24) + 9, 1, 1)
 
-    after = Catalog(True, (full,), Line(1, ())).due(600, Window(), went_back_at=500)
+    after = Catalog(True, (full,), TimelineHistory(1, ())).due(600, Window(), went_back_at=500)
     assert (after.kind, after.at) == ("full", 600)
     later = replace(full, began=610, ended=620)
-    assert Catalog(True, (full, later), Line(1, ())).due(700, Window(), went_back_at=500).kind == "incr"
+    assert (
+        Catalog(True, (full, later), TimelineHistory(1, ())).due(700, Window(), went_back_at=500).kind
+        == "incr"
+    )
 
 
 def test_checks_are_told_once_there_was_one(tmp_path: Path) -> None:
@@ -189,14 +192,17 @@ def test_a_standby_notes_nothing(referee: Referee, settings: Settings, tmp_path:
         ("no recovery target specified", 1, "incr"),
     ],
 )
-def test_a_later_primary_knows_that_a_way_back_calls_for_a_full_backup(
+def test_a_later_primary_knows_that_a_in_place_restore_calls_for_a_full_backup(
     reason: str, backed_up_on: int, kind: str
 ) -> None:
     history = f"1\t0/5000000\t{reason}\n\n2\t0/9000000\tno recovery target specified\n"
     wal = name_of(backed_up_on, 2)
     made = Backup("b", "full", 100, 200, wal, wal, 2 << 24, (2 << 24) + 9, 1, 1)
     seen = Catalog(
-        True, (made,), Line(3, ((1, 5 << 24), (2, 9 << 24))), gone_back_from=gone_back_from(history)
+        True,
+        (made,),
+        TimelineHistory(3, ((1, 5 << 24), (2, 9 << 24))),
+        gone_back_from=gone_back_from(history),
     )
 
     assert seen.due(300, Window()).kind == kind

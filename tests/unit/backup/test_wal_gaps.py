@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from failover_agent.backup.wal_gaps import (
     USUAL_SEGMENT,
     Backup,
-    Hole,
-    holes,
+    WalGap,
+    gaps_in_wal,
     is_on,
     name_of,
     number_of,
@@ -20,11 +20,11 @@ from failover_agent.backup.wal_gaps import (
     segment_bytes,
     wal_ranges,
 )
-from failover_agent.core.backup.archive import Line
+from failover_agent.core.backup.archive import TimelineHistory
 
 FORK = 10 * USUAL_SEGMENT + 4096  # within segment 10
-ONE = Line(1, ())
-TWO = Line(2, ((1, FORK),))
+ONE = TimelineHistory(1, ())
+TWO = TimelineHistory(2, ((1, FORK),))
 
 
 def wal(timeline: int, numbers: Iterable[int]) -> set[str]:
@@ -44,13 +44,17 @@ def backup(number: int, timeline: int = 1, kind: str = "full") -> Backup:
 
 @given(st.sets(st.integers(3, 18)), st.sampled_from([USUAL_SEGMENT, 1 << 20, 1 << 30]))
 def test_exactly_what_is_gone_is_missing(gone: set[int], size: int) -> None:
-    line = Line(2, ((1, 10 * size + 5),))
+    line = TimelineHistory(2, ((1, 10 * size + 5),))
     whole = [name_of(1 if number < 10 else 2, number, size) for number in range(2, 20)]
     left = {name for name in whole if number_of(name, size) not in gone}
 
-    found = holes(left, line, whole[0], size)
+    found = gaps_in_wal(left, line, whole[0], size)
 
-    named = {n for hole in found for n in range(number_of(hole.first, size), number_of(hole.last, size) + 1)}
+    named = {
+        n
+        for wal_gap in found
+        for n in range(number_of(wal_gap.first, size), number_of(wal_gap.last, size) + 1)
+    }
     assert named == gone
 
 
@@ -58,32 +62,34 @@ def test_exactly_what_is_gone_is_missing(gone: set[int], size: int) -> None:
     ("names", "line", "missing"),
     [
         (wal(1, range(2, 8)), ONE, []),
-        (wal(1, {2, 3, 6}), ONE, [Hole(name_of(1, 4), name_of(1, 5))]),
+        (wal(1, {2, 3, 6}), ONE, [WalGap(name_of(1, 4), name_of(1, 5))]),
         (wal(1, range(2, 10)) | wal(2, {10, 11}), TWO, []),
         # The old primary's last ones never arrived.
-        (wal(1, range(2, 8)) | wal(2, {10, 11}), TWO, [Hole(name_of(1, 8), name_of(1, 9))]),
+        (wal(1, range(2, 8)) | wal(2, {10, 11}), TWO, [WalGap(name_of(1, 8), name_of(1, 9))]),
         # What the old timeline has beyond the fork takes no part, and replaces nothing.
-        (wal(1, range(2, 13)) | wal(2, {11}), TWO, [Hole(name_of(2, 10), name_of(2, 10))]),
+        (wal(1, range(2, 13)) | wal(2, {11}), TWO, [WalGap(name_of(2, 10), name_of(2, 10))]),
         # Just promoted: the archiver still has time for the rest.
         (wal(1, range(2, 8)), TWO, []),
         (set(), ONE, []),
     ],
 )
-def test_a_line_is_followed_over_its_forks(names: set[str], line: Line, missing: list[Hole]) -> None:
-    assert holes(names, line, name_of(1, 2)) == missing
+def test_a_line_is_followed_over_its_forks(
+    names: set[str], line: TimelineHistory, missing: list[WalGap]
+) -> None:
+    assert gaps_in_wal(names, line, name_of(1, 2)) == missing
 
 
 def test_a_segment_at_the_end_of_a_file_of_4_gib_is_followed_by_the_first_of_the_next() -> None:
     assert name_of(1, 255) == "0000000100000000000000FF"
     assert name_of(1, 256) == "000000010000000100000000"
-    assert holes(wal(1, {254, 255, 256}), ONE, name_of(1, 254)) == []
+    assert gaps_in_wal(wal(1, {254, 255, 256}), ONE, name_of(1, 254)) == []
 
 
 def test_a_backup_beyond_the_fork_is_of_no_use_to_the_cluster() -> None:
     assert is_on(TWO, backup(9))
     assert is_on(TWO, backup(11, timeline=2))
     assert not is_on(TWO, backup(11))
-    assert not is_on(Line(3, ((1, FORK),)), backup(11, timeline=2)), "nobody followed timeline 2"
+    assert not is_on(TimelineHistory(3, ((1, FORK),)), backup(11, timeline=2)), "nobody followed timeline 2"
 
 
 @pytest.mark.parametrize("size", [1 << 20, USUAL_SEGMENT, 1 << 30])

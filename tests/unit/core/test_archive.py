@@ -8,7 +8,7 @@ import pytest
 from tests.unit.core.test_rules import MINE
 
 from failover_agent.core.backup.archive import (
-    Line,
+    TimelineHistory,
     Unarchived,
     is_streamed,
     why_not_archive,
@@ -19,7 +19,7 @@ from failover_agent.core.backup.archive import (
 MIB = 1 << 20
 SEGMENT = "000000020000000000000003"  # of timeline 2, bytes 48 to 64 MiB
 # The primary is on timeline 3; 2 was left in the middle of segment 4, 1 exactly at the end of segment 2.
-LINE = Line(3, ((1, 48 * MIB), (2, 70 * MIB)))
+LINE = TimelineHistory(3, ((1, 48 * MIB), (2, 70 * MIB)))
 
 
 def test_only_who_holds_the_lease_archives() -> None:

@@ -14,10 +14,10 @@ from failover_agent.core.network.nat import (
     WELL_MOST_S,
     WELL_S,
     Forget,
-    Lead,
     Leave,
     Nat,
     Repair,
+    ReplaceRoute,
     Seen,
     Table,
     decide,
@@ -56,7 +56,7 @@ def test_a_table_whose_nat_is_dead_is_led_to_the_one_by_which_the_repairer_gets_
 
     wish = decide(A_IS_DEAD)
 
-    assert isinstance(wish, Lead)
+    assert isinstance(wish, ReplaceRoute)
     assert (wish.table_id, wish.away_from, wish.to) == ("rtb-a", "eni-a", "eni-b")
     assert (wish.repair.home, wish.repair.by, wish.before) == ("eni-a", "db2", None)
 
@@ -68,8 +68,8 @@ def test_who_does_not_get_out_changes_nothing_and_nobody_changes_its_own_table(
 ) -> None:
     wish = decide(replace(WELL, me=me, ways={name: name not in dead for name in WELL.ways}))
 
-    assert isinstance(wish, Lead) == (bool(dead) and me not in dead)
-    if isinstance(wish, Lead):
+    assert isinstance(wish, ReplaceRoute) == (bool(dead) and me not in dead)
+    if isinstance(wish, ReplaceRoute):
         assert wish.table_id != f"rtb-{ {'db1': 'a', 'db2': 'b', 'db3': 'c'}[me] }"
 
 
@@ -92,18 +92,18 @@ def test_those_behind_a_nat_know_better_than_its_instance_checks(
     found = is_dead(seen, nat)
 
     assert (None if isinstance(found, Unknown) else found) is dead
-    assert isinstance(decide(seen), Lead) == (dead is True)
+    assert isinstance(decide(seen), ReplaceRoute) == (dead is True)
 
 
 def test_one_of_two_nodes_that_gets_out_proves_that_the_nat_lives() -> None:
     both = replace(A_IS_DEAD, tables=(replace(TABLE_A, nodes=("db1", "db3")), TABLE_B))
 
     assert isinstance(decide(both), Leave)
-    assert isinstance(decide(replace(both, ways={**both.ways, "db3": False})), Lead)
+    assert isinstance(decide(replace(both, ways={**both.ways, "db3": False})), ReplaceRoute)
 
 
 @pytest.mark.parametrize("leads_to", ["", "eni-of-a-firewall"])
-def test_a_persons_own_way_out_is_never_touched(leads_to: str) -> None:
+def test_a_persons_own_egress_is_never_touched(leads_to: str) -> None:
     theirs = replace(A_IS_DEAD, tables=(replace(TABLE_A, leads_to=leads_to), TABLE_B, TABLE_C))
 
     assert isinstance(decide(theirs), Leave)
@@ -114,7 +114,7 @@ def test_a_persons_own_way_out_is_never_touched(leads_to: str) -> None:
 def test_a_table_that_a_person_led_to_another_nat_is_not_led_back() -> None:
     theirs = replace(LED_TO_B, tables=(replace(TABLE_A, leads_to="eni-c"), TABLE_B, TABLE_C))
 
-    assert isinstance(decide(LED_TO_B), Lead)
+    assert isinstance(decide(LED_TO_B), ReplaceRoute)
     assert isinstance(decide(theirs), Forget)
 
 
@@ -123,7 +123,7 @@ def test_the_first_that_reaches_ec2_again_does_not_take_the_others_nats_for_dead
     first = replace(A_IS_DEAD, open_since=A_IS_DEAD.now - SURE_S + 0.1)
 
     assert isinstance(decide(first), Leave)
-    assert isinstance(decide(replace(first, open_since=first.now - SURE_S)), Lead)
+    assert isinstance(decide(replace(first, open_since=first.now - SURE_S)), ReplaceRoute)
 
 
 @pytest.mark.parametrize("missing", ["tables", "repairs"])
@@ -138,12 +138,12 @@ def test_a_change_that_somebody_noted_has_its_time_before_another_makes_it() -> 
     assert isinstance(decide(replace(noted, noted_at={"rtb-a": noted.now - TURN_S + 0.1})), Leave)
     wish = decide(replace(noted, noted_at={"rtb-a": noted.now - TURN_S}))
 
-    assert isinstance(wish, Lead)
+    assert isinstance(wish, ReplaceRoute)
     assert wish.repair.led_to == ("eni-c", "eni-b"), "the other's change may still land"
     assert (wish.repair.home, wish.repair.times) == ("eni-a", 1)
     others = replace(noted, ways={"db1": False, "db2": True, "db3": False}, noted_at={"rtb-a": noted.now})
     second = decide(others)
-    assert isinstance(second, Lead)
+    assert isinstance(second, ReplaceRoute)
     assert second.table_id == "rtb-c"
 
 
@@ -151,7 +151,7 @@ def test_a_table_is_led_back_once_its_nat_was_well_for_a_while() -> None:
     wish = decide(LED_TO_B)
     too_early = replace(LED_TO_B, well_since={"eni-a": LED_TO_B.now - WELL_S + 1})
 
-    assert isinstance(wish, Lead)
+    assert isinstance(wish, ReplaceRoute)
     assert (wish.away_from, wish.to, wish.repair.to) == ("eni-b", "eni-a", "eni-a")
     assert isinstance(decide(too_early), Leave)
     assert isinstance(decide(replace(LED_TO_B, me="db1")), Leave), "it gets out by this table itself"
@@ -162,7 +162,7 @@ def test_a_table_is_led_back_to_the_instance_that_replaced_its_nat() -> None:
     gone = replace(NAT_A, running=False)
     wish = decide(replace(LED_TO_B, nats=(gone, new, NAT_B), well_since={"eni-new": 0.0}))
 
-    assert isinstance(wish, Lead)
+    assert isinstance(wish, ReplaceRoute)
     assert (wish.to, wish.repair.home) == ("eni-new", "eni-new")
 
 
@@ -170,7 +170,7 @@ def test_a_nat_that_flaps_is_trusted_later_every_time() -> None:
     back = replace(REPAIR, to="eni-a", times=3)
     again = decide(replace(A_IS_DEAD, repairs={"rtb-a": back}))
 
-    assert isinstance(again, Lead)
+    assert isinstance(again, ReplaceRoute)
     assert again.repair.times == 4
     assert [well_for_s(times) for times in (1, 2, 3)] == [WELL_S, 2 * WELL_S, 4 * WELL_S]
     assert well_for_s(50) == WELL_MOST_S
@@ -180,7 +180,7 @@ def test_a_second_dead_nat_leaves_the_table_its_first_home() -> None:
     b_died_too = replace(LED_TO_B, me="db3", ways={"db1": False, "db2": False, "db3": True}, well_since={})
     wish = decide(b_died_too)
 
-    assert isinstance(wish, Lead)
+    assert isinstance(wish, ReplaceRoute)
     assert (wish.table_id, wish.to) == ("rtb-a", "eni-c")
     assert (wish.repair.home, wish.repair.led_to, wish.repair.times) == ("eni-a", ("eni-b", "eni-c"), 1)
 
@@ -190,7 +190,7 @@ def test_a_late_repair_is_undone_as_long_as_it_is_remembered() -> None:
     landed_late = replace(LED_TO_B, repairs={"rtb-a": replace(REPAIR, to="eni-a")})
     wish = decide(landed_late)
 
-    assert isinstance(wish, Lead)
+    assert isinstance(wish, ReplaceRoute)
     assert wish.to == "eni-a"
     at_home = replace(LED_TO_B, tables=WELL.tables)
     assert isinstance(decide(at_home), Leave)

@@ -22,13 +22,22 @@ from tests.unit.core.test_rules import (
 
 from failover_agent.core import snapshot as a
 from failover_agent.core.failover.pacemaker import HEARD_S, HOLDS, NEVER, OFFERED, follows, score, why_not
-from failover_agent.core.model import LeaseItem, LeaseSeen, Role, Server, ServerState, SyncSet, Told, Unknown
+from failover_agent.core.model import (
+    LeaseItem,
+    LeaseSeen,
+    PacemakerRequest,
+    Role,
+    Server,
+    ServerState,
+    SyncSet,
+    Unknown,
+)
 from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import HeldLease, Snapshot
 
 ORDERED: LeaseItem = ITEM.but(stack="pacemaker", schema_version=4)
 ALONE = replace(STANDBY, upstream="", streaming=False)
-PROMOTED = Told("primary", NOW)
+PROMOTED = PacemakerRequest("primary", NOW)
 
 missing = following.but(lease=replace(EXPIRED, item=ORDERED), heard=(), server=ALONE, followed=ORDERED.epoch)
 holding = serving.but(
@@ -51,13 +60,13 @@ def under_agents(s: Snapshot) -> Snapshot:
 
 def test_a_free_lease_is_claimed_only_by_whom_pacemaker_has_promoted() -> None:
     assert rule(under_agents(missing)) == "claim"
-    for told in (None, Told("standby", NOW)):
+    for told in (None, PacemakerRequest("standby", NOW)):
         assert rule(missing.but(told=told)) == "not-promoted"
     assert rule(missing.but(told=PROMOTED)) == "claim"
 
 
 def test_its_word_lapses_when_it_asks_no_more_except_for_the_last_holder() -> None:
-    old = Told("primary", NOW - HEARD_S - 1)
+    old = PacemakerRequest("primary", NOW - HEARD_S - 1)
     assert rule(missing.but(told=old)) == "not-promoted"
     back = missing.but(me=DB1, others=(DB2,), heard=(report(DB2, STANDBY),), told=old)
     assert rule(back) == "claim"
@@ -81,12 +90,12 @@ def test_a_lease_that_another_node_holds_is_not_taken_whatever_it_orders() -> No
 @pytest.mark.parametrize("role", ["standby", "stopped"])
 def test_the_holder_steps_down_at_its_word_and_not_at_its_silence(role: Role) -> None:
     assert rule(holding.but(told=None)) == rule(holding.but(told=PROMOTED)) == "serve"
-    assert decide(holding.but(told=Told(role, NOW))).actions == (a.StepDown(),)
-    assert rule(serving.but(told=Told(role, NOW))) == "serve"  # where the agents decide
+    assert decide(holding.but(told=PacemakerRequest(role, NOW))).actions == (a.StepDown(),)
+    assert rule(serving.but(told=PacemakerRequest(role, NOW))) == "serve"  # where the agents decide
 
 
 def test_a_stopped_node_runs_no_postgresql() -> None:
-    told = Told("stopped", NOW)
+    told = PacemakerRequest("stopped", NOW)
     seen = following.but(lease=LeaseSeen(ORDERED, NOW, NOW))
     assert decide(seen.but(told=told)).actions == (a.StopPostgres(),)
     assert decide(seen.but(told=told, server=STOPPED)).actions == ()

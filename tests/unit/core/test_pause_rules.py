@@ -22,7 +22,7 @@ from tests.unit.core.test_rules import (
     report,
     serving,
 )
-from tests.unit.core.test_rules_liveness import FULL, HUNG, STUCK, heir, primary
+from tests.unit.core.test_rules_liveness import FULL, HUNG, STUCK, primary, successor
 
 from failover_agent.core import snapshot as a
 from failover_agent.core.failover.accepted_loss import refusal, waits_for
@@ -61,7 +61,7 @@ def rule(s: Snapshot) -> str:
 # Nobody takes the primary's place
 
 
-def test_a_lease_that_ended_is_claimed_by_no_other_node_and_the_reason_names_the_ways_out() -> None:
+def test_a_lease_that_ended_is_claimed_by_no_other_node_and_the_reason_names_the_egresses() -> None:
     assert rule(resumed(missing)) == "claim"
     kept = decide(missing)
     assert (kept.rule, kept.actions) == ("paused", ())
@@ -125,7 +125,7 @@ def test_who_released_it_may_take_it_back() -> None:
     assert rule(back.but(lease=released)) == "claim"
 
 
-def test_the_heir_of_an_ordered_switchover_takes_what_was_released_to_it() -> None:
+def test_the_successor_of_an_ordered_switchover_takes_what_was_released_to_it() -> None:
     offered = PAUSED.but(holder=None, released_by="db1", offered_to="db2")
     late = LeaseSeen(offered, NOW - 100, NOW)
 
@@ -153,7 +153,7 @@ def test_a_person_may_order_a_node_to_take_over_and_is_told_of_the_pause_before(
     ],
 )
 def test_a_primary_that_fares_badly_goes_on(why: str, seen: Snapshot, otherwise: str) -> None:
-    paused = seen.but(mine=holding.mine, lease=holding.lease, heard=heir())
+    paused = seen.but(mine=holding.mine, lease=holding.lease, heard=successor())
 
     assert rule(resumed(paused)) == otherwise, why
     assert rule(paused) == "serve", why
@@ -186,9 +186,9 @@ def test_a_data_directory_that_is_gone_is_waited_for() -> None:
 
 
 def test_a_switchover_that_a_person_orders_goes() -> None:
-    ordered = holding.but(order=a.SwitchoverOrder(1, "db1"))
+    ordered = holding.but(order=a.SwitchoverRequest(1, "db1"))
 
-    assert decide(ordered).actions == (a.SwitchOver(a.SwitchoverOrder(1, "db1")),)
+    assert decide(ordered).actions == (a.SwitchOver(a.SwitchoverRequest(1, "db1")),)
 
 
 # What goes on, and what keeps its whole strength

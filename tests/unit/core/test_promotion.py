@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 from failover_agent.core.failover.promotion import (
-    Beginning,
     OwnPromotion,
     Promotion,
     PromotionStatus,
+    TimelineStart,
     from_note,
     standing,
     to_note,
 )
 from failover_agent.core.model import Unknown
 
-BEGAN = Beginning(2, 500, "a")
+BEGAN = TimelineStart(2, 500, "a")
 OWN = OwnPromotion(7, 1, BEGAN)
-RECORDED = {7: Promotion(7, "db1", BEGAN), 8: Promotion(8, "db2", Beginning(3, 900, "b"))}
+RECORDED = {7: Promotion(7, "db1", BEGAN), 8: Promotion(8, "db2", TimelineStart(3, 900, "b"))}
 
 
 def judged(
@@ -36,13 +36,15 @@ def test_a_recorded_promotion_that_others_built_on_counts() -> None:
 def test_a_promotion_that_the_history_does_not_name_is_abandoned() -> None:
     assert judged(history={8: RECORDED[8]}) is PromotionStatus.ABANDONED
     assert judged(own=OwnPromotion(7, 1, None)) is PromotionStatus.ABANDONED
-    assert judged(own=OwnPromotion(7, 1, Beginning(2, 500, "another record"))) is PromotionStatus.ABANDONED
+    assert (
+        judged(own=OwnPromotion(7, 1, TimelineStart(2, 500, "another record"))) is PromotionStatus.ABANDONED
+    )
     assert judged(history={**RECORDED, 7: Promotion(7, "db2", BEGAN)}) is PromotionStatus.ABANDONED
 
 
 def test_two_promotions_to_one_timeline_number_leave_only_the_later() -> None:
     """The counter-example: both are timeline 2 from the same fork, and look alike to pg_rewind."""
-    twin = {**RECORDED, 8: Promotion(8, "db2", Beginning(2, 500, "b"))}
+    twin = {**RECORDED, 8: Promotion(8, "db2", TimelineStart(2, 500, "b"))}
 
     assert judged(history=twin) is PromotionStatus.ABANDONED
 

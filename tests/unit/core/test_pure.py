@@ -19,7 +19,7 @@ from failover_agent.core.model import (
     Unknown,
 )
 from failover_agent.core.replication import lsn
-from failover_agent.core.replication.rejoin import Way, choose_way, last_shared
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_way, last_shared
 from failover_agent.core.timings import PROFILES, complaints
 
 ITEM = LeaseItem("c", "s1", Holder("db0", "i-0", "n"), 3, "t", 6, 2, 1000)
@@ -133,22 +133,22 @@ def at(timeline: int, *forks: tuple[int, int]) -> Server:
 @pytest.mark.parametrize(
     ("mine", "end", "primary", "way"),
     [
-        (at(1), 500, at(1), Way.FOLLOW),
-        (at(1), 500, at(2, (1, 500)), Way.FOLLOW),
-        (at(1), 501, at(2, (1, 500)), Way.REWIND),
-        (at(2, (1, 500)), 800, at(3, (1, 500), (2, 800)), Way.FOLLOW),
-        (at(2, (1, 500)), 801, at(3, (1, 500), (2, 800)), Way.REWIND),
-        (at(2, (1, 500)), 600, at(3, (1, 700)), Way.REWIND),
-        (at(2, (1, 500)), 600, at(3, (1, 400)), Way.REWIND),
-        (at(3, (1, 500), (2, 800)), 900, at(2, (1, 500)), Way.REWIND),
-        (at(1), 0, at(1), Way.REWIND),
-        (at(0), 500, at(1), Way.REWIND),
-        (at(2), 600, at(2, (1, 500)), Way.FOLLOW),
-        (at(2, (1, 500)), 600, at(2), Way.FOLLOW),
+        (at(1), 500, at(1), RejoinMethod.FOLLOW),
+        (at(1), 500, at(2, (1, 500)), RejoinMethod.FOLLOW),
+        (at(1), 501, at(2, (1, 500)), RejoinMethod.REWIND),
+        (at(2, (1, 500)), 800, at(3, (1, 500), (2, 800)), RejoinMethod.FOLLOW),
+        (at(2, (1, 500)), 801, at(3, (1, 500), (2, 800)), RejoinMethod.REWIND),
+        (at(2, (1, 500)), 600, at(3, (1, 700)), RejoinMethod.REWIND),
+        (at(2, (1, 500)), 600, at(3, (1, 400)), RejoinMethod.REWIND),
+        (at(3, (1, 500), (2, 800)), 900, at(2, (1, 500)), RejoinMethod.REWIND),
+        (at(1), 0, at(1), RejoinMethod.REWIND),
+        (at(0), 500, at(1), RejoinMethod.REWIND),
+        (at(2), 600, at(2, (1, 500)), RejoinMethod.FOLLOW),
+        (at(2, (1, 500)), 600, at(2), RejoinMethod.FOLLOW),
     ],
 )
-def test_the_way_back_follows_from_where_the_timelines_part(
-    mine: Server, end: int, primary: Server, way: Way
+def test_the_in_place_restore_follows_from_where_the_timelines_part(
+    mine: Server, end: int, primary: Server, way: RejoinMethod
 ) -> None:
     assert choose_way(mine, end, primary) is way
 

@@ -19,7 +19,7 @@ from failover_agent.core.replication.quorum import (
     Barrier,
     CommitQuorum,
     InPlace,
-    LookAgain,
+    Recheck,
     ResendWrite,
     SetPostgres,
     Step,
@@ -191,8 +191,8 @@ def test_a_reload_that_was_begun_is_finished_before_the_item_moves() -> None:
 def test_silence_of_postgres_moves_nothing() -> None:
     at, silent = settled(BC, BC, B), Unknown("timed out")
 
-    assert next_step(replace(at, shown=silent)) == LookAgain("timed out")
-    assert next_step(replace(at, written=silent)) == LookAgain("timed out")
+    assert next_step(replace(at, shown=silent)) == Recheck("timed out")
+    assert next_step(replace(at, written=silent)) == Recheck("timed out")
 
 
 def test_a_list_that_somebody_else_loosened_is_put_back_first() -> None:

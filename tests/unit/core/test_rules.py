@@ -20,7 +20,7 @@ from failover_agent.core.model import (
     Unknown,
 )
 from failover_agent.core.rules import decide
-from failover_agent.core.snapshot import HeldLease, Snapshot, SwitchoverOrder
+from failover_agent.core.snapshot import HeldLease, Snapshot, SwitchoverRequest
 from failover_agent.core.timings import PROFILES
 
 NOW = 1000.0
@@ -95,7 +95,7 @@ def test_a_silent_primary_that_holds_the_lease_is_left_alone() -> None:
 def test_who_slept_longer_than_the_lease_drops_everything_first() -> None:
     assert decide(serving.but(slept_s=TTL)).rule == "serve"
     assert decide(serving.but(slept_s=TTL + 0.01)).rule == "woke"
-    assert decide(following.but(slept_s=TTL + 0.01)).actions == (a.DropBeliefs(),)
+    assert decide(following.but(slept_s=TTL + 0.01)).actions == (a.ResetState(),)
 
 
 def test_an_address_or_an_open_gate_left_over_is_tidied_up() -> None:
@@ -157,13 +157,13 @@ def test_a_free_lease_waits_for_a_member_that_still_replays_and_not_for_ever() -
     free = following.but(lease=EXPIRED, heard=(report(DB1, starting),))
     later = NOW + STARTING_WAIT_S
     waited = free.but(now=later, heard=(PeerReport(report(DB1, starting).report, later),))
-    no_heir = PeerReport(replace(report(DB1, starting).report, nofailover=True), NOW)
+    no_successor = PeerReport(replace(report(DB1, starting).report, nofailover=True), NOW)
 
     assert decide(free).rule == "not-me"
     assert "waiting up to 30 s for db1" in decide(free).because
     assert decide(waited).rule == "claim"
     assert decide(free.but(heard=(report(DB1, STOPPED),))).rule == "claim"
-    assert decide(free.but(heard=(no_heir,))).rule == "claim"
+    assert decide(free.but(heard=(no_successor,))).rule == "claim"
 
 
 def test_the_standby_with_more_wal_claims_and_the_other_says_why_not() -> None:
@@ -230,7 +230,7 @@ def test_a_holder_without_data_gives_the_lease_away() -> None:
 
 
 def test_a_switchover_is_carried_out_by_a_serving_primary_only() -> None:
-    order = SwitchoverOrder(1, "db1")
+    order = SwitchoverRequest(1, "db1")
 
     assert decide(serving.but(order=order)).actions == (a.SwitchOver(order),)
     assert decide(following.but(order=order)).rule == "following"
@@ -356,8 +356,8 @@ def test_a_stopped_node_waits_for_a_living_holder_and_stands_ready_without_one()
 
     assert decide(stopped).rule == "hold"
     assert decide(stopped.but(lease=EXPIRED)).actions == (a.StartStandby(""),)
-    my_earlier_life = LeaseSeen(ITEM.but(holder=Holder("db2", "i-2", "old")), NOW - 1, NOW)
-    assert decide(stopped.but(lease=my_earlier_life)).actions == (a.StartStandby(""),)
+    my_previous_run = LeaseSeen(ITEM.but(holder=Holder("db2", "i-2", "old")), NOW - 1, NOW)
+    assert decide(stopped.but(lease=my_previous_run)).actions == (a.StartStandby(""),)
 
 
 def test_a_standby_follows_whoever_serves() -> None:

@@ -29,7 +29,7 @@ from tests.unit.core.test_rules import (
     following,
     report,
 )
-from tests.unit.core.test_rules_liveness import HEIR_STANDS_BY
+from tests.unit.core.test_rules_liveness import SUCCESSOR_STANDS_BY
 from tests.unit.core.test_slot_rules import BY_SLOT, DB1_KEEPS
 
 from failover_agent.core import snapshot as a
@@ -43,18 +43,18 @@ from failover_agent.core.model import (
     Holder,
     LeaseItem,
     LeaseSeen,
+    PacemakerRequest,
     Server,
     ServerState,
     SyncProgress,
     SyncSet,
-    Told,
     TooNew,
     Unknown,
 )
 from failover_agent.core.monitoring.health import Health
 from failover_agent.core.rules import RULES, decide
 from failover_agent.core.rules.rule import Decision
-from failover_agent.core.snapshot import HeldLease, Snapshot, SwitchoverOrder
+from failover_agent.core.snapshot import HeldLease, Snapshot, SwitchoverRequest
 
 UNNAMED: LeaseItem = ITEM.but(system_identifier="")
 SYNCHRONOUS: LeaseItem = ITEM.but(mode="quorum")
@@ -109,7 +109,7 @@ HEARD = (
     DB1_STANDS_BY,
     (report(DB1, ABSENT),),
     (report(DB1, SILENT),),
-    HEIR_STANDS_BY,
+    SUCCESSOR_STANDS_BY,
 )
 RESTORING = Restoring("c", "/c", "F", "2026-12-24T12:00:00Z", 1, step="files")
 REST: tuple[dict[str, object], ...] = (
@@ -139,7 +139,7 @@ REST: tuple[dict[str, object], ...] = (
     {"bootstrap_token": True, "me": DB1, "others": (DB2,), "heard": (report(DB2, ABSENT),)},
     {"adopts": "s1"},
     {"adopts": "s1", "heard": (report(DB1, ABSENT),)},
-    {"order": SwitchoverOrder(1, "")},
+    {"order": SwitchoverRequest(1, "")},
     {"pause_sent": True},
     {"accepted_loss": ITEM.epoch},
     {"server_before": PRIMARY},
@@ -151,7 +151,7 @@ REST: tuple[dict[str, object], ...] = (
     {"sync": SyncProgress(False, "db2")},
     {"sync": SyncProgress(False, "db2"), "serving_epoch": SYNCHRONOUS.epoch},
     {"fencing": Fencing("stop-instance", "wait")},
-    {"told": Told("stopped", NOW)},
+    {"told": PacemakerRequest("stopped", NOW)},
     {"heard": DB1_KEEPS},
     {"heard": DB1_KEEPS, "unmoved_s": 100.0},
     {"server": BY_SLOT, "unstreamed_s": 100.0},
@@ -287,8 +287,8 @@ def test_where_commits_are_promised_a_claim_needs_seals_or_a_name_or_a_persons_w
         if promised and any(isinstance(x, a.Claim) for x in decision.actions):
             claims += 1
             by_word = decision.rule == "claim-with-loss" and seen.accepted_loss == 7
-            heir = isinstance(seen.lease, LeaseSeen) and seen.lease.item.offered_to == seen.me.name
-            assert seen.gathered.seals == SEALS or seen.me == DB1 or heir or by_word, (seen, decision)
+            successor = isinstance(seen.lease, LeaseSeen) and seen.lease.item.offered_to == seen.me.name
+            assert seen.gathered.seals == SEALS or seen.me == DB1 or successor or by_word, (seen, decision)
     assert claims
 
 

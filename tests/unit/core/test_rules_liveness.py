@@ -26,20 +26,22 @@ from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import HeldLease
 
 LIMITS = Limits(stuck_after_s=10, storage_hung_after_s=10, ballast_bytes=1 << 28)
-HEIR = Server(ServerState.STANDBY, "s1", 1, 500, 500, streaming=True, upstream="db2", standby_signal=True)
+SUCCESSOR = Server(
+    ServerState.STANDBY, "s1", 1, 500, 500, streaming=True, upstream="db2", standby_signal=True
+)
 ROOMY = Health(free_bytes=ROOM_BYTES + LIMITS.ballast_bytes)
 STUCK = Health(no_session_s=10, no_commit_s=10)
 HUNG = Health(hung=True, fsync_where="data", fsync_waits_s=10)
 FULL = Health(full=True, free_bytes=0)
 
 
-def heir(server: Server = HEIR, health: Health = ROOMY) -> tuple[PeerReport, ...]:
+def successor(server: Server = SUCCESSOR, health: Health = ROOMY) -> tuple[PeerReport, ...]:
     heard = report(DB1, server)
     return (replace(heard, report=replace(heard.report, health=health)),)
 
 
-HEIR_STANDS_BY = heir()
-primary = serving.but(limits=LIMITS, heard=HEIR_STANDS_BY)
+SUCCESSOR_STANDS_BY = successor()
+primary = serving.but(limits=LIMITS, heard=SUCCESSOR_STANDS_BY)
 
 
 def test_a_primary_that_neither_commits_nor_takes_sessions_leaves() -> None:
@@ -62,13 +64,13 @@ def test_a_primary_that_answers_nothing_at_all_leaves_when_it_was_one() -> None:
 
 def test_a_stuck_primary_stays_while_no_standby_is_idle_and_answers() -> None:
     stuck = primary.but(health=STUCK)
-    busy = replace(HEIR, received_lsn=10 * IDLE_BYTES, replayed_lsn=9 * IDLE_BYTES - 1)
+    busy = replace(SUCCESSOR, received_lsn=10 * IDLE_BYTES, replayed_lsn=9 * IDLE_BYTES - 1)
     idle = replace(busy, replayed_lsn=9 * IDLE_BYTES)
-    assert decide(stuck.but(heard=heir(busy))).rule == "serve"
-    assert decide(stuck.but(heard=heir(idle))).rule == "stuck"
+    assert decide(stuck.but(heard=successor(busy))).rule == "serve"
+    assert decide(stuck.but(heard=successor(idle))).rule == "stuck"
     assert decide(stuck.but(heard=())).rule == "serve"
-    assert decide(stuck.but(heard=heir(replace(HEIR, upstream="db3")))).rule == "serve"
-    assert decide(stuck.but(heard=heir(health=HUNG))).rule == "serve"
+    assert decide(stuck.but(heard=successor(replace(SUCCESSOR, upstream="db3")))).rule == "serve"
+    assert decide(stuck.but(heard=successor(health=HUNG))).rule == "serve"
     assert stuck.mine
     held = HeldLease(stuck.mine.item, NOW + 99, True)
     late = stuck.but(now=NOW + stuck.timings.suspect_after_s + 1, mine=held)
@@ -93,7 +95,7 @@ def test_a_primary_whose_storage_hangs_leaves_even_over_a_job() -> None:
 
 def test_where_nobody_could_go_on_a_hung_primary_waits_with_its_lease() -> None:
     assert decide(primary.but(health=HUNG, heard=())).rule == "serve"
-    assert decide(primary.but(health=HUNG, heard=heir(health=HUNG))).rule == "serve"
+    assert decide(primary.but(health=HUNG, heard=successor(health=HUNG))).rule == "serve"
 
 
 def test_a_node_whose_storage_hangs_touches_nothing_and_claims_nothing() -> None:
@@ -115,23 +117,25 @@ def test_a_full_primary_leaves_only_to_a_standby_that_has_room() -> None:
     tight = replace(ROOMY, free_bytes=ROOMY.free_bytes - 1)
 
     assert decide(full).actions == (a.LeaveFullDisk(),)
-    assert decide(full.but(heard=heir(health=tight))).rule == "serve"
-    assert decide(full.but(heard=heir(health=replace(ROOMY, full=True)))).rule == "serve"
-    assert decide(full.but(heard=heir(replace(HEIR, streaming=False)))).rule == "serve"
-    assert decide(full.but(heard=heir(health=Health()))).rule == "serve", "an older agent measures nothing"
+    assert decide(full.but(heard=successor(health=tight))).rule == "serve"
+    assert decide(full.but(heard=successor(health=replace(ROOMY, full=True)))).rule == "serve"
+    assert decide(full.but(heard=successor(replace(SUCCESSOR, streaming=False)))).rule == "serve"
+    assert decide(full.but(heard=successor(health=Health()))).rule == "serve", (
+        "an older agent measures nothing"
+    )
     assert decide(full.but(resting=True)).rule == "serve", "it was tried a moment ago"
 
 
 def test_a_candidate_whose_storage_hangs_is_named_with_its_reason() -> None:
-    others = following.but(others=(DB1,), lease=EXPIRED, health=HUNG, heard=heir())
+    others = following.but(others=(DB1,), lease=EXPIRED, health=HUNG, heard=successor())
 
     assert decide(others).rule == "storage-hung"
-    other_hangs = following.but(lease=EXPIRED, now=NOW + 1, heard=heir(health=HUNG))
+    other_hangs = following.but(lease=EXPIRED, now=NOW + 1, heard=successor(health=HUNG))
     assert decide(other_hangs.but(server=replace(STANDBY, received_lsn=400))).rule == "claim"
 
 
 def test_among_equals_the_one_with_room_claims() -> None:
     both_free = following.but(lease=EXPIRED, now=NOW + 1)
 
-    assert decide(both_free.but(heard=heir())).rule == "not-me", "the name decides last"
-    assert decide(both_free.but(heard=heir(health=replace(ROOMY, full=True)))).rule == "claim"
+    assert decide(both_free.but(heard=successor())).rule == "not-me", "the name decides last"
+    assert decide(both_free.but(heard=successor(health=replace(ROOMY, full=True)))).rule == "claim"

@@ -197,12 +197,12 @@ class StandIn(SealsNothing):
 def port(authority: Authority) -> Iterator[int]:
     """Of an agent that calls itself db2."""
     cert, key = authority.certificate("db2", "127.0.0.1")
-    doors = HttpServers(App(StandIn("db2"), ["db1", "db2"]))
-    doors.open_https("127.0.0.1", 0, ca=authority.ca, cert=cert, key=key)
+    listeners = HttpServers(App(StandIn("db2"), ["db1", "db2"]))
+    listeners.open_https("127.0.0.1", 0, ca=authority.ca, cert=cert, key=key)
     try:
-        yield doors._servers[0].bind_addr[1]
+        yield listeners._servers[0].bind_addr[1]
     finally:
-        doors.close()
+        listeners.close()
 
 
 def greet(authority: Authority, port: int, name: str, behind_s: float = 0.0) -> inspect_host.Greeting:

@@ -18,7 +18,7 @@ from tests.unit.test_config import but
 
 from ec2_lab.api.throttle import Throttle
 from ec2_lab.model import API_ADDRESS, DYNAMODB_ADDRESS
-from failover_agent.adapters.aws.iam import ACTIONS, RIGHTS, policy
+from failover_agent.adapters.aws.iam import ACTIONS, STATEMENTS, policy
 from failover_agent.config import Config, parse
 from failover_agent.doctor import checks, cloud
 from failover_agent.errors import AgentError, RightMissing
@@ -137,7 +137,9 @@ INSTEAD_OF = {
     "MoveTheVirtualAddressInNamedTables": "MoveTheVirtualAddress",
     "CutALostNodeOffInItsNamedSubnet": "CutALostNodeOff",
 }
-EACH = [(right.sid, action) for right in RIGHTS for action in right.actions if action != "kms:CreateGrant"]
+EACH = [
+    (right.sid, action) for right in STATEMENTS for action in right.actions if action != "kms:CreateGrant"
+]
 
 
 @pytest.mark.parametrize("method", ["stop-instance", "isolate"])
@@ -149,7 +151,7 @@ def test_with_all_of_them_the_doctor_misses_none(region: Region, method: str) ->
 
 @pytest.mark.parametrize(("sid", "action"), EACH)
 def test_a_right_that_is_taken_away_is_named_by_the_doctor(region: Region, sid: str, action: str) -> None:
-    method = method_of(next(right.when for right in RIGHTS if right.sid == sid))
+    method = method_of(next(right.when for right in STATEMENTS if right.sid == sid))
     if action == "ec2:DescribeNetworkAcls":
         method = "isolate"
     lab = region.lab

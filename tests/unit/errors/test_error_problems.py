@@ -186,7 +186,7 @@ def test_who_is_missing_is_a_problem_where_nobody_can_take_over_and_none_during_
     world.run_until(takes_over)
     assert "NoPrimary" not in told
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     new = next(n for n in ("db2", "db3") if world.acknowledges(n))
     others = sorted({"db1", "db2", "db3"} - {new})

@@ -76,13 +76,13 @@ def test_a_route_table_without_the_virtual_address() -> None:
 
 
 def test_a_route_that_is_a_blackhole_or_leads_to_a_stranger() -> None:
-    hole = replace(TABLE, blackholes=frozenset({f"{VIP}/32"}))
-    other_hole = replace(TABLE, blackholes=frozenset({"0.0.0.0/0"}))
+    wal_gap = replace(TABLE, blackholes=frozenset({f"{VIP}/32"}))
+    other_gap = replace(TABLE, blackholes=frozenset({"0.0.0.0/0"}))
     astray = replace(TABLE, targets={f"{VIP}/32": "eni-9"})
 
-    assert "blackhole" in only(diagnostics.route("writer", VIP, hole, INTERFACES), VipRouteMissing).value
+    assert "blackhole" in only(diagnostics.route("writer", VIP, wal_gap, INTERFACES), VipRouteMissing).value
     assert "eni-9" in only(diagnostics.route("writer", VIP, astray, INTERFACES), VipRouteMissing).value
-    assert diagnostics.route("writer", VIP, other_hole, INTERFACES) == ()
+    assert diagnostics.route("writer", VIP, other_gap, INTERFACES) == ()
     assert diagnostics.route("writer", VIP, astray, {}) == (), (
         "while a member is silent its interface is unknown"
     )

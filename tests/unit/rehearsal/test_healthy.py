@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from rehearsal.cluster import is_whole
+from rehearsal.cluster import is_healthy
 
 WHOLE: dict[str, Any] = {
     "holder": "db1",
@@ -32,4 +32,4 @@ ALONE = [{"state": "running"}]
 def test_a_cluster_is_whole_when_its_primary_serves_and_can_be_replaced(
     changed: dict[str, Any], nodes: int, whole: bool
 ) -> None:
-    assert is_whole(WHOLE | changed, nodes) is whole
+    assert is_healthy(WHOLE | changed, nodes) is whole

@@ -8,12 +8,12 @@ import pytest
 
 from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.wal_gaps import Backup, name_of
-from failover_agent.core.backup.archive import Line
+from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.restore.clone_source import choose
 
 SEGMENT = 16 << 20
 GB = 1_000_000_000
-FIRST = Line(1, ())
+FIRST = TimelineHistory(1, ())
 
 
 def backup(label: str, timeline: int, number: int, size: int = 50 * GB) -> Backup:
@@ -21,7 +21,7 @@ def backup(label: str, timeline: int, number: int, size: int = 50 * GB) -> Backu
     return Backup(label, "full", number, number + 1, name, name, lsn, lsn + 100, size, size // 4)
 
 
-def seen(*backups: Backup, line: Line = FIRST, archived: range = range(2, 20)) -> Catalog:
+def seen(*backups: Backup, line: TimelineHistory = FIRST, archived: range = range(2, 20)) -> Catalog:
     names = {name_of(1, number): "" for number in archived}
     return Catalog(True, backups, line, max((b.first_wal for b in backups), default=""), names)
 
@@ -53,7 +53,10 @@ def test_the_primary_is_copied_where_that_is_quicker(size: int, number: int) -> 
     [
         (seen(), "no backup in the history of timeline 1"),
         (replace(seen(), line=None), "the archive has no WAL"),
-        (seen(backup("F", 1, 9), line=Line(2, ((1, 30 * SEGMENT),))), "the archive has only timeline 2"),
+        (
+            seen(backup("F", 1, 9), line=TimelineHistory(2, ((1, 30 * SEGMENT),))),
+            "the archive has only timeline 2",
+        ),
         (seen(backup("F", 1, 9), archived=range(12, 20)), "lacks WAL from 000000010000000000000009 to"),
         (seen(replace(backup("F", 1, 9), damaged=True)), "backup F has damaged pages"),
     ],
@@ -70,7 +73,7 @@ def test_no_backup_is_copied_that_could_not_follow_the_primary(
 
 def test_no_backup_is_copied_of_a_line_that_the_cluster_has_left() -> None:
     """Timeline 1 was left at segment 10; the backup at 12 has what only the old primary wrote."""
-    line = Line(2, ((1, 10 * SEGMENT),))
+    line = TimelineHistory(2, ((1, 10 * SEGMENT),))
 
     chosen = choose(seen(backup("before", 1, 9), backup("after", 1, 12), line=line), *primary(2))
 

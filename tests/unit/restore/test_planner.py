@@ -6,7 +6,7 @@ import pytest
 from tests.support.archive_model import SEGMENT, US, Model, rows_of
 
 from failover_agent.backup.catalog import NamedBackup
-from failover_agent.core.backup.archive import Line
+from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.restore.plan import DelayedStandby, Refusal
 from failover_agent.restore.planner import plan
 from failover_agent.restore.targets import OPTIONS, VARIABLES, Target
@@ -155,7 +155,7 @@ def test_a_restore_to_before_a_switchover_leaves_no_gap(model):
     model.restore(2, kept)  # as release 24e36fc did
     last = archived(model)
 
-    assert model.catalog().line == Line(3, ((1, kept.end_lsn), (2, kept.end_lsn)))
+    assert model.catalog().line == TimelineHistory(3, ((1, kept.end_lsn), (2, kept.end_lsn)))
     assert model.recover(model.plan(Target("latest"))) == rows_of([kept, last])
 
 

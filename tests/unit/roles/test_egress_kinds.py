@@ -51,9 +51,9 @@ def test_a_nat_gateway_and_an_interface_endpoint_lead_out_and_leave_nothing_behi
         public = gateway["NatGatewayAddresses"][0]["PublicIp"]
         tables = [t for t in region.lab.wires.network.tables if t.vpc_id == vpc(region)]
         routes = [{r.destination: (r.kind.value, r.target) for r in table.routes} for table in tables]
-        ways_out = [found["0.0.0.0/0"] for found in routes if "0.0.0.0/0" in found]
-        assert sorted(kind for kind, _ in ways_out) == ["internet", "nat", "nat"]
-        assert {target for kind, target in ways_out if kind == "nat"} == {public}
+        egresses = [found["0.0.0.0/0"] for found in routes if "0.0.0.0/0" in found]
+        assert sorted(kind for kind, _ in egresses) == ["internet", "nat", "nat"]
+        assert {target for kind, target in egresses if kind == "nat"} == {public}
         assert {found[f"{API_ADDRESS}/32"] for found in routes} == {("service", "api")}
 
         region.play("teardown", "network", teardown_vpc_id=vpc(region))

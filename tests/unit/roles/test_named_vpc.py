@@ -74,8 +74,8 @@ def test_a_vpc_is_the_same_field_for_field_after_a_cluster_lived_in_it(region: R
     }
     assert cluster.may_route_in == {there.table, main, there.of_clients}
     # What was missing is made, and nothing in clients' tables.
-    ways_out = [cluster.leads(table, EVERYWHERE) for table in (there.table, main, there.of_clients)]
-    assert ways_out == [cluster.interface("nat-a"), cluster.interface("nat-b"), ""]
+    egresses = [cluster.leads(table, EVERYWHERE) for table in (there.table, main, there.of_clients)]
+    assert egresses == [cluster.interface("nat-a"), cluster.interface("nat-b"), ""]
     served = [(e["ServiceName"].rpartition(".")[2], e["RouteTableIds"]) for e in there.endpoints()]
     assert sorted((name, sorted(tables)) for name, tables in served) == [
         ("dynamodb", sorted([there.table, main])),

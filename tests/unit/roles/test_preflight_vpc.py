@@ -98,7 +98,7 @@ def test_each_thing_that_does_not_fit_is_refused_by_its_name(
     assert there.controller.finds(network=there.network)["error"] == error
 
 
-def test_a_way_out_that_is_there_is_used_and_a_wider_route_over_the_address_refuses_nothing(
+def test_an_egress_that_is_there_is_used_and_a_wider_route_over_the_address_refuses_nothing(
     there: Fitting,
 ) -> None:
     there.lead(there.table, EVERYWHERE)

@@ -134,7 +134,7 @@ class Zones:
         return {e["ServiceName"].rpartition(".")[2]: sorted(e["RouteTableIds"]) for e in found}
 
 
-def test_a_zone_more_joins_the_endpoints_and_a_repaired_way_out_stays(region: Region) -> None:
+def test_a_zone_more_joins_the_endpoints_and_a_repaired_egress_stays(region: Region) -> None:
     zones = Zones(region)
     interfaces = {name: interface for name, (_, interface) in zones.nats.items()}
     zones.play(1)

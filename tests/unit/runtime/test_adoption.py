@@ -14,7 +14,7 @@ def test_a_cluster_begins_with_data_that_a_token_names_and_the_others_clone_it()
     world.nodes["db2"].token.here, world.nodes["db2"].token.named = True, "precious"
     world.postgres("db2").disk.system = "precious"
 
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert [name for name in world.nodes if world.acknowledges(name)] == ["db2"]
     assert world.lease().system_identifier == "precious"

@@ -37,7 +37,7 @@ def told(world: World, event: str) -> list[dict[str, object]]:
 
 def test_it_copies_the_backup_and_spares_the_primary(world: World) -> None:
     world.power_on("db3")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert copies(world) == ["copy of the backup"]
     assert [event["source"] for event in told(world, "copy")] == ["20261224-120000F"]
@@ -48,7 +48,7 @@ def test_it_copies_the_primary_where_that_is_quicker(world: World) -> None:
     world.last_backup.is_quicker = False
 
     world.power_on("db3")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert copies(world) == ["clone db1"]
     assert told(world, "copy") == [{"source": "db1", "because": "db1 is quicker"}]
@@ -59,7 +59,7 @@ def test_a_backup_that_cannot_be_read_is_told_and_the_primary_copied(world: Worl
     world.last_backup.can_be_read = False
 
     world.power_on("db3")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert copies(world) == ["clone db1"]
     (trouble,) = told(world, "trouble")
@@ -71,7 +71,7 @@ def test_a_backup_that_cannot_be_read_is_told_and_the_primary_copied(world: Worl
 def test_a_rewind_that_failed_is_made_good_by_the_backup(world: World) -> None:
     """Goal: pg_rewind stays first."""
     world.power_on("db3")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     world.postgres("db1").disk.end += 500
     world.postgres("db1").refuse_rewind = True
     world.power_off("db1")
@@ -79,7 +79,7 @@ def test_a_rewind_that_failed_is_made_good_by_the_backup(world: World) -> None:
     world.postgres("db1").starts.clear()
 
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     steps = [step.split()[0] for step in world.postgres("db1").starts]
     assert steps[steps.index("rewind") :][:2] == ["rewind", "copy"]

@@ -36,7 +36,7 @@ def test_a_primary_frozen_for_a_minute_never_shares_an_instant_with_its_successo
     assert serving(world) == ["db2"]
 
     world.thaw("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert world.rules_of("db1")[-1] in ("following", "use-slot", "connecting", "return", "busy")
     assert "woke" in world.rules_of("db1")
@@ -68,7 +68,7 @@ def test_a_switchover_loses_nothing_and_the_old_primary_follows_without_a_rewind
     assert ticket.result.target == "db2"
     assert took < 0.5
     assert world.postgres("db2").disk.end >= end
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     assert not [s for s in world.postgres("db1").starts if "rewind" in s or "clone" in s]
     assert VIP not in world.nodes["db1"].addresses.here
     assert_safe(world)
@@ -104,7 +104,7 @@ def test_while_the_store_is_silent_nobody_claims_and_the_primary_stops_in_time(w
     assert world.lease().epoch == 1
 
     world.no_api.clear()
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     assert world.lease().epoch == 2
     assert_safe(world)
 
@@ -143,7 +143,7 @@ def test_a_standby_too_far_behind_waits_for_the_old_primary() -> None:
 
     world.lagging.clear()
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert serving(world) == ["db1"]
 

@@ -8,14 +8,14 @@ from dataclasses import replace
 import pytest
 from tests.support.machine import HandClock, Pages
 from tests.support.memory import MemoryLeaseStore
-from tests.support.region import NodeWayOut, Region
+from tests.support.region import NodeEgress, Region
 
 from failover_agent.core.model import NodeReport, PeerReport, Unknown
 from failover_agent.core.network.egress_report import problems, zones
 from failover_agent.core.network.nat import TURN_S, WELL_S
-from failover_agent.errors import NatInstanceDead, NoWayOut
+from failover_agent.errors import NatInstanceDead, NoEgress
 from failover_agent.runtime.egress.records import RepairNotes
-from failover_agent.runtime.egress.watch import LOOK_S, WayOutWatch
+from failover_agent.runtime.egress.watch import LOOK_S, EgressWatch
 from failover_agent.runtime.journal import Journal
 
 REPAIRED_WITHIN_S = 10.0
@@ -37,11 +37,11 @@ class Cluster:
         self.events: list[tuple[str, str]] = []
         self.watches = {name: self._watch(name) for name in nodes}
 
-    def _way(self, name: str) -> NodeWayOut:
-        return NodeWayOut(self.region, name, lambda: self.silent_api, lambda: name in self.away)
+    def _way(self, name: str) -> NodeEgress:
+        return NodeEgress(self.region, name, lambda: self.silent_api, lambda: name in self.away)
 
-    def _watch(self, name: str) -> WayOutWatch:
-        return WayOutWatch(
+    def _watch(self, name: str) -> EgressWatch:
+        return EgressWatch(
             name,
             self.ways[name],
             RepairNotes(self.store),
@@ -145,7 +145,7 @@ def test_where_all_are_dead_nobody_changes_anything_and_every_node_says_so(clust
 
     assert cluster.region.changes == []
     for watch in cluster.watches.values():
-        assert [type(p) for p in problems(watch.seen, watch.shown)] == [NoWayOut]
+        assert [type(p) for p in problems(watch.seen, watch.shown)] == [NoEgress]
     cluster.region.returns("c")
     cluster.run_until(lambda: all(map(cluster.region.gets_out, cluster.watches)), 60)
 

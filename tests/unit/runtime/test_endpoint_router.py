@@ -18,7 +18,7 @@ MOVED_WITHIN_S = 3.0
 
 
 def with_readers(*names: str, endpoint: Endpoint = READER) -> World:
-    world = World(*names, pulses=True, endpoints=(endpoint,))
+    world = World(*names, heartbeats=True, endpoints=(endpoint,))
     assert world.bring_up() == "db1"
     world.run(CALM_S + 5)
     return world
@@ -34,14 +34,14 @@ def led(world: World) -> dict[str, str]:
     return {table: target.removeprefix("eni-") for table, target in world.led[READER.vip].items()}
 
 
-def carriers(world: World) -> set[str]:
+def endpoint_router(world: World) -> set[str]:
     return {name for name, node in world.nodes.items() if READER.vip in node.addresses.here}
 
 
 def test_readers_are_led_to_standbys_and_each_zone_to_its_own(world: World) -> None:
     assert led(world)["rtb-b"] == "db2"
     assert led(world)["rtb-a"] in ("db2", "db3")
-    assert carriers(world) == {"db2", "db3"}
+    assert endpoint_router(world) == {"db2", "db3"}
 
 
 def test_a_lost_reader_is_replaced_soon_and_gets_its_zone_back_when_it_is_calm(world: World) -> None:
@@ -67,7 +67,7 @@ def test_a_standby_that_is_not_heard_for_a_moment_keeps_its_readers(world: World
 
 
 def test_a_standby_that_lags_gets_no_reads_and_gets_them_back() -> None:
-    world = World("db1", "db2", "db3", pulses=True, endpoints=(READER,), lag_limit_bytes=100)
+    world = World("db1", "db2", "db3", heartbeats=True, endpoints=(READER,), lag_limit_bytes=100)
     world.bring_up()
     world.run_until(lambda: led(world)["rtb-b"] == "db2")
 
@@ -89,7 +89,7 @@ def test_a_primary_that_is_alone_serves_all_and_gives_the_readers_back() -> None
     world.power_on("db2")
     world.run_until(lambda: set(led(world).values()) == {"db2"})
     world.run(5)
-    assert carriers(world) == {"db2"}
+    assert endpoint_router(world) == {"db2"}
 
 
 def test_who_is_promoted_serves_its_readers_until_a_standby_does(world: World) -> None:
@@ -100,7 +100,7 @@ def test_who_is_promoted_serves_its_readers_until_a_standby_does(world: World) -
     world.run_until(lambda: set(led(world).values()) == {"db3"})
     world.run(5)
 
-    assert carriers(world) == {"db3"}
+    assert endpoint_router(world) == {"db3"}
     assert_safe(world)
 
 
@@ -117,7 +117,7 @@ def test_a_primary_that_hands_over_drops_the_readers_address_with_its_own() -> N
     assert_safe(world)
 
     world.run_until(lambda: set(led(world).values()) == {"db1"} and world.reads("db1"))
-    world.run_until(lambda: carriers(world) == {"db1"})
+    world.run_until(lambda: endpoint_router(world) == {"db1"})
 
 
 def test_a_primary_that_hands_over_keeps_the_clients_of_its_pooler() -> None:
@@ -144,7 +144,7 @@ def test_only_the_named_nodes_serve_in_their_order_whatever_the_zone() -> None:
         "db1", "db2", "db3", endpoint=Endpoint("reader", READER.vip, 5432, "reader", ("db3",))
     )
     assert set(led(world).values()) == {"db3"}
-    assert carriers(world) == {"db3"}
+    assert endpoint_router(world) == {"db3"}
 
     world.power_off("db3")
     world.run_until(lambda: set(led(world).values()) == {"db1"})
@@ -204,7 +204,7 @@ def test_two_primaries_lost_in_a_row_leave_the_readers_with_the_last_node(world:
     world.power_off("db1")
     world.run_until(lambda: serving(world) == ["db2"])
     world.power_on("db1")
-    world.run_until(lambda: world.is_whole())
+    world.run_until(lambda: world.is_healthy())
     world.power_off("db2")
     world.run_until(lambda: len(serving(world)) == 1)
     now_primary = serving(world)[0]
@@ -212,7 +212,7 @@ def test_two_primaries_lost_in_a_row_leave_the_readers_with_the_last_node(world:
 
     world.run_until(lambda: set(led(world).values()) == {standby})
     world.run(5)
-    assert carriers(world) == {standby}
+    assert endpoint_router(world) == {standby}
     assert_safe(world)
 
 
@@ -238,25 +238,25 @@ def test_a_slow_api_delays_a_move_and_does_not_prevent_it() -> None:
 def test_an_endpoint_whose_routes_are_read_late_holds_up_no_other() -> None:
     """They are first seen right after the other's were moved, when nobody was chosen for them yet."""
     late = Endpoint("analytics", "172.16.52.4", 5432, "reader", ("db3",))
-    world = World("db1", "db2", "db3", pulses=True, endpoints=(READER, late))
+    world = World("db1", "db2", "db3", heartbeats=True, endpoints=(READER, late))
     world.unread = {late.vip}
 
     world.run_until(lambda: set(world.led[late.vip].values()) == {"eni-db3"})
 
 
 def test_an_agent_of_a42a8e5_as_standby_gets_no_readers_and_as_holder_moves_none() -> None:
-    world = World("db1", "db2", "db3", pulses=True, endpoints=(READER,))
+    world = World("db1", "db2", "db3", heartbeats=True, endpoints=(READER,))
     world.older = {"db2"}
     world.bring_up()
     world.run(CALM_S + 5)
     assert set(led(world).values()) == {"db3"}
 
     world.older = {"db1"}  # what it does not tell, the others do not hear
-    world.nodes["db1"].agent.carriers.endpoints = ()
+    world.nodes["db1"].agent.endpoint_router.endpoints = ()
     before = led(world)
     world.run(CALM_S + 5)
     assert led(world) == before
-    assert "db3" in carriers(world)
+    assert "db3" in endpoint_router(world)
 
 
 def test_every_node_tells_where_each_zone_is_led_and_why(world: World) -> None:

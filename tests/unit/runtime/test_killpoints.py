@@ -64,7 +64,7 @@ def come_back(world: World, *, clone: bool) -> None:
     world.power_off(lost)
     world.run_until(lambda: one_serves(world))
     world.power_on(lost)
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     world.run(5)
 
 
@@ -80,7 +80,7 @@ def come_back(world: World, *, clone: bool) -> None:
 def test_the_next_life_repairs_a_death_at(point: str, with_host: bool) -> None:
     world = World("db1", "db2", "db3")
     world.die_at(point, with_host=with_host)
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     come_back(world, clone=False)
     come_back(world, clone=True)
 
@@ -100,7 +100,7 @@ def test_the_next_life_repairs_a_death_at(point: str, with_host: bool) -> None:
 @pytest.mark.parametrize("point", sorted(LEAVING))
 def test_a_volume_that_hangs_is_left_also_by_the_next_life(point: str, with_host: bool) -> None:
     world = World("db1", "db2", "db3")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     old = world.primary()
     end = world.postgres(old).disk.end
     world.die_at(point, with_host=with_host)
@@ -111,7 +111,7 @@ def test_a_volume_that_hangs_is_left_also_by_the_next_life(point: str, with_host
 
     assert world.nodes[world.primary()].postgres.disk.end >= end
     world.nodes[old].probes.hung = False
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     assert world.died == [old]
     assert overlapping_gates(world) == []
     assert world.stopped_with_open_gate == []
@@ -121,14 +121,14 @@ def test_a_volume_that_hangs_is_left_also_by_the_next_life(point: str, with_host
 @pytest.mark.parametrize("point", sorted(OF_SYNC))
 def test_a_change_of_the_sync_set_is_ended_by_the_next_life(point: str, mode: Mode) -> None:
     world = World("db1", "db2", "db3", mode=mode)
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     world.run(3)
     world.die_at(point, with_host=False)
     world.power_off("db3")
     world.run_until(lambda: bool(world.died))
     promises_hold(world)
     world.power_on("db3")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     world.run(5)
 
     promises_hold(world)

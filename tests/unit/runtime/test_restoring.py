@@ -55,7 +55,7 @@ def noted(world: World, node: str = "db1") -> Restoring:
 
 def is_back(world: World) -> bool:
     """All nodes have the earlier data, and what was written since."""
-    if not world.is_whole():
+    if not world.is_healthy():
         return False
     lines = {(p.disk.timeline, p.disk.history) for p in (world.postgres(n) for n in world.nodes)}
     forks = [fork.lsn for fork in world.postgres(world.primary()).disk.history]
@@ -96,13 +96,13 @@ def test_whatever_dies_the_restore_ends_and_nobody_serves_older_or_half_made_dat
 
 @pytest.mark.parametrize("refused", [True, False])
 def test_the_pause_ends_with_the_order_that_began_it(world: World, refused: bool) -> None:
-    back: Any = world.nodes["db1"].agent.context.ports.way_back
+    back: Any = world.nodes["db1"].agent.context.ports.in_place_restore
     back.refuses = PostgresFailed("S3 does not answer", hint="It is a test.") if refused else None
     order(world)
     restores = world.nodes["db1"].agent.context.restores
     restores.note(noted(world).but(pauses=True))
 
-    world.run_until(lambda: noted(world).is_over and world.is_whole(), 120)
+    world.run_until(lambda: noted(world).is_over and world.is_healthy(), 120)
     world.run(3)
 
     assert noted(world).step == ("refused" if refused else "done")
@@ -125,7 +125,7 @@ def test_nobody_takes_over_while_the_node_that_restores_is_gone(world: World) ->
 def test_a_person_who_resumes_ends_it_and_another_node_serves_all_data(world: World, lives: bool) -> None:
     end = world.postgres("db1").disk.end
     if lives:
-        back: Any = world.nodes["db1"].agent.context.ports.way_back
+        back: Any = world.nodes["db1"].agent.context.ports.in_place_restore
         back.lacks = RestoreRefused("it stands for a recovery that never ends", hint="It is a test.")
     else:
         world.die_at("restored-before-replay", with_host=True, comes_back=False)
@@ -143,13 +143,13 @@ def test_a_person_who_resumes_ends_it_and_another_node_serves_all_data(world: Wo
 
     if not lives:
         world.power_on("db1")
-    world.run_until(world.is_whole, 120)
+    world.run_until(world.is_healthy, 120)
     assert noted(world).step == "given up"
     assert f"clone {world.primary()}" in world.postgres("db1").starts
 
 
 def test_without_the_last_wal_nothing_is_changed(world: World) -> None:
-    back: Any = world.nodes["db1"].agent.context.ports.way_back
+    back: Any = world.nodes["db1"].agent.context.ports.in_place_restore
     back.refuses = PostgresFailed("S3 does not answer", hint="It is a test.")
     order(world)
     world.run(5)
@@ -170,7 +170,7 @@ def test_it_is_refused_on_a_standby_with_the_name_of_the_primary(world: World) -
 
 
 def fail(world, error):
-    world.nodes["db1"].agent.context.ports.way_back.lacks = error(
+    world.nodes["db1"].agent.context.ports.in_place_restore.lacks = error(
         "it cannot be restored", hint="It is a test."
     )
 
@@ -183,7 +183,7 @@ def test_after_a_failure_a_standby_serves_the_old_data(world, error, dies):
         world.die_at("failed-before-undo", with_host=dies == "host")
     order(world)
 
-    world.run_until(lambda: noted(world).is_over and world.is_whole(), 200)
+    world.run_until(lambda: noted(world).is_over and world.is_healthy(), 200)
 
     assert (noted(world).step, noted(world).why) == ("given up", "it cannot be restored")
     assert world.primary() != "db1"
@@ -202,7 +202,7 @@ def test_resuming_gives_it_up_also_after_the_host_has_restarted_in_a_new_epoch(w
     world.run(5)
 
     pause(world, on=False)
-    world.run_until(lambda: noted(world).is_over and world.is_whole(), 120)
+    world.run_until(lambda: noted(world).is_over and world.is_healthy(), 120)
 
     assert world.postgres(world.primary()).disk.history[0].lsn >= world.moments["left"].end
 
@@ -211,7 +211,7 @@ def test_a_failure_that_passes_is_tried_again(world):
     fail(world, PostgresFailed)
     order(world)
     world.run_until(lambda: noted(world).failures == 1, 60)
-    world.nodes["db1"].agent.context.ports.way_back.lacks = None
+    world.nodes["db1"].agent.context.ports.in_place_restore.lacks = None
 
     world.run_until(lambda: is_back(world), 120)
 
@@ -220,17 +220,17 @@ def test_a_failure_that_passes_is_tried_again(world):
 
 def test_a_standby_that_lacks_old_commits_does_not_take_over_and_a_new_command_replaces_the_failed_one(world):
     fail(world, RestoreFailed)
-    world.nodes["db1"].agent.context.ports.way_back.unsent = 1
+    world.nodes["db1"].agent.context.ports.in_place_restore.unsent = 1
     order(world)
     world.run(60)
 
     assert (noted(world).step, bool(world.lease().paused)) == ("failed", True)
     assert not any(world.acknowledges(name) for name in world.nodes)
 
-    world.nodes["db1"].agent.context.ports.way_back.lacks = None
+    world.nodes["db1"].agent.context.ports.in_place_restore.lacks = None
     words = {"stanza": "c", "config": "/c", "backup": "F", "until": "left", "timeline": 1}
     assert give(world.nodes["db1"].agent, "restore", **words)["ok"]
-    world.run_until(lambda: noted(world).step == "done" and world.is_whole(), 120)
+    world.run_until(lambda: noted(world).step == "done" and world.is_healthy(), 120)
 
     assert world.postgres("db1").disk.history[0].lsn == world.moments["left"].end
 

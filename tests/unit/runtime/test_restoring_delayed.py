@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import Any
 
 import pytest
-from tests.support.in_place_restore import BY_A_BACKUP, BY_A_LATE_STANDBY, WHEN_IT_SERVES
+from tests.support.in_place_restore import BY_A_BACKUP, BY_A_DELAYED_STANDBY, WHEN_IT_SERVES
 from tests.support.requests import give
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
@@ -40,12 +40,12 @@ def order(world: World) -> dict[str, Any]:
 
 
 def back_of(world: World, node: str) -> Any:
-    return world.nodes[node].agent.context.ports.way_back
+    return world.nodes[node].agent.context.ports.in_place_restore
 
 
 def serves_all(world: World, end: int) -> bool:
     """As before the order: the primary with every commit, and the late standby behind it."""
-    return world.is_whole() and world.primary() == "db1" and world.postgres("db1").disk.end >= end
+    return world.is_healthy() and world.primary() == "db1" and world.postgres("db1").disk.end >= end
 
 
 def test_it_becomes_the_primary_and_the_others_follow_it_back(world: World) -> None:
@@ -68,7 +68,7 @@ def test_it_becomes_the_primary_and_the_others_follow_it_back(world: World) -> N
 
 
 @pytest.mark.parametrize("with_host", [False, True], ids=["agent", "host"])
-@pytest.mark.parametrize("point", [*BY_A_BACKUP, *BY_A_LATE_STANDBY, *WHEN_IT_SERVES])
+@pytest.mark.parametrize("point", [*BY_A_BACKUP, *BY_A_DELAYED_STANDBY, *WHEN_IT_SERVES])
 def test_whatever_dies_all_nodes_are_back_or_all_serve_on_with_every_commit(
     world: World, point: str, with_host: bool
 ) -> None:
@@ -148,7 +148,7 @@ def test_the_pause_ends_with_the_order_that_began_it_and_a_later_one_stays(
     order(world)
     restores = world.nodes["db1"].agent.context.restores
     restores.note(noted(world).but(pauses=True))
-    world.run_until(lambda: noted(world).is_over and world.is_whole() and not world.lease().paused, 120)
+    world.run_until(lambda: noted(world).is_over and world.is_healthy() and not world.lease().paused, 120)
 
     if not refused:
         give_back(world)
@@ -164,7 +164,7 @@ def give_back(world: World) -> None:
 
     ticket = place(world.nodes["db3"].agent, "switchover", to="db1")
     world.run_until(ticket.done.is_set)
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
 
 def test_it_never_takes_over_and_no_commit_waits_for_it(world: World) -> None:

@@ -52,7 +52,7 @@ def test_slots_survive_a_failover_and_a_switchover() -> None:
 
     assert f"primacy_{old}" in slots_of(world, new), "from the first moment on: it was there before"
     world.power_on(old)
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     world.run(SOON_S)
     assert everybody_has_the_others(world)
     assert world.postgres(old).slot == f"primacy_{old}"
@@ -60,7 +60,7 @@ def test_slots_survive_a_failover_and_a_switchover() -> None:
     target = "db3" if new != "db3" else "db2"
     place(world.nodes[new].agent, "switchover", to=target)
     world.run_until(lambda: world.acknowledges(target))
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     world.run(SOON_S)
     assert everybody_has_the_others(world)
     assert all(p.slot for p in map(world.postgres, world.nodes) if not p.is_primary())
@@ -73,9 +73,9 @@ def test_a_slot_that_vanishes_stops_nobody() -> None:
     primary.refuse_slots = True
 
     world.run_until(lambda: world.postgres("db2").slot == "", limit_s=10)
-    world.run_until(world.is_whole, limit_s=10)
+    world.run_until(world.is_healthy, limit_s=10)
     world.run(SOON_S)
-    assert world.is_whole()
+    assert world.is_healthy()
     assert [p.object for p in world.nodes[primary.name].agent.problems()] == ["keeping replication slots"]
 
     primary.refuse_slots = False
@@ -99,7 +99,7 @@ def test_a_node_whose_wal_is_gone_is_cloned_and_streams() -> None:
     world = three()
     without_its_wal(world)
 
-    took = world.run_until(world.is_whole, limit_s=2 * WAL_GONE_S)
+    took = world.run_until(world.is_healthy, limit_s=2 * WAL_GONE_S)
 
     assert world.postgres("db2").starts[-2:] == ["clone db1", "standby of db1"]
     assert took >= WAL_GONE_S
@@ -116,7 +116,7 @@ def test_a_node_that_recovers_from_an_archive_is_not_cloned() -> None:
         world.run(WAL_GONE_S / 2)
         standby.disk = replace(standby.disk, end=standby.disk.end + 10)
     standby.disk = replace(primary.disk)
-    world.run_until(world.is_whole, limit_s=10)
+    world.run_until(world.is_healthy, limit_s=10)
     assert clones(world, "db2") == 1, "its making"
 
 
@@ -127,7 +127,7 @@ def test_one_node_at_a_time_is_cloned_for_lost_wal() -> None:
     without_its_wal(world)
     world.power_on("db3")
 
-    world.run_until(world.is_whole, limit_s=4 * WAL_GONE_S)
+    world.run_until(world.is_healthy, limit_s=4 * WAL_GONE_S)
     assert [clones(world, name) for name in ("db2", "db3")] == [2, 2], "one is its making"
 
 

@@ -48,7 +48,7 @@ def test_a_node_that_dies_while_it_bootstraps_is_replaced_by_the_next() -> None:
     assert not world.lease().system_identifier
     world.power_off("db1")
 
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert serving(world) == ["db2"]
     world.power_on("db1")
@@ -68,7 +68,7 @@ def test_all_hosts_off_and_on_again_serve_the_last_primary_which_has_most_wal(wo
     for name in world.nodes:
         world.power_on(name)
 
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert serving(world) == ["db1"]
     assert_safe(world)
@@ -95,7 +95,7 @@ def test_where_the_last_primary_stays_off_hosts_that_come_back_serve_the_one_wit
 
     assert serving(world) == [serves]
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     assert_safe(world)
 
 
@@ -136,5 +136,5 @@ def test_after_a_power_loss_of_all_the_node_that_still_replays_is_waited_for_a_w
     world.run_until(lambda: bool(serving(world)))
 
     assert serving(world) == (["db1"] if replays_for_s < 30 else ["db2"])
-    world.run_until(world.is_whole, limit_s=120)
+    world.run_until(world.is_healthy, limit_s=120)
     assert_safe(world)

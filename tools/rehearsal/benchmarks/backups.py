@@ -39,7 +39,7 @@ def fill(cluster: Cluster) -> None:
     load.prepare(cluster, SCALE, CHANGE_S)
     cluster.change("create table if not exists mark as select 'kept' as what")
     if cluster.primary() == LATE:
-        cluster.switch_over(cluster.heir())
+        cluster.switch_over(cluster.successor())
 
 
 def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
@@ -50,8 +50,8 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
         moment = _make_a_mistake(cluster)
         yield from _on_an_empty_node(cluster, moment)
         yield _go_back(cluster, nodes, "way back by the late standby", moment)
-        cluster.switch_over(cluster.heir())
-        cluster.wait_until_whole(nodes)
+        cluster.switch_over(cluster.successor())
+        cluster.wait_until_healthy(nodes)
         for _ in range(PAIRS):
             yield from _beside_clients(cluster)
         _back_up(cluster)
@@ -95,7 +95,7 @@ def _make_a_mistake(cluster: Cluster) -> float:
 
 
 def _on_an_empty_node(cluster: Cluster, moment: float) -> Iterator[Reading]:
-    lab, node = cluster.lab, cluster.heir()
+    lab, node = cluster.lab, cluster.successor()
     data_dir = cluster.ask(node, "show data_directory")
     lab.execute(node, "systemctl", "stop", "failover-agent", POSTGRES_UNIT, timeout_s=RESTORE_S)
     lab.execute(node, "rm", "-r", data_dir, timeout_s=RESTORE_S)
@@ -112,7 +112,7 @@ def _on_an_empty_node(cluster: Cluster, moment: float) -> Iterator[Reading]:
 
 def _go_back(cluster: Cluster, nodes: int, what: str, moment: float, *words: str) -> Reading:
     """From the command's start until clients are served again."""
-    primary = cluster.wait_until_whole(nodes)["holder"]
+    primary = cluster.wait_until_healthy(nodes)["holder"]
     command = ("failoverctl", "restore", "--to", said(moment), "--yes", "--json", *words)
     began = time.time()
     told = json.loads(cluster.lab.execute(primary, *command, timeout_s=RESTORE_S))
@@ -120,7 +120,7 @@ def _go_back(cluster: Cluster, nodes: int, what: str, moment: float, *words: str
     cluster.lab.execute(cluster.primary(), "systemctl", "stop", UNIT)
     _expect(f"a {what}", (told.get("by") == LATE) != bool(words))
     _expect("the row of that second", cluster.ask(cluster.primary(), MARK) == "kept")
-    cluster.wait_until_whole(nodes, RESTORE_S)
+    cluster.wait_until_healthy(nodes, RESTORE_S)
     return Reading(f"{what}, s", took_s)
 
 

@@ -90,7 +90,7 @@ def usd_per_month(calls_per_hour: Mapping[str, float]) -> float:
 
 def measure(cluster: Cluster, nodes: int) -> Cost:
     """The cluster is whole, and nobody uses it."""
-    status = cluster.wait_until_whole(nodes)
+    status = cluster.wait_until_healthy(nodes)
     roles = {member["name"]: str(member["role"]) for member in status["members"]}
     before = {node: usage(cluster, node) for node in roles}
     began = time.time()

@@ -46,7 +46,7 @@ STEPS: dict[str, Perform] = {
     "power_loss": power_loss,
     "postmaster_killed": postmaster_killed,
     "cut_off": cut_off,
-    "switchover": lambda run: switchover(run, to=run.cluster.heir()),
+    "switchover": lambda run: switchover(run, to=run.cluster.successor()),
     "agent_stopped": agent_stopped,
     "host_paused": host_paused,
     "storage_hung": storage_hung,
@@ -173,7 +173,7 @@ def repeat(
         run = TestRun(cluster, recorder, spec.nodes, story.say, spec.profile, cluster.mode(), asked.still_s)
         for name in asked.only or DEFAULT:
             for number in range(asked.runs_of(name)):
-                primary = cluster.wait_until_whole(spec.nodes)["holder"]
+                primary = cluster.wait_until_healthy(spec.nodes)["holder"]
                 if spec.stack == "pacemaker":  # it still starts things on a node that has just come back
                     cluster.lab.execute(primary, "crm_resource", "--wait", timeout_s=ORDER_S)
                 # One fault at a time: who has just come back votes for nobody for one ttl (P1), and a second

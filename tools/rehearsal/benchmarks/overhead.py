@@ -29,7 +29,7 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
 @contextmanager
 def _unguarded(cluster: Cluster, nodes: int) -> Iterator[None]:
     """The agents wake up to a lease that has ended, put their tables back, and begin an epoch."""
-    before = cluster.wait_until_whole(nodes)
+    before = cluster.wait_until_healthy(nodes)
     standbys_first = sorted(cluster.nodes(), key=lambda node: node == before["holder"])
     with ExitStack() as frozen:
         for node in standbys_first:
@@ -38,4 +38,4 @@ def _unguarded(cluster: Cluster, nodes: int) -> Iterator[None]:
             cluster.lab.execute(node, "nft", NO_GATE)
         yield
     wait_for("a new epoch", lambda: (cluster.status() or before)["epoch"] > before["epoch"], timeout_s=120)
-    cluster.wait_until_whole(nodes)
+    cluster.wait_until_healthy(nodes)

@@ -48,8 +48,8 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
 
 def _lose_the_primary(cluster: Cluster, nodes: int) -> tuple[str, float]:
     """Which, and when. Not before both standbys vouch: else it may have no heir, and starts in place."""
-    cluster.wait_until_whole(nodes)
-    wait_for("two standbys in the sync set", lambda: _vouching(cluster.status()) == MOST_MEMBERS, 120)
+    cluster.wait_until_healthy(nodes)
+    wait_for("two standbys in the sync set", lambda: _acknowledging(cluster.status()) == MOST_MEMBERS, 120)
     old = cluster.primary()
     cluster.settle()
     killed_at = float(cluster.as_superuser(old, "sh", "-c", DIVERGE))
@@ -57,7 +57,7 @@ def _lose_the_primary(cluster: Cluster, nodes: int) -> tuple[str, float]:
     return old, killed_at
 
 
-def _vouching(status: Status | None) -> int:
+def _acknowledging(status: Status | None) -> int:
     return len(status["sync"]["members"]) if status and status["sync"] else 0
 
 

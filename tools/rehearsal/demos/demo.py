@@ -136,7 +136,7 @@ def build(cluster: Cluster, spec: ClusterSpec, story: Story) -> None:
             story.say(heading)
 
     cluster.play("site.yml", spec, hear, log)
-    cluster.wait_until_whole(spec.nodes)
+    cluster.wait_until_healthy(spec.nodes)
     story.say("the cluster is complete")
 
 

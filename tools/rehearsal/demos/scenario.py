@@ -90,10 +90,10 @@ def perform(cluster: Cluster, spec: ClusterSpec, story: Story) -> Performance:
         wait_until(
             lost_power.began_at + shown_after_s(lost_power.phases["first_write"])
         )  # the plot is of one failure
-        heir = cluster.heir()
-        story.begin("handover", f"handing over from {successor} to {heir}, as before planned maintenance")
-        handover = switchover(run, to=heir)
-        story.say(f"{heir} serves: clients waited {handover.outage_s:.1f} s")
+        target = cluster.successor()
+        story.begin("handover", f"handing over from {successor} to {target}, as before planned maintenance")
+        handover = switchover(run, to=target)
+        story.say(f"{target} serves: clients waited {handover.outage_s:.1f} s")
         return Performance(lost_power, handover, victim, successor, recorder.acks(), versions.result())
 
 

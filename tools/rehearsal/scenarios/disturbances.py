@@ -76,7 +76,7 @@ def disturb(run: TestRun, name: str, seconds: float | None = None) -> Disturbanc
     """Disturb the whole cluster in the way called `name`, for its own time or `seconds`."""
     what, cluster = DISTURBANCES[name], run.cluster
     lasts = what.seconds if seconds is None else seconds
-    cluster.wait_until_whole(run.nodes)
+    cluster.wait_until_healthy(run.nodes)
     if what.prepare:
         what.prepare(cluster)
 
@@ -87,14 +87,14 @@ def disturb(run: TestRun, name: str, seconds: float | None = None) -> Disturbanc
             wait_until(began + lasts)
 
     done = watch(run, name, lasting)
-    cluster.wait_until_whole(run.nodes)
+    cluster.wait_until_healthy(run.nodes)
     return done
 
 
 def watch(run: TestRun, name: str, act: Callable[[str], None]) -> DisturbanceResult:
     """What clients saw while `act`, which is told the primary's name, was done to the whole cluster."""
     cluster = run.cluster
-    before = cluster.wait_until_whole(run.nodes)
+    before = cluster.wait_until_healthy(run.nodes)
     primary = str(before["holder"])
     with Controls(cluster, primary) as controls:
         began = time.time()

@@ -43,7 +43,7 @@ def postmaster_killed(run: TestRun) -> StepResult:
         "a primary that opens its gate", lambda: _opened(run, fault_at), timeout_s=90, every_s=1
     )
     wait_for("a write after that", lambda: run.recorder.acked_since(opened_at), timeout_s=60)
-    cluster.wait_until_whole(run.nodes)
+    cluster.wait_until_healthy(run.nodes)
     return result("postmaster_killed", run, fault_at, fault_at, time.time() - fault_at, may_lose_since=None)
 
 

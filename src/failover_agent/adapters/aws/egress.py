@@ -25,8 +25,8 @@ PROVEN_S = 3.0  # an answer of EC2 that is no older proves the way
 _SLOWER = 4
 
 
-class Ec2WayOut:
-    """Implements `ports.WayOut` for a cluster whose objects bear its tag."""
+class Ec2Egress:
+    """Implements `ports.Egress` for a cluster whose objects bear its tag."""
 
     def __init__(
         self,

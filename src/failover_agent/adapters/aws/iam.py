@@ -35,7 +35,7 @@ def _arns(kind: str, ids: str) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Right:
+class Statement:
     """One statement of the policy."""
 
     sid: str
@@ -45,42 +45,42 @@ class Right:
     when: str = ""  # a condition of the playbook's; always, where it is empty
 
 
-RIGHTS = (
-    Right(
+STATEMENTS = (
+    Statement(
         "ReadRoutesAndInterfaces",
         ("ec2:DescribeNetworkInterfaces", "ec2:DescribeRouteTables"),
         condition=_IN_REGION,
     ),
     # EC2 has no condition for the destination of a route: who may move the address may move any route there.
-    Right(
+    Statement(
         "MoveTheVirtualAddress",
         ("ec2:CreateRoute", "ec2:ReplaceRoute"),
         f"{_EC2}:route-table/*",
         {"StringEquals": {**_OURS, "aws:ResourceTag/primacy:table": "private"}},
     ),
     # Tables that were there before the cluster have none of its tags, and get none.
-    Right(
+    Statement(
         "MoveTheVirtualAddressInNamedTables",
         ("ec2:CreateRoute", "ec2:ReplaceRoute"),
         _arns("route-table", _TABLES),
         when=_TABLES,
     ),
-    Right(
+    Statement(
         "SeeNatInstancesAndWhomToFence",
         ("ec2:DescribeInstances",),
         condition=_IN_REGION,
         when=f"{_BY_NAT} or {_METHOD} != 'none'",
     ),
-    Right(
+    Statement(
         "SeeWhetherNatInstancesAreWell", ("ec2:DescribeInstanceStatus",), condition=_IN_REGION, when=_BY_NAT
     ),
-    Right(
+    Statement(
         "SeeWhereToCutOff",
         ("ec2:DescribeNetworkAcls",),
         condition=_IN_REGION,
         when=f"{_METHOD} != 'none'",
     ),
-    Right(
+    Statement(
         "StopALostNode",
         ("ec2:StartInstances", "ec2:StopInstances"),
         f"{_EC2}:instance/*",
@@ -89,7 +89,7 @@ RIGHTS = (
     ),
     # A machine with encrypted volumes is started in the name of the caller. Without this right EC2 takes the
     # request, and the machine stays stopped. The key that the playbook makes gives it by its own policy.
-    Right(
+    Statement(
         "StartItWithItsKey",
         ("kms:CreateGrant",),
         "{{ provision_kms_key }}",
@@ -99,14 +99,14 @@ RIGHTS = (
         },
         when=f"{_METHOD} == 'stop-instance' and provision_kms_key | default('') not in ['', 'create']",
     ),
-    Right(
+    Statement(
         "CutALostNodeOff",
         ("ec2:ReplaceNetworkAclAssociation",),
         f"{_EC2}:subnet/*",
         {"StringEquals": _OURS},
         when=f"{_METHOD} == 'isolate'",
     ),
-    Right(
+    Statement(
         "CutALostNodeOffInItsNamedSubnet",
         ("ec2:ReplaceNetworkAclAssociation",),
         _arns("subnet", _SUBNETS),
@@ -114,13 +114,13 @@ RIGHTS = (
     ),
     # Any ACL, for a subnet of ours: `unfence` gives back the one that was there, as a rule the VPC's default,
     # which has no tag.
-    Right(
+    Statement(
         "GiveItItsNetworkBack",
         ("ec2:ReplaceNetworkAclAssociation",),
         f"{_EC2}:network-acl/*",
         when=f"{_METHOD} == 'isolate'",
     ),
-    Right(
+    Statement(
         "KeepTheLease",
         ("dynamodb:GetItem", "dynamodb:PutItem", "dynamodb:Query"),
         "arn:aws:dynamodb:{{ provision_region }}:*:table/{{ provision_store_table }}",
@@ -131,21 +131,21 @@ RIGHTS = (
     ),
 )
 
-ACTIONS = frozenset(action for right in RIGHTS for action in right.actions)
+ACTIONS = frozenset(action for right in STATEMENTS for action in right.actions)
 
 
 def policy() -> str:
     """The policy as the template that Ansible fills in."""
-    *first, last = RIGHTS  # the last one is always there, and has no comma after it
+    *first, last = STATEMENTS  # the last one is always there, and has no comma after it
     statements = [_statement(right) + ",\n" for right in first] + [_statement(last) + "\n"]
     parts = [
         f"{{% if {right.when} %}}\n{text}{{% endif %}}\n" if right.when else text
-        for right, text in zip(RIGHTS, statements, strict=True)
+        for right, text in zip(STATEMENTS, statements, strict=True)
     ]
     return '{\n  "Version": "2012-10-17",\n  "Statement": [\n' + "".join(parts) + "  ]\n}\n"
 
 
-def _statement(right: Right) -> str:
+def _statement(right: Statement) -> str:
     whole: dict[str, object] = {
         "Sid": right.sid,
         "Effect": "Allow",

@@ -29,12 +29,12 @@ from failover_agent.adapters.bounded import Bounded, GaveUp
 from failover_agent.core.model import (
     LEASE_SCHEMA_VERSION,
     Absent,
-    Landed,
     LeaseItem,
     Refused,
     TooNew,
     Unknown,
     Version,
+    WriteAccepted,
     WriteOutcome,
 )
 from failover_agent.errors import LeaseMoved, LeaseTooNew, LeaseUnreadable
@@ -73,7 +73,7 @@ class DynamoLeaseStore:
             current = self._item(refused.current)
             # Somebody's item stands there and we cannot read it: that is no ground to act on.
             return current if isinstance(current, Unknown) else Refused(current)
-        return answer if isinstance(answer, Unknown) else Landed()
+        return answer if isinstance(answer, Unknown) else WriteAccepted()
 
     def note(self, key: str, value: Mapping[str, str]) -> Unknown | None:
         attributes = self._note(key, value)

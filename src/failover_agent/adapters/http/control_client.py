@@ -11,7 +11,7 @@ from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any
 
-from failover_agent.core.requests import PATH, Order
+from failover_agent.core.requests import PATH, OperatorRequest
 from failover_agent.errors import CARRIED_OUT, AgentError, NoAgent
 
 QUICK_S = 10.0
@@ -62,7 +62,7 @@ class ControlClient:
 
     def order(self, kind: str, **words: object) -> dict[str, Any]:
         """Have it carried out, by this node or by the one that must; what came of it. Raises AgentError."""
-        order = Order(kind, words)
+        order = OperatorRequest(kind, words)
         status, answer = self._ask("POST", PATH, order.plain(), ORDER_S)
         if status == HTTPStatus.NOT_FOUND and (own := order.path_of_its_own()):  # an agent of a42a8e5
             status, answer = self._ask("POST", own, words, ORDER_S)

@@ -32,7 +32,7 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import AgentError, PeerRefused
 from failover_agent.json_values import NotUnderstood, decode, encode
 
@@ -79,7 +79,7 @@ class AgentApi(Protocol):
 
     def relay_point(self, asker: str, change: RouteChange) -> Unknown | None: ...
 
-    def order(self, order: Order, *, from_member: bool) -> dict[str, object]: ...
+    def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]: ...
 
     def may_archive(self, name: str) -> dict[str, object]: ...
 
@@ -114,7 +114,7 @@ class App:
         members: Iterable[str],
         postgres_uid: int | None = None,
         journal: Journal | None = None,
-        pulse_key: Callable[[str], str] = lambda _asker: "",
+        heartbeat_key: Callable[[str], str] = lambda _asker: "",
         for_pacemaker: pacemaker.Answers | None = None,
     ) -> None:
         self._agent = agent
@@ -134,7 +134,7 @@ class App:
             ("POST", "/vote"): lambda e: (200, {"why_not": agent.vote(_asked_seal(e))}),
             ("POST", "/seal"): self._seal,
             ("POST", "/promise"): self._promise,
-            ("POST", "/pulse-key"): lambda e: (200, {"key": pulse_key(_certified(e))}),
+            ("POST", "/pulse-key"): lambda e: (200, {"key": heartbeat_key(_certified(e))}),
             ("POST", "/relay/lease"): self._relay_lease,
             ("POST", "/relay/routes"): self._relay_routes,
             ("POST", "/relay/route"): self._relay_route,
@@ -238,10 +238,10 @@ class App:
     def _order(self, environ: Mapping[str, Any], kind: str = "") -> tuple[int, object]:
         """What a person wants: said on this node, or passed on by another."""
         words = dict(_body(environ))
-        order = Order(kind or str(words.pop("order", "")), words)
+        order = OperatorRequest(kind or str(words.pop("order", "")), words)
         try:
             told = self._agent.order(order, from_member=environ.get("wsgi.url_scheme") == "https")
-        except requests.OnlyHere as error:
+        except requests.LocalOnly as error:
             raise Answer(403, {"why": "only people on this node may say that"}) from error
         except requests.Impossible as error:
             raise Answer(400, error.error.refusal(order.kind)) from error

@@ -15,11 +15,11 @@ from prometheus_client.core import (
 
 from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.lease.near_miss import BOUNDS
-from failover_agent.core.model import NodeReport, Server, ServerState, SyncProgress, Way
+from failover_agent.core.model import EgressState, NodeReport, Server, ServerState, SyncProgress
 from failover_agent.core.monitoring.alarms import ALARMS
 from failover_agent.core.monitoring.health import Health, Renewals
 
-_WAY_OUT: dict[Way, int] = {"open": 1, "closed": 0, "": -1}
+_EGRESS: dict[EgressState, int] = {"open": 1, "closed": 0, "": -1}
 
 
 def text(report: NodeReport) -> bytes:
@@ -54,7 +54,7 @@ class _Collector:
             (
                 "primacy_way_out_open",
                 "1 when it gets out of the VPC; -1: not known",
-                _WAY_OUT[report.way_out],
+                _EGRESS[report.way_out],
             ),
             ("primacy_postgres_answers", "1 when PostgreSQL's state is known", isinstance(server, Server)),
         ]

@@ -31,7 +31,7 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.json_values import NotUnderstood, decode, decode_text, encode
 from failover_agent.ports import Clock
 
@@ -164,7 +164,7 @@ class HttpPeers:
         why = answer.get("why_not")
         return why if isinstance(why, str) else Unknown(str(answer.get("why", answer)))
 
-    def ask_pulse_key(self, name: str) -> bytes | None:
+    def ask_heartbeat_key(self, name: str) -> bytes | None:
         """With what `name` takes our pulses; None: no answer, or its agent knows none."""
         answer = self._post(name, "/pulse-key", {}, self._timeout_s)
         key = answer.get("key") if not isinstance(answer, Unknown) else None
@@ -191,7 +191,7 @@ class HttpPeers:
         return None if answer.get("done") is True else Unknown(str(answer.get("why", answer)))
 
     def forward(
-        self, name: str, order: Order, within_s: float, *, again: bool
+        self, name: str, order: OperatorRequest, within_s: float, *, again: bool
     ) -> Mapping[str, object] | Unknown:
         answer = self._post(name, requests.PATH, order.plain(), within_s, again=again)
         own = order.path_of_its_own()

@@ -7,11 +7,11 @@ from typing import Any
 
 from failover_agent.core.lease.promises import is_silence
 from failover_agent.core.model import (
-    Landed,
     LeaseItem,
     Refused,
     Unknown,
     Version,
+    WriteAccepted,
     WriteOutcome,
 )
 from failover_agent.errors import LeaseUnreadable
@@ -39,7 +39,7 @@ def decode_outcome(plain: Mapping[str, Any]) -> WriteOutcome:
     """What is not understood is Unknown, never a yes or a no."""
     kind = plain.get("outcome")
     if kind == "landed":
-        return Landed()
+        return WriteAccepted()
     try:
         if kind == "refused":
             current = plain.get("current")

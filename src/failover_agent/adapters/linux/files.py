@@ -82,7 +82,7 @@ def remove_durably(path: Path) -> None:
     sync_directory(path.parent)
 
 
-class JsonNotebook:
+class JsonStateFiles:
     """Implements `ports.Notebook`: one JSON file per key in one directory."""
 
     def __init__(self, directory: Path) -> None:

@@ -13,7 +13,7 @@ from failover_agent.adapters.postgres.data_dir import abandoned_data, on_disk, t
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild import initdb_and_clone, rewind
 from failover_agent.adapters.postgres.rebuild.backup_copy import BackupCopies
-from failover_agent.adapters.postgres.rebuild.in_place_restore import InPlaceRestore
+from failover_agent.adapters.postgres.rebuild.in_place_restore import LocalRestore
 from failover_agent.adapters.postgres.replication.sealing import Sealing
 from failover_agent.adapters.postgres.replication.slots import Slots
 from failover_agent.adapters.postgres.replication.synchronous import Synchronous
@@ -22,7 +22,7 @@ from failover_agent.adapters.postgres.server.control import KILL_TIMEOUT_S, Serv
 from failover_agent.adapters.postgres.server.observe import ServerObserver
 from failover_agent.core.backup.archive import Unarchived
 from failover_agent.core.backup.restoring import Restoring
-from failover_agent.core.failover.promotion import Beginning
+from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Server, SyncSet, Unknown
 from failover_agent.core.replication.delayed_standby import Replayed
@@ -35,7 +35,7 @@ __all__ = ["LocalPostgres", "PostgresPlan"]
 
 
 class LocalPostgres:
-    """Implements `ports.Postgres`, and `ports.WayBack`."""
+    """Implements `ports.Postgres`, and `ports.InPlaceRestore`."""
 
     def __init__(self, plan: PostgresPlan, unit: Unit, clock: Clock) -> None:
         self._plan = plan
@@ -48,7 +48,7 @@ class LocalPostgres:
         self._synchronous = Synchronous(plan, sql)
         self._slots = Slots(plan)
         self._roles = OwnRoles(plan)
-        self._way_back = InPlaceRestore(plan, sql, self._control)
+        self._in_place_restore = LocalRestore(plan, sql, self._control)
 
     def undo_interrupted_start(self) -> None:
         self._control.undo_interrupted_start()
@@ -75,7 +75,7 @@ class LocalPostgres:
         self._synchronous.forget()
         return timeline
 
-    def beginning(self) -> Beginning | Unknown:
+    def beginning(self) -> TimelineStart | Unknown:
         return self._control.beginning()
 
     def pause_poolers(self, limit_s: float) -> int | None:
@@ -111,17 +111,17 @@ class LocalPostgres:
         return rewind.rewind(self._plan, upstream, progress)
 
     def archive_all(self, timeout_s: float) -> tuple[str, int]:
-        return self._way_back.archive_all(timeout_s)
+        return self._in_place_restore.archive_all(timeout_s)
 
     def restore(self, order: Restoring, named: int, progress: Progress) -> None:
         self._observer.seen_timeline.forget()
-        self._way_back.restore(order, named, progress)
+        self._in_place_restore.restore(order, named, progress)
 
     def replay(self, order: Restoring, progress: Progress) -> None:
-        self._way_back.replay(order, progress)
+        self._in_place_restore.replay(order, progress)
 
     def replayed(self) -> Replayed:
-        return self._way_back.replayed()
+        return self._in_place_restore.replayed()
 
     def discard_abandoned(self, upstream: str, *, half_restored: bool) -> None:
         abandoned_data.discard(self._plan, upstream, half_restored)

@@ -13,8 +13,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from failover_agent.adapters.udp import packets
-from failover_agent.adapters.udp.packets import SentPulse
-from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer
+from failover_agent.adapters.udp.packets import SentHeartbeat
+from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer
 from failover_agent.ports import Clock
 
 IDLE_S = 2.0  # between two looks whether this node has the lease by now; `send` tells when it is renewed
@@ -23,8 +23,8 @@ MISSED = 3  # answers in a row: this way may be shut, and the gate rests on answ
 ASK_AGAIN_S = 2.0  # between two questions to one member for its key
 
 
-class UdpPulses:
-    """Implements `ports.Pulses`."""
+class UdpHeartbeats:
+    """Implements `ports.Heartbeats`."""
 
     def __init__(
         self,
@@ -58,9 +58,9 @@ class UdpPulses:
         self._stopped = threading.Event()
         self._here: socket.socket | None = None
         self._idle = False  # there was nothing to send
-        self._pulse: Callable[[], Pulse | None] = lambda: None
-        self._answer: Callable[[str, Pulse], PulseAnswer]
-        self._answered: Callable[[PulseAnswer, int, float], None]
+        self._heartbeat: Callable[[], Heartbeat | None] = lambda: None
+        self._answer: Callable[[str, Heartbeat], HeartbeatAnswer]
+        self._answered: Callable[[HeartbeatAnswer, int, float], None]
 
     def key_for(self, asker: str) -> str:
         """What `asker`, which proved its name by its certificate, has to sign its pulses to us with."""
@@ -68,11 +68,11 @@ class UdpPulses:
 
     def begin(
         self,
-        pulse: Callable[[], Pulse | None],
-        answer: Callable[[str, Pulse], PulseAnswer],
-        answered: Callable[[PulseAnswer, int, float], None],
+        heartbeat: Callable[[], Heartbeat | None],
+        answer: Callable[[str, Heartbeat], HeartbeatAnswer],
+        answered: Callable[[HeartbeatAnswer, int, float], None],
     ) -> None:
-        self._pulse, self._answer, self._answered = pulse, answer, answered
+        self._heartbeat, self._answer, self._answered = heartbeat, answer, answered
         if self._pulse_s and self._others:
             threading.Thread(target=self._run, name="pulses", daemon=True).start()
 
@@ -103,7 +103,7 @@ class UdpPulses:
         while not self._stopped.is_set():
             now = self._clock.now()
             if now >= due:
-                self._idle = self._pulse() is None
+                self._idle = self._heartbeat() is None
                 due = now + (IDLE_S if self._idle else self._pulse_s)
                 self._send()
             left_s = max(0.001, due - now)
@@ -136,7 +136,7 @@ class UdpPulses:
             here.settimeout(0)
 
     def _take(self, here: socket.socket, packet: bytes, sender: Any) -> None:
-        if (sent := packets.read_pulse(self._secret, packet)) is not None:
+        if (sent := packets.read_heartbeat(self._secret, packet)) is not None:
             self._reply(here, sender, sent)
         elif (came := packets.read_answer(self._keys, packet)) is not None:
             answer, epoch, sent_at = came
@@ -151,10 +151,10 @@ class UdpPulses:
                 self._here.sendto(b"", self._here.getsockname())
 
     def _send(self) -> None:
-        pulse, now, here = self._pulse(), self._clock.now(), self._here
-        if pulse is None or here is None:
+        heartbeat, now, here = self._heartbeat(), self._clock.now(), self._here
+        if heartbeat is None or here is None:
             return
-        sent = SentPulse(self._me, now, pulse)
+        sent = SentHeartbeat(self._me, now, heartbeat)
         for name, address in self._others.items():
             key, silent_s = self._keys.get(name), now - self._heard_at.get(name, now)
             if key is None or silent_s > SILENT_S:
@@ -164,7 +164,7 @@ class UdpPulses:
             if key is not None:
                 self._heard_at.setdefault(name, now)
                 with contextlib.suppress(OSError):  # no route, a full queue: as good as lost on the way
-                    here.sendto(packets.pulse_packet(key, sent), (address, self._address[1]))
+                    here.sendto(packets.heartbeat_packet(key, sent), (address, self._address[1]))
 
     def _renew_key(self, name: str, now: float) -> None:
         """Beside the pulses to others: who is asked may be dead, or an agent that knows no pulses."""
@@ -178,13 +178,13 @@ class UdpPulses:
 
         threading.Thread(target=ask, name=f"pulse-key-{name}", daemon=True).start()
 
-    def _reply(self, here: socket.socket, sender: Any, sent: SentPulse) -> None:
+    def _reply(self, here: socket.socket, sender: Any, sent: SentHeartbeat) -> None:
         """A pulse that is not newer than the last one is somebody's record of it."""
-        newest = (sent.pulse.epoch, sent.sent_at)
+        newest = (sent.heartbeat.epoch, sent.sent_at)
         if sent.by not in self._others or newest <= self._newest.get(sent.by, (0, 0.0)):
             return
         self._newest[sent.by] = newest
-        answer = self._answer(sent.by, sent.pulse)
+        answer = self._answer(sent.by, sent.heartbeat)
         packet = packets.answer_packet(packets.key_of(self._secret, sent.by), sent, answer)
         with contextlib.suppress(OSError):
             here.sendto(packet, sender)

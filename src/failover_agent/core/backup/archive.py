@@ -21,7 +21,7 @@ _HISTORY = re.compile(r"([0-9A-F]{8})\.history")
 
 
 @dataclass(frozen=True, slots=True)
-class Line:
+class TimelineHistory:
     """The timelines of the cluster's history, as the node that serves knows them."""
 
     timeline: int
@@ -34,8 +34,8 @@ class Line:
         return timeline == self.timeline or self.end_of(timeline) is not None
 
 
-def line_of(server: Server) -> Line:
-    return Line(server.timeline, tuple((fork.timeline, fork.lsn) for fork in server.history))
+def line_of(server: Server) -> TimelineHistory:
+    return TimelineHistory(server.timeline, tuple((fork.timeline, fork.lsn) for fork in server.history))
 
 
 def is_segment(name: str) -> bool:
@@ -90,7 +90,7 @@ def why_not_back_up(mine: HeldLease | None) -> str:
     return "" if mine.was_primary else f"this node was not seen as primary in epoch {mine.epoch} yet"
 
 
-def why_not_restore(line: Line | None, name: str, segment_bytes: int) -> str:
+def why_not_restore(line: TimelineHistory | None, name: str, segment_bytes: int) -> str:
     """Empty when the file may be taken. `line` is None while no node serves, or none is heard."""
     if _PART_OF_ONE.fullmatch(name):
         return ""
@@ -112,7 +112,7 @@ def why_not_restore(line: Line | None, name: str, segment_bytes: int) -> str:
     return ""
 
 
-def is_streamed(line: Line | None, oldest_wal: int, name: str, segment_bytes: int) -> bool:
+def is_streamed(line: TimelineHistory | None, oldest_wal: int, name: str, segment_bytes: int) -> bool:
     """Whether the primary, whose WAL begins at `oldest_wal`, sends a standby what this file has.
 
     Histories, too: a standby gets them before the first WAL.
@@ -123,7 +123,7 @@ def is_streamed(line: Line | None, oldest_wal: int, name: str, segment_bytes: in
     return _end(segment, segment_bytes) > oldest_wal if segment else _HISTORY.fullmatch(name) is not None
 
 
-def is_of_today(line: Line | None, name: str) -> bool:
+def is_of_today(line: TimelineHistory | None, name: str) -> bool:
     """Whether it is a segment of the primary's own timeline."""
     return line is not None and is_segment(name) and int(name[:8], 16) == line.timeline
 

@@ -13,7 +13,7 @@ from failover_agent.core.lease.promises import anybody_may_claim
 from failover_agent.core.lease.suspicion import free_since
 from failover_agent.core.model import LeaseSeen, NodeReport, Server, ServerState
 from failover_agent.core.monitoring.liveness import IDLE_BYTES, has_room
-from failover_agent.core.replication.rejoin import Way, choose_way
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_way
 from failover_agent.core.snapshot import Snapshot
 
 CONNECT_S = 5.0  # how long a running standby may take to stream before its WAL is doubted
@@ -191,7 +191,7 @@ def my_wal_has_diverged(s: Snapshot) -> bool:
         return False  # where its WAL ends is known when it is through
     if s.server.state is ServerState.STANDBY and s.unstreamed_s < CONNECT_S:
         return False  # just started: its timeline is the control file's until WAL arrives
-    return choose_way(s.server, s.server.received_lsn, holder.server) is Way.REWIND
+    return choose_way(s.server, s.server.received_lsn, holder.server) is RejoinMethod.REWIND
 
 
 def i_follow_somebody_else(s: Snapshot) -> bool:
@@ -221,7 +221,7 @@ def my_copy_can_never_be_whole(s: Snapshot) -> bool:
     assert isinstance(s.server, Server), "it is seen as stopped"
     assert isinstance(holder.server, Server), "it is seen as primary"
     broken_off = 0 < s.server.received_lsn < s.server.whole_from
-    return broken_off and choose_way(s.server, s.server.whole_from, holder.server) is Way.REWIND
+    return broken_off and choose_way(s.server, s.server.whole_from, holder.server) is RejoinMethod.REWIND
 
 
 def a_person_accepted_the_loss(s: Snapshot) -> bool:
@@ -235,12 +235,12 @@ def an_idle_standby_answers(s: Snapshot) -> bool:
         isinstance(r.server, Server)
         and r.server.upstream == s.me.name
         and r.server.received_lsn - r.server.replayed_lsn <= IDLE_BYTES
-        for r in heirs(s)
+        for r in successors(s)
     )
 
 
-def an_heir_answers(s: Snapshot) -> bool:
-    return any(heirs(s))
+def a_successor_answers(s: Snapshot) -> bool:
+    return any(successors(s))
 
 
 def somebody_may_replace_me(s: Snapshot) -> bool:
@@ -258,11 +258,12 @@ def _has_data(r: NodeReport) -> bool:
 
 def a_standby_has_room(s: Snapshot) -> bool:
     return any(
-        isinstance(r.server, Server) and r.server.streaming and has_room(r.health, s.limits) for r in heirs(s)
+        isinstance(r.server, Server) and r.server.streaming and has_room(r.health, s.limits)
+        for r in successors(s)
     )
 
 
-def heirs(s: Snapshot) -> Iterator[NodeReport]:
+def successors(s: Snapshot) -> Iterator[NodeReport]:
     """Standbys that could take the lease at once: for nobody else a primary gives it up."""
     for r in s.fresh():
         if isinstance(r.server, Server) and r.server.state is ServerState.STANDBY and _may_take_over(s, r):

@@ -49,7 +49,7 @@ def _with_the_old_data(s: Snapshot) -> set[str]:
 
 def a_standby_has_the_old_data(s: Snapshot) -> bool:
     """And can take over. The election then prefers it, or one that has as much."""
-    return any(report.name in _with_the_old_data(s) for report in o.heirs(s))
+    return any(report.name in _with_the_old_data(s) for report in o.successors(s))
 
 
 def locked_out_standbys(s: Snapshot) -> tuple[str, ...]:

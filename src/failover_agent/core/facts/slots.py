@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.model import Server
-from failover_agent.core.replication.delayed_standby import replays_late_first
+from failover_agent.core.replication.delayed_standby import delayed_first
 from failover_agent.core.snapshot import Snapshot
 
 SLOT_DOUBT_S = 2.0  # how long a standby tries to stream by its slot before it goes on without
@@ -17,7 +17,7 @@ def the_primary_has_my_slot(s: Snapshot) -> bool:
     holder = serving_holder(s)
     if holder is None or not isinstance(s.server, Server):
         return False
-    if not s.server.streaming and not replays_late_first(s.replay_delay_min, s.server):
+    if not s.server.streaming and not delayed_first(s.replay_delay_min, s.server):
         return False
     slot = holder.kept.of(s.me.name)
     return not s.server.slot and slot is not None and not slot.active
@@ -30,7 +30,7 @@ def my_slot_may_stop_me(s: Snapshot) -> bool:
     """
     if not isinstance(s.server, Server) or not s.server.slot or s.server.streaming:
         return False
-    if replays_late_first(s.replay_delay_min, s.server):
+    if delayed_first(s.replay_delay_min, s.server):
         return False
     holder = serving_holder(s)
     slot = holder.kept.of(s.me.name) if holder else None

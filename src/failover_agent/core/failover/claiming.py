@@ -29,7 +29,7 @@ def seals_decide(s: Snapshot) -> bool:
     return item is not None and item.mode != "async"
 
 
-def the_holder_is_missed(s: Snapshot) -> bool:
+def the_holder_is_suspected(s: Snapshot) -> bool:
     """F1 on both ways: no beat in successful reads, and its agent has not told us that it holds the lease."""
     if not isinstance(s.lease, LeaseSeen) or not is_suspected(s.lease, s.timings):
         return False
@@ -46,7 +46,7 @@ def i_may_seal(s: Snapshot) -> bool:
 
 def the_lease_may_be_taken(s: Snapshot) -> bool:
     """As far as time goes: it is free, or its holder is missed and seals can make up for the time."""
-    return f.the_lease_is_free_for_me(s) or (seals_decide(s) and i_may_seal(s) and the_holder_is_missed(s))
+    return f.the_lease_is_free_for_me(s) or (seals_decide(s) and i_may_seal(s) and the_holder_is_suspected(s))
 
 
 def seals_are_missing(s: Snapshot) -> bool:

@@ -15,7 +15,7 @@ from failover_agent.core.model import Unknown
 
 
 @dataclass(frozen=True, slots=True)
-class Beginning:
+class TimelineStart:
     """How a timeline began: where its parent ended, and a digest of the first record on it."""
 
     timeline: int
@@ -27,7 +27,7 @@ class Beginning:
 class Promotion:
     epoch: int
     node: str
-    began: Beginning
+    began: TimelineStart
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +36,7 @@ class OwnPromotion:
 
     epoch: int
     from_timeline: int
-    began: Beginning | None = None
+    began: TimelineStart | None = None
 
 
 class PromotionStatus(Enum):
@@ -84,5 +84,5 @@ def to_note(promotion: Promotion) -> dict[str, str]:
 
 def from_note(epoch: int, note: Mapping[str, str]) -> Promotion:
     """Raises KeyError or ValueError on anything but what `to_note` gave."""
-    began = Beginning(int(note["timeline"]), int(note["fork"]), note["digest"])
+    began = TimelineStart(int(note["timeline"]), int(note["fork"]), note["digest"])
     return Promotion(epoch, note["node"], began)

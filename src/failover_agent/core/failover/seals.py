@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import NamedTuple
 
-from failover_agent.core.lease.heartbeats import PulseAnswer
+from failover_agent.core.lease.heartbeats import HeartbeatAnswer
 from failover_agent.core.lease.promises import anybody_may_claim
 from failover_agent.core.lease.suspicion import is_expired, suspects_after_s
 from failover_agent.core.model import LeaseItem, LeaseSeen, NodeReport, Server, SyncSet, Timings
@@ -101,7 +101,7 @@ def why_not_seal(
         return ""  # also where its agent still answers: it lost the store, and would block everybody for ever
     if item.holder is None:
         return f"the lease is offered to {item.offered_to}" if item.offered_to else ""
-    return _why_not_missed(seen, now, holder_heard_at, suspects_after_s(item, own))
+    return _why_not_suspected(seen, now, holder_heard_at, suspects_after_s(item, own))
 
 
 def _whose(item: LeaseItem) -> str:
@@ -110,7 +110,7 @@ def _whose(item: LeaseItem) -> str:
     return f"released by {item.released_by or 'nobody'}"
 
 
-def _why_not_missed(
+def _why_not_suspected(
     seen: LeaseSeen, now: float, holder_heard_at: float | None, suspect_after_s: float
 ) -> str:
     name = seen.item.last_holder
@@ -220,7 +220,7 @@ class Heard(NamedTuple):
         return self.sent_at - max(0.0, suspect_after_s - self.patience_s)
 
 
-def counts_as_heard(report: NodeReport | PulseAnswer, epoch: int) -> bool:
+def counts_as_heard(report: NodeReport | HeartbeatAnswer, epoch: int) -> bool:
     """Whether who reports does not seal soon: it noted who holds the lease and was not sealed then (F6)."""
     return report.noted == epoch > 0 and report.sealed == (0, 0)
 
@@ -260,7 +260,7 @@ def unchallenged_until(
 
 def gate_until(
     valid_until: float,
-    last_beat_sent: float,
+    last_renewal_sent: float,
     answered: Iterable[float],
     k: int,
     suspect_after_s: float,
@@ -273,5 +273,5 @@ def gate_until(
     what it heard. k that heard us leave |S| - k that did not, one seal too few.
     """
     heard = sorted(answered, reverse=True)
-    by_members = heard[k - 1] if 0 < k <= len(heard) else last_beat_sent
-    return min(valid_until, max(last_beat_sent, by_members) + suspect_after_s - margin_s)
+    by_members = heard[k - 1] if 0 < k <= len(heard) else last_renewal_sent
+    return min(valid_until, max(last_renewal_sent, by_members) + suspect_after_s - margin_s)

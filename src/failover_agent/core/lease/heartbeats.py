@@ -14,7 +14,7 @@ from failover_agent.core.model import Timings
 
 
 @dataclass(frozen=True, slots=True)
-class Pulse:
+class Heartbeat:
     """Who sends it holds the lease in this epoch, and its last renewal that landed has this token."""
 
     epoch: int
@@ -22,7 +22,7 @@ class Pulse:
 
 
 @dataclass(frozen=True, slots=True)
-class PulseAnswer:
+class HeartbeatAnswer:
     """As in a report of the member: see `NodeReport`."""
 
     name: str
@@ -31,7 +31,7 @@ class PulseAnswer:
     suspects_after_s: float
 
 
-def may_be_missed_after_s(
+def may_be_suspected_after_s(
     timings: Timings, members: Iterable[str], answered: Mapping[str, float], now: float
 ) -> float:
     """What the holder writes as suspect_after: the shorter silence where all of the sync set answer pulses.
@@ -40,11 +40,13 @@ def may_be_missed_after_s(
     between the two is not what it was, or that an agent of a42a8e5 is there.
     """
     names = tuple(members)
-    if not timings.pulse_s or not names or not pulses_flow(timings, names, answered, now):
+    if not timings.pulse_s or not names or not heartbeats_flow(timings, names, answered, now):
         return timings.suspect_after_s
     return timings.pulse_suspect_after_s
 
 
-def pulses_flow(timings: Timings, members: Iterable[str], answered: Mapping[str, float], now: float) -> bool:
+def heartbeats_flow(
+    timings: Timings, members: Iterable[str], answered: Mapping[str, float], now: float
+) -> bool:
     """Whether each of `members` answered a pulse within the last beat."""
     return all(name in answered and now - answered[name] <= timings.beat_s for name in members)

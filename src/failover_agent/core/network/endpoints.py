@@ -195,7 +195,7 @@ def _why_not(c: Candidate, moment: Moment) -> str:
     return f"fit, and served from after {CALM_S:g} s of that"
 
 
-def carriers(
+def endpoint_router(
     endpoint: Endpoint, candidates: Collection[Candidate], led_to: Collection[str], moment: Moment
 ) -> tuple[str, ...]:
     """Who shall have the address: whoever is led to, and every other node that could be next."""

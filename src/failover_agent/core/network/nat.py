@@ -17,7 +17,7 @@ from typing import Literal
 from failover_agent.core.model import Unknown
 
 # What the private subnets get out by. AWS itself keeps the latter two alive; empty: nobody watches.
-WayOutKind = Literal["nat-instances", "nat-gateway", "endpoints", ""]
+EgressKind = Literal["nat-instances", "nat-gateway", "endpoints", ""]
 
 SURE_S = 5.0  # this node has to get out for this long before it believes others that say they do not
 TURN_S = 10.0  # whoever noted a change has this long to make it before another may
@@ -85,7 +85,7 @@ class Seen:
 
 
 @dataclass(frozen=True, slots=True)
-class Lead:
+class ReplaceRoute:
     """Lead `table` from one interface to another, having noted `repair` over `before`."""
 
     table_id: str
@@ -111,7 +111,7 @@ class Leave:
     because: str
 
 
-Intention = Lead | Forget | Leave
+Intention = ReplaceRoute | Forget | Leave
 
 
 def decide(seen: Seen) -> Intention:
@@ -145,7 +145,7 @@ def _of_table(seen: Seen, table: Table, repairs: Mapping[str, Repair], mine: Nat
     return _lead_back(seen, table, repair) if repair else None
 
 
-def _lead_away(seen: Seen, table: Table, dead: Nat, mine: Nat, before: Repair | None) -> Lead:
+def _lead_away(seen: Seen, table: Table, dead: Nat, mine: Nat, before: Repair | None) -> ReplaceRoute:
     to = mine.interface_id
     if before is None:
         repair = Repair(table.table_id, dead.interface_id, dead.name, to, (to,), seen.me)
@@ -161,7 +161,7 @@ def _lead_away(seen: Seen, table: Table, dead: Nat, mine: Nat, before: Repair | 
             times=before.times + died_again,
         )
     why = f"{dead.name} is dead, {mine.name} is not"
-    return Lead(table.table_id, dead.interface_id, to, repair, before, why)
+    return ReplaceRoute(table.table_id, dead.interface_id, to, repair, before, why)
 
 
 def _lead_back(seen: Seen, table: Table, repair: Repair) -> Intention | None:
@@ -177,7 +177,7 @@ def _lead_back(seen: Seen, table: Table, repair: Repair) -> Intention | None:
         return None
     back = replace(repair, home=home.interface_id, to=home.interface_id, by=seen.me)
     why = f"{home.name} has been well for {well_s:.0f} s"
-    return Lead(table.table_id, table.leads_to, home.interface_id, back, repair, why)
+    return ReplaceRoute(table.table_id, table.leads_to, home.interface_id, back, repair, why)
 
 
 def _is_somebodys_turn(seen: Seen, table: Table) -> bool:

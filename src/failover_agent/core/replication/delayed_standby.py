@@ -21,7 +21,7 @@ class Replayed:
     lsn: int = 0  # the end of the last record that it replayed
 
 
-def replays_late_first(delay_min: int, server: Server | Unknown) -> bool:
+def delayed_first(delay_min: int, server: Server | Unknown) -> bool:
     """Whether it still has WAL to replay before it asks for more."""
     if not delay_min or not isinstance(server, Server) or server.state is not ServerState.STANDBY:
         return False

@@ -151,7 +151,7 @@ class ResendWrite:
 
 
 @dataclass(frozen=True, slots=True)
-class LookAgain:
+class Recheck:
     why: str
 
 
@@ -182,7 +182,7 @@ class InPlace:
     """The item and PostgreSQL both say what is wanted."""
 
 
-Step = ResendWrite | LookAgain | SetPostgres | WriteItem | AwaitBarrier | InPlace
+Step = ResendWrite | Recheck | SetPostgres | WriteItem | AwaitBarrier | InPlace
 
 
 def next_step(at: SyncStanding) -> Step:
@@ -190,9 +190,9 @@ def next_step(at: SyncStanding) -> Step:
     if at.unsettled:
         return ResendWrite()
     if isinstance(at.shown, Unknown):
-        return LookAgain(at.shown.why)
+        return Recheck(at.shown.why)
     if isinstance(at.written, Unknown):
-        return LookAgain(at.written.why)
+        return Recheck(at.written.why)
     if at.written != at.shown:
         # Begun and not seen to be done: it may come true at any moment, so it is finished first.
         return SetPostgres(at.written if permits(at.sync, at.written) else at.shown)

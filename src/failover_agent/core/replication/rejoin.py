@@ -12,24 +12,24 @@ from enum import Enum
 from failover_agent.core.model import Fork, Server
 
 
-class Way(Enum):
+class RejoinMethod(Enum):
     FOLLOW = "follow"
     REWIND = "rewind"
 
 
-def choose_way(mine: Server, my_end: int, primary: Server) -> Way:
+def choose_way(mine: Server, my_end: int, primary: Server) -> RejoinMethod:
     """What this node must do to follow `primary`; `my_end` is the end of its own WAL, 0 when unknown.
 
     Not knowing asks for the rewind: pg_rewind looks for itself and does nothing where nothing is to do.
     """
     if not my_end or not mine.timeline or not primary.timeline:
-        return Way.REWIND
+        return RejoinMethod.REWIND
     shared_timeline, shared_until = last_shared(mine, primary)
     if shared_timeline != mine.timeline:
-        return Way.REWIND
+        return RejoinMethod.REWIND
     if shared_timeline == primary.timeline:
-        return Way.FOLLOW  # its position in the report is older than now: no bound to compare with
-    return Way.FOLLOW if my_end <= shared_until else Way.REWIND
+        return RejoinMethod.FOLLOW  # its position in the report is older than now: no bound to compare with
+    return RejoinMethod.FOLLOW if my_end <= shared_until else RejoinMethod.REWIND
 
 
 def last_shared(mine: Server, primary: Server) -> tuple[int, int]:

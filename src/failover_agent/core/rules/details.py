@@ -133,7 +133,7 @@ def why_not_me(s: Snapshot) -> str:
     return "; ".join([*waits, *(f"{name}: {why}" for name, why in chosen.why_not)])
 
 
-def who_is_to_vouch(s: Snapshot) -> str:
+def choose_sync_standbys(s: Snapshot) -> str:
     return f"waiting for {s.sync.waiting_for}" if s.sync.waiting_for else ""
 
 

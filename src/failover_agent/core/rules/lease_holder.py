@@ -175,7 +175,7 @@ LEASE_HOLDER = (
         when=(f.the_lease_is_mine, f.i_am_primary, f.the_sync_set_is_awaited),
         then=lambda s: (AwaitSyncSet(p.epoch(s)),),
         because="I am primary, and the gate stays closed until enough standbys confirm every commit",
-        detail=p.who_is_to_vouch,
+        detail=p.choose_sync_standbys,
         do="If it lasts, start the standbys that it names: `failoverctl explain SyncSetAwaited`.",
     ),
     # Nothing to win by giving up before the lease's end: others cannot know it sooner, and it may be a blip.

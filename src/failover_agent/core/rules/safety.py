@@ -11,8 +11,8 @@ from failover_agent.core.failover import pausing as u
 from failover_agent.core.rules import details as p
 from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.snapshot import (
-    DropBeliefs,
     LeaveHungStorage,
+    ResetState,
     StopPostgres,
 )
 
@@ -20,7 +20,7 @@ SAFETY = (
     Rule(
         "woke",
         when=(f.slept_longer_than_the_lease,),
-        then=do(DropBeliefs()),
+        then=do(ResetState()),
         because="this process stood still for longer than a lease lasts, so nothing that it knew counts any"
         " more",
         do="Find out why the host stood still.",
@@ -42,7 +42,7 @@ SAFETY = (
     # Above `busy`: a job that hangs on the volume must not keep the lease for ever.
     Rule(
         "leave-hung-storage",
-        when=(f.the_lease_is_mine, f.my_storage_hangs, o.an_heir_answers, u.failover_is_not_paused),
+        when=(f.the_lease_is_mine, f.my_storage_hangs, o.a_successor_answers, u.failover_is_not_paused),
         then=do(LeaveHungStorage()),
         because="I close the gate, kill PostgreSQL as far as the kernel allows, and give the lease to a"
         " standby, because a volume does not answer",

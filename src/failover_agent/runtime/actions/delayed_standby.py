@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.model import Unknown
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, RestoreRefused
 from failover_agent.killpoints import crash_point
@@ -49,7 +49,9 @@ def _refuse_what_changed(order: Restoring, mine: HeldLease) -> None:
 
 
 def _is_ready(context: AgentContext, order: Restoring) -> bool:
-    answer = context.ports.peers.forward(order.by, Order("go-back", order.plain()), ASK_S, again=True)
+    answer = context.ports.peers.forward(
+        order.by, OperatorRequest("go-back", order.plain()), ASK_S, again=True
+    )
     refuses = not isinstance(answer, Unknown) and "error" in answer
     if isinstance(answer, Unknown) or not (refuses or answer.get("ok")):  # or it stumbled over the question
         why = answer.why if isinstance(answer, Unknown) else str(answer.get("why"))

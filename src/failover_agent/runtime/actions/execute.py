@@ -33,7 +33,7 @@ class Executor:
         self._numbers = TimelineNumbers(context.me, context.keeper)
         self._seen: s.Snapshot | None = None  # what the decision rests on
         self._hands: dict[type, Callable[[Any], object]] = {
-            s.DropBeliefs: self._drop_beliefs,
+            s.ResetState: self._drop_beliefs,
             s.ShutGate: lambda _: context.keeper.dismiss(),
             s.UnbindVips: lambda _: context.unbind_vips(),
             s.StopPostgres: lambda _: context.ports.postgres.stop(FENCE_STOP_S),
@@ -68,7 +68,7 @@ class Executor:
         self._seen = seen
         self._hands[type(action)](action)
 
-    def _drop_beliefs(self, _: s.DropBeliefs) -> None:
+    def _drop_beliefs(self, _: s.ResetState) -> None:
         self._context.keeper.drop("slept longer than the lease")
         self._observer.forget()
         self._context.wake()
@@ -275,7 +275,7 @@ class Executor:
             context.incarnation.end()
             order = context.restores.order
             half_restored = order is not None and order.is_half_made and not order.by
-            context.ports.way_back.discard_abandoned(action.upstream, half_restored=half_restored)
+            context.ports.in_place_restore.discard_abandoned(action.upstream, half_restored=half_restored)
             self._copy(action.upstream, progress)
             crash_point("cloned-before-notes")
             context.promotions.forget()

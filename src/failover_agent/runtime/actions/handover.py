@@ -16,7 +16,7 @@ from failover_agent.core.failover.election import elect
 from failover_agent.core.failover.seals import have_every_commit
 from failover_agent.core.model import LeaseItem, NodeReport, Server, ServerState, Unknown
 from failover_agent.core.replication.lsn import show
-from failover_agent.core.snapshot import SwitchoverOrder
+from failover_agent.core.snapshot import SwitchoverRequest
 from failover_agent.errors import AgentError, PeerRefused, PostgresFailed
 from failover_agent.killpoints import crash_point
 from failover_agent.runtime.context import AgentContext
@@ -38,7 +38,7 @@ class HandedOver:
     since: float
 
 
-def switch_over(context: AgentContext, order: SwitchoverOrder) -> None:
+def switch_over(context: AgentContext, order: SwitchoverRequest) -> None:
     """Carry out a person's order; on any refusal this node goes on serving."""
     try:
         target = _choose(context, order.to)
@@ -165,10 +165,10 @@ def recover_primary(
     context.keeper.dismiss()
     context.unbind_vips()
     context.ports.postgres.kill()  # backends and walsenders outlive a postmaster
-    heir = _heir(context) if context.jobs.failed_starts == 0 and not in_place else ""
-    if heir and not context.keeper.bars(heir) and context.keeper.release(heir):
-        context.ports.peers.wake(heir)
-        context.journal.event("handed-over", to=heir, because="PostgreSQL died and it has every commit")
+    successor = _successor(context) if context.jobs.failed_starts == 0 and not in_place else ""
+    if successor and not context.keeper.bars(successor) and context.keeper.release(successor):
+        context.ports.peers.wake(successor)
+        context.journal.event("handed-over", to=successor, because="PostgreSQL died and it has every commit")
         return
     if context.keeper.mine() is not None:
         why = "failover is paused" if in_place else "no standby is known to have everything"
@@ -177,7 +177,7 @@ def recover_primary(
         context.jobs.start("start", lambda _: start_primary(context))
 
 
-def _heir(context: AgentContext) -> str:
+def _successor(context: AgentContext) -> str:
     """The best standby that has received the end of our WAL on disk; empty when there is none."""
     end = context.ports.postgres.wal_end()
     if isinstance(end, Unknown):

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from failover_agent.core.failover.promotion import (
-    Beginning,
     OwnPromotion,
     Promotion,
     PromotionStatus,
+    TimelineStart,
     from_note,
     standing,
     to_note,
 )
 from failover_agent.core.model import LeaseSeen, Server, ServerState, Unknown
-from failover_agent.ports import Clock, LeaseStore, Notebook, Postgres
+from failover_agent.ports import Clock, LeaseStore, Postgres, StateFiles
 from failover_agent.runtime.journal import Journal
 
 NOTE = "promotion"  # in state_dir: it must outlive a reboot
@@ -25,7 +25,13 @@ READ_AGAIN_S = 0.5  # while the history lacks the epoch: its holder has clients 
 
 class Promotions:
     def __init__(
-        self, me: str, store: LeaseStore, notes: Notebook, postgres: Postgres, clock: Clock, journal: Journal
+        self,
+        me: str,
+        store: LeaseStore,
+        notes: StateFiles,
+        postgres: Postgres,
+        clock: Clock,
+        journal: Journal,
     ) -> None:
         self._me = me
         self._store = store
@@ -124,11 +130,13 @@ class Promotions:
         if note is None:
             return None
         whole = {key: int(str(note[key])) for key in ("epoch", "from_timeline", "timeline", "fork")}
-        began = Beginning(whole["timeline"], whole["fork"], str(note["digest"])) if note["digest"] else None
+        began = (
+            TimelineStart(whole["timeline"], whole["fork"], str(note["digest"])) if note["digest"] else None
+        )
         return OwnPromotion(whole["epoch"], whole["from_timeline"], began)
 
     def _save(self, own: OwnPromotion) -> None:
-        began = own.began or Beginning(0, 0, "")
+        began = own.began or TimelineStart(0, 0, "")
         self._notes.save(
             NOTE,
             {

@@ -76,7 +76,7 @@ def _attempt(context: AgentContext, progress: Progress) -> None:
 
 
 def _recover(context: AgentContext, order: Restoring, progress: Progress) -> None:
-    back = context.ports.way_back
+    back = context.ports.in_place_restore
     if order.step == "files":
         progress("restore")
         crash_point("left-before-stop")
@@ -136,7 +136,7 @@ def _leave(context: AgentContext, order: Restoring) -> Restoring:
         pause_poolers(context)
         context.keeper.dismiss()
         context.unbind_vips()
-        left, left_lsn = context.ports.way_back.archive_all(ARCHIVE_S)
+        left, left_lsn = context.ports.in_place_restore.archive_all(ARCHIVE_S)
     except AgentError as error:
         context.restores.note(order.but(step="refused", why=str(error.args[0])))
         raise

@@ -29,7 +29,7 @@ def leave_hung_storage(context: AgentContext) -> None:
         context.journal.phase("detected", mine.epoch)
     context.keeper.dismiss()
     context.unbind_vips()
-    heir = _heir_of(context, context.ports.postgres.observe(fresh=True))
+    successor = _successor_of(context, context.ports.postgres.observe(fresh=True))
     crash_point("shut-before-kill")
     try:
         context.ports.postgres.kill(KILL_HUNG_S)
@@ -38,13 +38,13 @@ def leave_hung_storage(context: AgentContext) -> None:
         context.journal.problem("killing PostgreSQL on a hung volume", error)
     crash_point("killed-before-release")
     context.jobs.give_up()
-    if context.keeper.release(heir):
-        context.journal.event("handed-over", to=heir or "anybody", because="the storage hangs")
-        for name in [heir] if heir else [m.name for m in context.settings.others]:
+    if context.keeper.release(successor):
+        context.journal.event("handed-over", to=successor or "anybody", because="the storage hangs")
+        for name in [successor] if successor else [m.name for m in context.settings.others]:
             context.ports.peers.wake(name)
 
 
-def _heir_of(context: AgentContext, server: object) -> str:
+def _successor_of(context: AgentContext, server: object) -> str:
     """The best standby that has all that PostgreSQL showed as flushed after the gate was shut."""
     if not isinstance(server, Server) or server.state is not ServerState.PRIMARY:
         context.journal.problem(

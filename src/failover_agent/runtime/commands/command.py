@@ -10,7 +10,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from failover_agent.core.model import Unknown
-from failover_agent.core.requests import Impossible, Order
+from failover_agent.core.requests import Impossible, OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, PeerRefused, PeerSilent
 from failover_agent.runtime.commands.pending import Ticket
@@ -20,11 +20,11 @@ LOOK_FIRST = "It may still be carried out: look at `failoverctl status` before y
 
 
 @dataclass(frozen=True, slots=True)
-class Asked:
+class CommandContext:
     """An order, as it came to this node."""
 
     context: AgentContext
-    order: Order
+    order: OperatorRequest
     seen: Snapshot | None  # what the last decision was made on; None: this agent has just begun
     holder: str  # of the lease, as it was last read
 
@@ -40,41 +40,41 @@ class Command(ABC):
     silent: type[AgentError] = PeerSilent  # raised where the one that must act does not answer
 
     @abstractmethod
-    def does(self, order: Order) -> str:
+    def does(self, order: OperatorRequest) -> str:
         """After "cannot": what the person wants done."""
 
-    def check(self, order: Order, members: Collection[str]) -> None:  # noqa: B027  # not all need it
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: B027  # not all need it
         """Raises Impossible, or ValueError, before anybody is asked."""
 
-    def acts_here(self, asked: Asked) -> bool:
+    def acts_here(self, asked: CommandContext) -> bool:
         return bool(asked.context.keeper.mine())
 
-    def acts_elsewhere(self, asked: Asked) -> str:
+    def acts_elsewhere(self, asked: CommandContext) -> str:
         """The node that must act where this one does not; empty: none can."""
         return asked.holder
 
     @abstractmethod
-    def carry_out(self, asked: Asked) -> dict[str, object]:
+    def carry_out(self, asked: CommandContext) -> dict[str, object]:
         """On the node that must act; returns when it is done. Raises AgentError."""
 
     def in_round(self, context: AgentContext, seen: Snapshot) -> None:  # noqa: B027  # likewise
         """The part that belongs between two decisions of this node, where there is one."""
 
-    def why_nobody(self, asked: Asked) -> str:  # noqa: ARG002  # some kinds know more
+    def why_nobody(self, asked: CommandContext) -> str:  # noqa: ARG002  # some kinds know more
         return "no primary holds the lease now"
 
-    def when_silent(self, asked: Asked) -> str:  # noqa: ARG002  # likewise
+    def when_silent(self, asked: CommandContext) -> str:  # noqa: ARG002  # likewise
         """What to type next."""
         return LOOK_FIRST
 
-    def give(self, asked: Asked) -> dict[str, object]:
+    def give(self, asked: CommandContext) -> dict[str, object]:
         """Carry it out here, or have the node do it that must; its answer, or why not."""
         try:
             return self.carry_out(asked) if self.acts_here(asked) else self._pass_on(asked)
         except AgentError as error:
             return error.refusal(self.does(asked.order))
 
-    def _pass_on(self, asked: Asked) -> dict[str, object]:
+    def _pass_on(self, asked: CommandContext) -> dict[str, object]:
         node = self.acts_elsewhere(asked)
         if node in ("", asked.context.me):
             raise self.refused(
@@ -97,12 +97,18 @@ class Command(ABC):
         return dict(answer)
 
     def refused(
-        self, order: Order, why: str, *, expected: str, hint: str, error: type[AgentError] = PeerRefused
+        self,
+        order: OperatorRequest,
+        why: str,
+        *,
+        expected: str,
+        hint: str,
+        error: type[AgentError] = PeerRefused,
     ) -> AgentError:
         does = self.does(order)
         return error(f"cannot {does}: {why}", hint=hint, object=does, value=why, expected=expected)
 
-    def wait_for_round(self, asked: Asked, within_s: float, late: AgentError) -> Ticket:
+    def wait_for_round(self, asked: CommandContext, within_s: float, late: AgentError) -> Ticket:
         """Leave it to the loop (`in_round`, or a rule) and wait. Raises AgentError where it was refused."""
         context, order = asked.context, asked.order
         ticket = context.pending.place(order)
@@ -122,7 +128,7 @@ class Command(ABC):
         return ticket
 
 
-def member(order: Order, word: str, members: Collection[str]) -> str:
+def member(order: OperatorRequest, word: str, members: Collection[str]) -> str:
     """The node that `word` names. Raises Impossible where it is no member."""
     name = order.text(word)
     if name not in members:

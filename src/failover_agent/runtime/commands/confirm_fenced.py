@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from failover_agent.core.requests import Order
-from failover_agent.runtime.commands.command import Asked
+from failover_agent.core.requests import OperatorRequest
+from failover_agent.runtime.commands.command import CommandContext
 from failover_agent.runtime.commands.unfence import Unfence
 
 
 class ConfirmFenced(Unfence):
     kind = "confirm-fenced"
 
-    def does(self, order: Order) -> str:
+    def does(self, order: OperatorRequest) -> str:
         return f"take {order.text('name')} for fenced"
 
-    def carry_out(self, asked: Asked) -> dict[str, object]:
+    def carry_out(self, asked: CommandContext) -> dict[str, object]:
         context, name = asked.context, asked.order.text("name")
         # While Pacemaker waits for the fence, it lets nobody take the lease.
         by_pacemaker = context.pacemaker.decides() and not context.fencer.waits_for(context.keeper.mine())

@@ -10,37 +10,37 @@ from datetime import datetime
 
 from failover_agent.core.backup.restoring import Restoring, from_plain
 from failover_agent.core.model import Server, ServerState
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import RestoreRefused
-from failover_agent.runtime.commands.command import Asked, Command, impossible, member
+from failover_agent.runtime.commands.command import Command, CommandContext, impossible, member
 from failover_agent.runtime.context import AgentContext
 
 
-class GoBack(Command):
+class DelayedRestore(Command):
     kind = "go-back"
     within_s = 8.0
     again = True
     nobody = RestoreRefused
 
-    def does(self, order: Order) -> str:
+    def does(self, order: OperatorRequest) -> str:
         return f"go back to {order.text('until') or 'an earlier moment'}"
 
-    def check(self, order: Order, members: Collection[str]) -> None:
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         member(order, "by", members)
         if order.words.get("look") is not True:
             _wanted(order)
 
-    def acts_here(self, asked: Asked) -> bool:
+    def acts_here(self, asked: CommandContext) -> bool:
         return self.acts_elsewhere(asked) == asked.context.me
 
-    def acts_elsewhere(self, asked: Asked) -> str:
+    def acts_elsewhere(self, asked: CommandContext) -> str:
         return asked.order.text("by")
 
-    def carry_out(self, asked: Asked) -> dict[str, object]:
+    def carry_out(self, asked: CommandContext) -> dict[str, object]:
         """Returns at once, with how far it is."""
         context, order = asked.context, asked.order
         if order.words.get("look") is True:
-            replayed = context.ports.way_back.replayed()
+            replayed = context.ports.in_place_restore.replayed()
             left = max(replayed.left_bytes, _behind_the_primary(context))
             position = {"replayed_lsn": replayed.lsn, "received_lsn": replayed.lsn + replayed.left_bytes}
             return {"ok": True, "replayed_until": replayed.until, "left_bytes": left, **position}
@@ -52,11 +52,11 @@ class GoBack(Command):
             raise self._no(order, known.why or "it follows the primary again")
         return {"ok": True, "step": known.step}
 
-    def _begin(self, asked: Asked, wanted: Restoring) -> Restoring:
+    def _begin(self, asked: CommandContext, wanted: Restoring) -> Restoring:
         context = asked.context
         if why := _why_not(context):
             raise self._no(asked.order, why)
-        replayed = context.ports.way_back.replayed()
+        replayed = context.ports.in_place_restore.replayed()
         by_time = replayed.until >= datetime.fromisoformat(wanted.until).timestamp()
         if replayed.lsn > wanted.end_lsn if wanted.end_lsn else by_time:
             raise self._no(asked.order, f"{context.me} has replayed beyond that moment already")
@@ -65,7 +65,7 @@ class GoBack(Command):
         context.wake()
         return begun
 
-    def _no(self, order: Order, why: str) -> RestoreRefused:
+    def _no(self, order: OperatorRequest, why: str) -> RestoreRefused:
         error = self.refused(
             order,
             why,
@@ -77,7 +77,7 @@ class GoBack(Command):
         return error
 
 
-def _wanted(order: Order) -> Restoring:
+def _wanted(order: OperatorRequest) -> Restoring:
     """Raises Impossible."""
     try:
         wanted = from_plain(order.words)
@@ -108,4 +108,4 @@ def _why_not(context: AgentContext) -> str:
     return ""
 
 
-COMMAND = GoBack()
+COMMAND = DelayedRestore()

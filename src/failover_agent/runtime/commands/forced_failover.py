@@ -7,10 +7,10 @@ from collections.abc import Collection
 
 from failover_agent.core.failover.accepted_loss import Loss, loss, refusal, waits_for
 from failover_agent.core.model import Unknown
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import PeerRefused, StoreUnreachable
-from failover_agent.runtime.commands.command import Asked, Command, member
+from failover_agent.runtime.commands.command import Command, CommandContext, member
 from failover_agent.runtime.context import AgentContext
 
 NOTE = "loss#"  # of the epoch that is given up, in the store
@@ -23,19 +23,19 @@ class Failover(Command):
     kind = "failover"
     within_s = 100.0
 
-    def does(self, order: Order) -> str:
+    def does(self, order: OperatorRequest) -> str:
         return f"let {order.text('to')} take over"
 
-    def check(self, order: Order, members: Collection[str]) -> None:
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         member(order, "to", members)
 
-    def acts_here(self, asked: Asked) -> bool:
+    def acts_here(self, asked: CommandContext) -> bool:
         return self.acts_elsewhere(asked) == asked.context.me
 
-    def acts_elsewhere(self, asked: Asked) -> str:
+    def acts_elsewhere(self, asked: CommandContext) -> str:
         return asked.order.text("to")
 
-    def carry_out(self, asked: Asked) -> dict[str, object]:
+    def carry_out(self, asked: CommandContext) -> dict[str, object]:
         return failover(asked.context, asked.seen, asked.order.words.get("accept_loss") is True)
 
 

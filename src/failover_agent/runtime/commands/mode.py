@@ -14,11 +14,11 @@ from failover_agent.core.facts.node import i_am_primary
 from failover_agent.core.lease.lease_writes import switched
 from failover_agent.core.model import Mode, Server
 from failover_agent.core.replication.sync_choice import least_acknowledgements
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, ModeRefused, PeerRefused
 from failover_agent.killpoints import crash_point
-from failover_agent.runtime.commands.command import LOOK_FIRST, Asked, Command, impossible
+from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext, impossible
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.lease.state import SyncSetChange
 
@@ -31,15 +31,15 @@ class SwitchMode(Command):
     nobody = ModeRefused
     silent = PeerRefused
 
-    def does(self, order: Order) -> str:
+    def does(self, order: OperatorRequest) -> str:
         return f"switch to mode {order.text('mode')}"
 
-    def check(self, order: Order, members: Collection[str]) -> None:  # noqa: ARG002  # as all have it
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # as all have it
         if order.text("mode") not in get_args(Mode):
             known = ", ".join(get_args(Mode))
             raise impossible(f"mode {order.text('mode')!r}", "there is none", f"one of {known}")
 
-    def carry_out(self, asked: Asked) -> dict[str, object]:
+    def carry_out(self, asked: CommandContext) -> dict[str, object]:
         """Returns what was there before."""
         mode, context = _mode(asked.order), asked.context
         late = ModeRefused.about(
@@ -77,7 +77,7 @@ class SwitchMode(Command):
                 context.pending.close(ticket)
                 context.wake()  # the sync set follows at once; the keeper settles a write without an answer
 
-    def _not_by(self, order: Order, me: str, why: str) -> AgentError:
+    def _not_by(self, order: OperatorRequest, me: str, why: str) -> AgentError:
         return self.refused(
             order,
             f"{me} {why}",
@@ -87,7 +87,7 @@ class SwitchMode(Command):
         )
 
 
-def _mode(order: Order) -> Mode:
+def _mode(order: OperatorRequest) -> Mode:
     return cast(Mode, order.text("mode"))
 
 

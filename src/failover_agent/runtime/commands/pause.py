@@ -13,10 +13,10 @@ from collections.abc import Collection
 from datetime import UTC, datetime
 
 from failover_agent.core.lease.lease_writes import with_pause
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, PauseRefused
-from failover_agent.runtime.commands.command import Asked, impossible
+from failover_agent.runtime.commands.command import CommandContext, impossible
 from failover_agent.runtime.commands.lease_change import ORDER_S, LeaseChange
 from failover_agent.runtime.commands.pending import Ticket
 from failover_agent.runtime.context import AgentContext
@@ -29,24 +29,24 @@ class Pause(LeaseChange):
     nobody = PauseRefused
     silent = PauseRefused
 
-    def does(self, order: Order) -> str:
+    def does(self, order: OperatorRequest) -> str:
         return "pause failover" if _pauses(order) else "resume failover"
 
-    def check(self, order: Order, members: Collection[str]) -> None:  # noqa: ARG002  # as all have it
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # as all have it
         said = order.words.get("pause")
         if not isinstance(said, bool):
             raise impossible("pause", repr(said), "true, or false to resume")
 
-    def needs_a_holder(self, order: Order) -> bool:
+    def needs_a_holder(self, order: OperatorRequest) -> bool:
         return _pauses(order)
 
-    def when_silent(self, asked: Asked) -> str:
+    def when_silent(self, asked: CommandContext) -> str:
         if _pauses(asked.order):
             return _AGAIN
         ttl_s = asked.context.settings.timings.ttl_s
         return f"Once its lease has expired (at most {ttl_s:g} s), run `failoverctl resume` again here."
 
-    def carry_out(self, asked: Asked) -> dict[str, object]:
+    def carry_out(self, asked: CommandContext) -> dict[str, object]:
         """Returns what was there before. Pacemaker, where it decides, has its hands off all the while.
 
         The lease comes first.
@@ -57,7 +57,7 @@ class Pause(LeaseChange):
         context.pacemaker.hands_off(_pauses(asked.order))
         return answer
 
-    def _write(self, asked: Asked) -> dict[str, object]:
+    def _write(self, asked: CommandContext) -> dict[str, object]:
         ticket = self.wait_for_round(asked, ORDER_S, self.not_seen(asked.order))
         return self.answer(ticket, asked.context.me)
 
@@ -84,7 +84,7 @@ class Pause(LeaseChange):
                 context.pending.close(ticket, since)
                 context.wake()
 
-    def _for_nobody(self, asked: Asked) -> dict[str, object]:
+    def _for_nobody(self, asked: CommandContext) -> dict[str, object]:
         context, old = asked.context, self.ended_item(asked)
         if old.paused:
             self.write_for_nobody(asked, old, with_pause(old, ""))
@@ -92,11 +92,11 @@ class Pause(LeaseChange):
             context.wake()
         return _told(False, "", old.paused) | {"holder": ""}
 
-    def late(self, order: Order, why: str) -> AgentError:
+    def late(self, order: OperatorRequest, why: str) -> AgentError:
         return self.refused(order, why, expected="a lease that says so", hint=_AGAIN, error=PauseRefused)
 
 
-def _pauses(order: Order) -> bool:
+def _pauses(order: OperatorRequest) -> bool:
     return order.words.get("pause") is True
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import threading
 from dataclasses import dataclass, field
 
-from failover_agent.core.requests import Order
-from failover_agent.core.snapshot import SwitchoverOrder
+from failover_agent.core.requests import OperatorRequest
+from failover_agent.core.snapshot import SwitchoverRequest
 from failover_agent.errors import AgentError
 
 
@@ -14,7 +14,7 @@ from failover_agent.errors import AgentError
 class Ticket:
     """What the one who ordered waits on: `done` is set when it was carried out, or refused."""
 
-    order: Order
+    order: OperatorRequest
     number: int
     done: threading.Event = field(default_factory=threading.Event)
     before: str | None = None  # what the lease said when a write that changes it was sent
@@ -31,7 +31,7 @@ class Pending:
         self._number = 0
         self.accepted_loss = 0  # the epoch a person gave up, while the order is carried out
 
-    def place(self, order: Order) -> Ticket | None:
+    def place(self, order: OperatorRequest) -> Ticket | None:
         """None where one of its kind is under way."""
         with self._lock:
             if order.kind in self._open:
@@ -54,10 +54,10 @@ class Pending:
             if self._open.get(ticket.order.kind) is ticket:
                 del self._open[ticket.order.kind]
 
-    def switchover(self) -> SwitchoverOrder | None:
+    def switchover(self) -> SwitchoverRequest | None:
         """As the rules see it."""
         ticket = self.open("switchover")
-        return SwitchoverOrder(ticket.number, ticket.order.text("to")) if ticket else None
+        return SwitchoverRequest(ticket.number, ticket.order.text("to")) if ticket else None
 
     def answer_switchover(self, number: int, result: object = None, error: AgentError | None = None) -> None:
         """What came of the one that the rules saw, if somebody still waits for it."""

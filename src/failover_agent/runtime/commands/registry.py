@@ -6,7 +6,7 @@ import pkgutil
 from collections.abc import Collection, Iterator
 from importlib import import_module
 
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.runtime import commands
 from failover_agent.runtime.commands.command import Command, impossible
 
@@ -21,7 +21,7 @@ def _found() -> Iterator[Command]:
 COMMANDS = {command.kind: command for command in _found()}
 
 
-def command_for(order: Order, members: Collection[str]) -> Command:
+def command_for(order: OperatorRequest, members: Collection[str]) -> Command:
     """Raises Impossible, or ValueError, where no node could carry it out."""
     command = COMMANDS.get(order.kind)
     if command is None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from failover_agent.core.backup.restoring import Restoring, from_plain
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import RestoreRefused
 from failover_agent.runtime.commands import pause
-from failover_agent.runtime.commands.command import Asked, Command, impossible, member
+from failover_agent.runtime.commands.command import Command, CommandContext, impossible, member
 from failover_agent.runtime.context import AgentContext
 
 WORDS = ("stanza", "config", "until")
@@ -24,10 +24,10 @@ class Restore(Command):
     only_here = True
     nobody = RestoreRefused
 
-    def does(self, order: Order) -> str:
+    def does(self, order: OperatorRequest) -> str:
         return f"put the cluster back to {order.text('until')}"
 
-    def check(self, order: Order, members: Collection[str]) -> None:
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         by_whom = member(order, "by", members) if order.text("by") else ""
         for word in WORDS if by_whom else (*WORDS, "backup"):
             if not order.text(word):
@@ -38,13 +38,13 @@ class Restore(Command):
                     word, repr(order.words.get(word)), "a number" if kind is int else kind.__name__
                 )
 
-    def acts_elsewhere(self, asked: Asked) -> str:  # noqa: ARG002  # likewise
+    def acts_elsewhere(self, asked: CommandContext) -> str:  # noqa: ARG002  # likewise
         return ""
 
-    def why_nobody(self, asked: Asked) -> str:
+    def why_nobody(self, asked: CommandContext) -> str:
         return f"this node does not hold the lease; {asked.holder or 'no node'} does"
 
-    def carry_out(self, asked: Asked) -> dict[str, object]:
+    def carry_out(self, asked: CommandContext) -> dict[str, object]:
         """Returns when it has begun, and failover is paused."""
         context, mine = asked.context, asked.context.keeper.mine()
         said = {word: asked.order.words[word] for word in PLAN if word in asked.order.words}
@@ -56,7 +56,7 @@ class Restore(Command):
         context.wake()
         return {"ok": True, "begun": True}
 
-    def _begin(self, asked: Asked, new: Restoring) -> None:
+    def _begin(self, asked: CommandContext, new: Restoring) -> None:
         context = asked.context
         if why := _why_not(context):
             raise self.refused(
@@ -69,7 +69,9 @@ class Restore(Command):
         mine = context.keeper.mine()
         pauses = mine is not None and not mine.item.paused
         if pauses:
-            pause.COMMAND.carry_out(Asked(context, Order("pause", {"pause": True}), asked.seen, asked.holder))
+            pause.COMMAND.carry_out(
+                CommandContext(context, OperatorRequest("pause", {"pause": True}), asked.seen, asked.holder)
+            )
         context.restores.note(new.but(pauses=pauses))
 
 

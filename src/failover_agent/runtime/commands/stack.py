@@ -14,11 +14,11 @@ from failover_agent.core.facts.node import i_am_primary
 from failover_agent.core.failover.pacemaker import HOLDS
 from failover_agent.core.lease.lease_writes import schema_version, with_stack
 from failover_agent.core.model import Stack
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, StackRefused
 from failover_agent.killpoints import crash_point
-from failover_agent.runtime.commands.command import LOOK_FIRST, Asked, impossible
+from failover_agent.runtime.commands.command import LOOK_FIRST, CommandContext, impossible
 from failover_agent.runtime.commands.lease_change import ORDER_S, LeaseChange
 from failover_agent.runtime.context import AgentContext
 
@@ -28,18 +28,18 @@ class SwitchStack(LeaseChange):
     nobody = StackRefused
     silent = StackRefused
 
-    def does(self, order: Order) -> str:
+    def does(self, order: OperatorRequest) -> str:
         return f"let {_names(_stack(order))} decide"
 
-    def check(self, order: Order, members: Collection[str]) -> None:  # noqa: ARG002  # as all have it
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # as all have it
         if order.text("stack") not in get_args(Stack):
             known = " or ".join(get_args(Stack))
             raise impossible(f"stack {order.text('stack')!r}", "there is none", known)
 
-    def needs_a_holder(self, order: Order) -> bool:
+    def needs_a_holder(self, order: OperatorRequest) -> bool:
         return _stack(order) == "pacemaker"
 
-    def carry_out(self, asked: Asked) -> dict[str, object]:
+    def carry_out(self, asked: CommandContext) -> dict[str, object]:
         """Returns what was there before."""
         stack, context = _stack(asked.order), asked.context
         if not context.keeper.mine():
@@ -72,7 +72,7 @@ class SwitchStack(LeaseChange):
                 context.pending.close(ticket)
                 context.wake()
 
-    def _for_nobody(self, asked: Asked) -> dict[str, object]:
+    def _for_nobody(self, asked: CommandContext) -> dict[str, object]:
         context, old = asked.context, self.ended_item(asked)
         if old.stack != "agents":
             self.write_for_nobody(asked, old, with_stack(old, "agents"))
@@ -80,11 +80,11 @@ class SwitchStack(LeaseChange):
             context.wake()
         return _told("agents", old.stack, "")
 
-    def late(self, order: Order, why: str) -> AgentError:
+    def late(self, order: OperatorRequest, why: str) -> AgentError:
         return self.refused(order, why, expected="a lease that says so", hint=LOOK_FIRST, error=StackRefused)
 
 
-def _stack(order: Order) -> Stack:
+def _stack(order: OperatorRequest) -> Stack:
     return cast(Stack, order.text("stack"))
 
 

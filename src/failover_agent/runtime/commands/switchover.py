@@ -6,10 +6,10 @@ import threading
 from collections.abc import Collection
 
 from failover_agent.core.failover.logical_loss import logical_slots_at_risk
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import PeerSilent, PostgresFailed
 from failover_agent.runtime.actions.handover import HandedOver
-from failover_agent.runtime.commands.command import LOOK_FIRST, Asked, Command, member
+from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext, member
 from failover_agent.runtime.context import AgentContext
 
 ORDER_S = 60.0  # given up when it has not begun and ended here within this
@@ -22,14 +22,14 @@ class Switchover(Command):
     kind = "switchover"
     within_s = 100.0
 
-    def does(self, order: Order) -> str:
+    def does(self, order: OperatorRequest) -> str:
         return f"hand over to {order.text('to') or 'the best standby'}"
 
-    def check(self, order: Order, members: Collection[str]) -> None:
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         if order.text("to"):
             member(order, "to", members)
 
-    def carry_out(self, asked: Asked) -> dict[str, object]:
+    def carry_out(self, asked: CommandContext) -> dict[str, object]:
         """Returns when the target serves."""
         context = asked.context
         _checkpoint_first(context)

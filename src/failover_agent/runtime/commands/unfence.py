@@ -4,24 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from failover_agent.core.requests import Order
-from failover_agent.runtime.commands.command import Asked, Command, member
+from failover_agent.core.requests import OperatorRequest
+from failover_agent.runtime.commands.command import Command, CommandContext, member
 
 
 class Unfence(Command):
     kind = "unfence"
     only_here = True
 
-    def does(self, order: Order) -> str:
+    def does(self, order: OperatorRequest) -> str:
         return f"let {order.text('name')} back"
 
-    def check(self, order: Order, members: Collection[str]) -> None:
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         member(order, "name", members)
 
-    def acts_here(self, asked: Asked) -> bool:  # noqa: ARG002  # whoever is asked
+    def acts_here(self, asked: CommandContext) -> bool:  # noqa: ARG002  # whoever is asked
         return True
 
-    def carry_out(self, asked: Asked) -> dict[str, object]:
+    def carry_out(self, asked: CommandContext) -> dict[str, object]:
         settings = asked.context.settings
         members = {m.name: m for m in (settings.me, *settings.others)}
         return asked.context.unfencer.unfence(members[asked.order.text("name")])

@@ -10,25 +10,25 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from failover_agent import killpoints
-from failover_agent.core.model import PeerReport, Unknown, Way
+from failover_agent.core.model import EgressState, PeerReport, Unknown
 from failover_agent.core.network.egress_report import problems, zones
 from failover_agent.core.network.nat import (
     TURN_S,
+    EgressKind,
     Forget,
     Intention,
-    Lead,
     Leave,
     Nat,
     NatsSeen,
+    ReplaceRoute,
     Seen,
-    WayOutKind,
     decide,
     noted_at,
     well_since,
     with_the_gone,
 )
 from failover_agent.errors import AgentError
-from failover_agent.ports import Clock, Notebook, Peers, WayOut
+from failover_agent.ports import Clock, Egress, Peers, StateFiles
 from failover_agent.runtime.egress.records import RepairNotes
 from failover_agent.runtime.journal import Journal
 
@@ -45,8 +45,8 @@ KNOWN = "nat-instances"  # key of the note that outlives this life of the agent
 NOT_READ = Unknown("not read yet")
 
 
-class NoWayOut:
-    """Implements `ports.WayOut` where nobody watches it."""
+class NoEgress:
+    """Implements `ports.Egress` where nobody watches it."""
 
     def is_open(self) -> bool:
         return True
@@ -61,17 +61,17 @@ class NoWayOut:
         return NOT_READ
 
 
-class WayOutWatch:
+class EgressWatch:
     def __init__(
         self,
         me: str,
-        way_out: WayOut,
+        way_out: Egress,
         notes: RepairNotes,
         *,
-        kind: WayOutKind,
+        kind: EgressKind,
         peers: Peers,
         clock: Clock,
-        remembered: Notebook,
+        remembered: StateFiles,
         journal: Journal,
     ) -> None:
         self._port = way_out
@@ -92,7 +92,7 @@ class WayOutWatch:
     def pause_s(self) -> float:
         return ROUND_S
 
-    def told(self) -> Way:
+    def told(self) -> EgressState:
         """What this node says of its own way (`NodeReport.way_out`)."""
         mine = self.seen.ways[self.seen.me]
         return "" if isinstance(mine, Unknown) else "open" if mine else "closed"
@@ -174,7 +174,7 @@ class WayOutWatch:
     def _carry_out(self, wish: Intention) -> None:
         where = "repairing the way out of a zone"
         try:
-            unsure = self._lead(wish) if isinstance(wish, Lead) else None
+            unsure = self._lead(wish) if isinstance(wish, ReplaceRoute) else None
             if isinstance(wish, Forget):
                 unsure = _unsure(self._notes.replace(wish.repair.table_id, None))
                 self._journal.event("way-out-settled", table=wish.repair.table_id, because=wish.because)
@@ -186,7 +186,7 @@ class WayOutWatch:
         elif not isinstance(wish, Leave):
             self._journal.resolved(where)
 
-    def _lead(self, wish: Lead) -> Unknown | None:
+    def _lead(self, wish: ReplaceRoute) -> Unknown | None:
         """Note it, compare, change once, look again (W2, W3). Raises AgentError."""
         began, table = self._clock.now(), wish.table_id
         noted = self._notes.replace(table, replace(wish.repair, at=int(self._clock.wall())))

@@ -66,11 +66,11 @@ class Fencer:
         clock: Clock,
         workers: Workers,
         journal: Journal,
-        is_vouched_for: Callable[[str], bool],
+        is_acknowledged: Callable[[str], bool],
         closed: Callable[[], None],
     ) -> None:
-        """`is_vouched_for`: whether Pacemaker takes a node for off. `closed` hears of a fence's end."""
-        self._is_vouched_for = is_vouched_for
+        """`is_acknowledged`: whether Pacemaker takes a node for off. `closed` hears of a fence's end."""
+        self._is_acknowledged = is_acknowledged
         self._closed = closed
         self._me = me
         self._fencing = fencing
@@ -123,7 +123,7 @@ class Fencer:
         if seen is True:
             self._journal.resolved(where)
             self._close(epoch, holder, self._fencing.method)
-        elif isinstance(seen, Unknown) and self._is_vouched_for(holder.name):
+        elif isinstance(seen, Unknown) and self._is_acknowledged(holder.name):
             self._journal.resolved(where)
             self._close(epoch, holder, PACEMAKER)
         elif isinstance(seen, Unknown):

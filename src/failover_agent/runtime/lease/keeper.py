@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from failover_agent.core.failover.seals import counts_as_heard
 from failover_agent.core.lease import lease_writes as writes
-from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer, pulses_flow
+from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer, heartbeats_flow
 from failover_agent.core.lease.promises import MemberStanding, Promise
 from failover_agent.core.model import (
     Absent,
@@ -31,7 +31,7 @@ from failover_agent.core.model import (
 from failover_agent.core.monitoring.health import Renewals
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError
-from failover_agent.ports import Clock, Gate, LeaseStore, Notebook
+from failover_agent.ports import Clock, Gate, LeaseStore, StateFiles
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease import changes, release, resume
 from failover_agent.runtime.lease.failsafe import Failsafe
@@ -50,7 +50,7 @@ class Keeper:
         store: LeaseStore,
         gate: Gate,
         clock: Clock,
-        notes: Notebook,
+        notes: StateFiles,
         fresh_token: Callable[[], str],
         journal: Journal,
         changed: Callable[[], None],
@@ -133,7 +133,7 @@ class Keeper:
         lease, now = self._lease, self._clock.now()
         if lease.mine is None and lease.pending is None:
             return self._timings.beat_s
-        due = lease.retry_at if lease.pending is not None else lease.next_beat
+        due = lease.retry_at if lease.pending is not None else lease.next_renewal
         return max(0.0, min(due, lease.deadline()) - now)
 
     def _renew_if_due(self, now: float, slept: float) -> None:
@@ -147,7 +147,7 @@ class Keeper:
         elif lease.pending is not None:
             if now >= lease.retry_at:
                 lease.send()
-        elif now >= lease.next_beat:
+        elif now >= lease.next_renewal:
             lease.prepare_renewal(now)
             lease.send()
         else:
@@ -187,20 +187,22 @@ class Keeper:
     def on_renewal(self, tell: Callable[[], None]) -> None:
         self._lease.renewed = tell
 
-    def pulse(self) -> Pulse | None:
+    def heartbeat(self) -> Heartbeat | None:
         """What members are told several times a second; None: there is nothing to say."""
         mine = self.mine()
-        return Pulse(mine.epoch, mine.item.token) if mine is not None else None
+        return Heartbeat(mine.epoch, mine.item.token) if mine is not None else None
 
-    def pulses_are_answered(self, by: Iterable[str]) -> bool:
-        return pulses_flow(self._timings, by, self._lease.pulses_answered, self._clock.now())
+    def heartbeats_are_answered(self, by: Iterable[str]) -> bool:
+        return heartbeats_flow(self._timings, by, self._lease.heartbeats_answered, self._clock.now())
 
-    def pulsed_at(self, name: str) -> float:
-        return self._lease.pulses_answered.get(name, float("-inf"))
+    def heartbeat_sent_at(self, name: str) -> float:
+        return self._lease.heartbeats_answered.get(name, float("-inf"))
 
-    def pulse_answered(self, answer: PulseAnswer, epoch: int, sent_at: float) -> None:
+    def heartbeat_answered(self, answer: HeartbeatAnswer, epoch: int, sent_at: float) -> None:
         lease = self._lease
-        lease.pulses_answered[answer.name] = max(sent_at, lease.pulses_answered.get(answer.name, sent_at))
+        lease.heartbeats_answered[answer.name] = max(
+            sent_at, lease.heartbeats_answered.get(answer.name, sent_at)
+        )
         if counts_as_heard(answer, epoch):
             lease.heard_by(answer, sent_at)
 
@@ -292,8 +294,8 @@ class Keeper:
         """Shut the gate and give the lease away; False when the store did not confirm it in time."""
         return release.release(self._lease, offered_to, data_lost=data_lost)
 
-    def bars(self, heir: str) -> bool:
-        return release.bars(self._lease, heir)
+    def bars(self, successor: str) -> bool:
+        return release.bars(self._lease, successor)
 
     def drop(self, why: str) -> None:
         """Shut the gate, then forget the lease."""

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from failover_agent.core.lease.heartbeats import Pulse, PulseAnswer
+from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer
 
 
-class NoPulses:
-    """Implements `ports.Pulses`: members hear the holder by its questions for reports alone."""
+class NoHeartbeats:
+    """Implements `ports.Heartbeats`: members hear the holder by its questions for reports alone."""
 
     def begin(
         self,
-        pulse: Callable[[], Pulse | None],
-        answer: Callable[[str, Pulse], PulseAnswer],
-        answered: Callable[[PulseAnswer, int, float], None],
+        heartbeat: Callable[[], Heartbeat | None],
+        answer: Callable[[str, Heartbeat], HeartbeatAnswer],
+        answered: Callable[[HeartbeatAnswer, int, float], None],
     ) -> None: ...
 
     def send(self) -> None: ...

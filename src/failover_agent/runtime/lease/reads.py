@@ -6,7 +6,7 @@ from failover_agent.core.lease.reads import reads_until
 from failover_agent.core.model import LeaseSeen, Unknown
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
-from failover_agent.ports import Notebook
+from failover_agent.ports import StateFiles
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.gate import Gatekeeper, GateRole
 
@@ -18,7 +18,7 @@ _CANNOT = (
 
 
 class Readers:
-    def __init__(self, gate: Gatekeeper, notes: Notebook, boot_id: str, journal: Journal) -> None:
+    def __init__(self, gate: Gatekeeper, notes: StateFiles, boot_id: str, journal: Journal) -> None:
         self._gate = gate
         self._notes = notes
         self._boot_id = boot_id

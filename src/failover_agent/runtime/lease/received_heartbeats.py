@@ -4,22 +4,22 @@ from __future__ import annotations
 
 import math
 
-from failover_agent.core.lease.heartbeats import Pulse
+from failover_agent.core.lease.heartbeats import Heartbeat
 from failover_agent.core.model import LeaseItem
 
 MISSED = 3  # in a row, that are no accident any more
 
 
-class HeardPulses:
+class ReceivedHeartbeats:
     def __init__(self, pulse_s: float) -> None:
         self._silence_s = MISSED * pulse_s
         self._at = -math.inf  # when the last one came
-        self._newest: tuple[Pulse | None, float] = None, -math.inf  # and the first with its token
+        self._newest: tuple[Heartbeat | None, float] = None, -math.inf  # and the first with its token
 
-    def hear(self, pulse: Pulse, now: float) -> None:
+    def hear(self, heartbeat: Heartbeat, now: float) -> None:
         self._at = now
-        if self._newest[0] != pulse:
-            self._newest = pulse, now
+        if self._newest[0] != heartbeat:
+            self._newest = heartbeat, now
 
     def come(self, now: float) -> bool:
         """As soon as they do not, this node looks more often."""
@@ -34,5 +34,5 @@ class HeardPulses:
 
         Said by who renewed, after the renewal had landed: as good as a read that showed it (L4).
         """
-        pulse, since = self._newest
-        return since if pulse == Pulse(item.epoch, item.token) else None
+        heartbeat, since = self._newest
+        return since if heartbeat == Heartbeat(item.epoch, item.token) else None

@@ -25,7 +25,7 @@ def release(lease: LeaseState, offered_to: str, *, data_lost: bool = False) -> b
     return released
 
 
-def bars(lease: LeaseState, heir: str) -> bool:
+def bars(lease: LeaseState, successor: str) -> bool:
     """Whether `heir` may not claim, once every write is settled (N4).
 
     → an unanswered write had taken db2 out of the sync set. The lease was offered to db2, and lay idle.
@@ -33,7 +33,7 @@ def bars(lease: LeaseState, heir: str) -> bool:
     with lease.writing:
         _settle(lease)
         mine = lease.valid()
-        return mine is not None and bool(mine.item.may_claim) and heir not in mine.item.may_claim
+        return mine is not None and bool(mine.item.may_claim) and successor not in mine.item.may_claim
 
 
 def _forget_when_settled(lease: LeaseState) -> bool:

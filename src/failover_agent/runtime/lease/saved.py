@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from failover_agent.core.model import Absent, Holder, LeaseItem, Version
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.json_values import NotUnderstood, decode_item, encode
-from failover_agent.ports import Notebook
+from failover_agent.ports import StateFiles
 
 NOTE = "lease"
 
@@ -34,7 +34,7 @@ class Pending:
 
 
 class LeaseMemory:
-    def __init__(self, notes: Notebook, identity: Identity) -> None:
+    def __init__(self, notes: StateFiles, identity: Identity) -> None:
         self._notes = notes
         self._id = identity
 

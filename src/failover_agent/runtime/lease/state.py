@@ -19,11 +19,10 @@ from dataclasses import dataclass, replace
 from failover_agent.core.failover.seals import Heard, unchallenged_until
 from failover_agent.core.lease import lease_writes as writes
 from failover_agent.core.lease import near_miss
-from failover_agent.core.lease.heartbeats import PulseAnswer, may_be_missed_after_s
+from failover_agent.core.lease.heartbeats import HeartbeatAnswer, may_be_suspected_after_s
 from failover_agent.core.lease.promises import is_no_answer, is_silence
 from failover_agent.core.lease.suspicion import valid_until
 from failover_agent.core.model import (
-    Landed,
     LeaseItem,
     Mode,
     NodeReport,
@@ -34,6 +33,7 @@ from failover_agent.core.model import (
     Timings,
     Unknown,
     Version,
+    WriteAccepted,
     WriteOutcome,
 )
 from failover_agent.core.monitoring.health import Renewals
@@ -86,12 +86,12 @@ class LeaseState:
         self.mine: HeldLease | None = None  # as last confirmed, valid or not
         self.pending: Pending | None = None
         self.claims = False  # what is pending is a claim
-        self.next_beat = 0.0
+        self.next_renewal = 0.0
         self.retry_at = 0.0
         self.facts = Server(ServerState.ABSENT)  # as last looked at
         self.renewals = Renewals()
         self.answered: dict[str, Heard] = {}  # of each member that heard us
-        self.pulses_answered: dict[str, float] = {}  # when we sent each member's last one that was
+        self.heartbeats_answered: dict[str, float] = {}  # when we sent each member's last one that was
         self.renewed: Callable[[], None] = lambda: None  # called when a write has landed
         self.fenced: set[tuple[int, str]] = set()  # epoch, instance: the item need not name it any more
         self.renewed_until = 0.0  # what of `mine.valid_until` a renewal gave; the rest was promised
@@ -133,7 +133,7 @@ class LeaseState:
             for item in items
         )
 
-    def heard_by(self, report: NodeReport | PulseAnswer, sent_at: float) -> None:
+    def heard_by(self, report: NodeReport | HeartbeatAnswer, sent_at: float) -> None:
         """Who reports heard, and will not forget, what we sent at `sent_at`: that we hold the lease (F6).
 
         Called by who hears the answer: a renewal that is under way does not keep the gate waiting.
@@ -224,7 +224,7 @@ class LeaseState:
             item = change(item)
         members = item.sync.members if item.mode != "async" else ()
         item = item.but(
-            suspect_after_s=may_be_missed_after_s(self.timings, members, self.pulses_answered, now)
+            suspect_after_s=may_be_suspected_after_s(self.timings, members, self.heartbeats_answered, now)
         )
         pending = Pending(item, Version(old.epoch, old.token), now)
         with self.gate.lock:
@@ -300,7 +300,7 @@ class LeaseState:
             self.follow_with_gate()
         self.renewed()
         self._store_is_back()
-        self.next_beat = pending.first_sent + self.timings.beat_s
+        self.next_renewal = pending.first_sent + self.timings.beat_s
         if old is None:
             if self.claims:
                 self.journal.phase("claimed", pending.item.epoch)
@@ -379,7 +379,7 @@ def has_landed(outcome: WriteOutcome, item: LeaseItem) -> bool:
     if isinstance(outcome, Refused):
         current = outcome.current
         return current is not None and (current.epoch, current.token) == (item.epoch, item.token)
-    return isinstance(outcome, Landed)
+    return isinstance(outcome, WriteAccepted)
 
 
 def _carried(by: tuple[str, ...]) -> CarriedByPromises:

@@ -79,7 +79,7 @@ class FenceForPacemaker:
                 self._journal.event("fenced", node=name, instance=member.instance_id, by="Pacemaker")
                 return DONE
             if isinstance(off, Unknown):
-                if self.is_vouched_for(name):
+                if self.is_acknowledged(name):
                     return DONE  # else it would be stopped when EC2 is back, whatever it is by then
                 why = off.why
             elif self._clock.now() >= asked_at + ASK_AGAIN_S:
@@ -92,7 +92,7 @@ class FenceForPacemaker:
             self._clock.wait(threading.Event(), SILENT_LOOK_S if isinstance(off, Unknown) else LOOK_S)
         return Answer(FAILED, why if self._decides() else "the agents decide by now")
 
-    def is_vouched_for(self, name: str) -> bool:
+    def is_acknowledged(self, name: str) -> bool:
         """Whether Pacemaker has ceased to wait for the node: it saw the fence, or has a person's word."""
         return self._decides() and self._pacemaker.standing(name) == "off"
 

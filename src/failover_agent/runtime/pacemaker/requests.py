@@ -16,11 +16,11 @@ from typing import Literal, NamedTuple
 from failover_agent.core.failover import pacemaker as core
 from failover_agent.core.failover.fencing import Membership
 from failover_agent.core.failover.pausing import failover_is_paused
-from failover_agent.core.model import Role, Server, ServerState, Told, Unknown
+from failover_agent.core.model import PacemakerRequest, Role, Server, ServerState, Unknown
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, PacemakerUnable
 from failover_agent.killpoints import crash_point
-from failover_agent.ports import Clock, Notebook, Pacemaker, Postgres
+from failover_agent.ports import Clock, Pacemaker, Postgres, StateFiles
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import Keeper
 from failover_agent.runtime.threads import Workers
@@ -60,11 +60,11 @@ class NoPacemaker:
     def confirm_off(self, node: str) -> None: ...
 
 
-class Orders:
+class PacemakerRequests:
     def __init__(
         self,
         pacemaker: Pacemaker,
-        notes: Notebook,
+        notes: StateFiles,
         *,
         postgres: Postgres,
         keeper: Keeper,
@@ -88,12 +88,12 @@ class Orders:
         self._seen: Snapshot | None = None
         self.told, self.followed = self._recall()
 
-    def _recall(self) -> tuple[Told | None, int]:
+    def _recall(self) -> tuple[PacemakerRequest | None, int]:
         """Of an earlier life since the last boot. Times are of this boot, too."""
         page = self._notes.load(NOTE) or {}
         role, at, followed = page.get("role"), page.get("at"), page.get("followed")
         known = role in ("stopped", "standby", "primary") and isinstance(at, float)
-        told = Told(role, at) if known else None  # type: ignore[arg-type]  # looked at right before
+        told = PacemakerRequest(role, at) if known else None  # type: ignore[arg-type]  # looked at right before
         return told, followed if isinstance(followed, int) else 0
 
     def _note(self) -> None:
@@ -213,7 +213,7 @@ class Orders:
             wanted = runs  # what runs is started, and keeps its role
         if self.told is None or self.told.role != wanted:
             self._journal.event("pacemaker", orders=verb)
-        self.told = Told(wanted, self._clock.now())
+        self.told = PacemakerRequest(wanted, self._clock.now())
         self._note()
         crash_point("ordered-before-done")
         self._said = None  # whoever orders may have restarted
@@ -245,7 +245,7 @@ class Orders:
         if self.told is None:
             role = core.ocf_role(seen)
             if role != "stopped":
-                self.told = Told(role, now)  # a Pacemaker that has just begun adopts what runs
+                self.told = PacemakerRequest(role, now)  # a Pacemaker that has just begun adopts what runs
                 self._note()
             return _shown(role)
         self.told = replace(self.told, at=now)

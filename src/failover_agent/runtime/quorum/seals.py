@@ -18,7 +18,7 @@ from failover_agent.core.model import LeaseSeen, Timings
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, PeerRefused
 from failover_agent.killpoints import crash_point
-from failover_agent.ports import Clock, Notebook, Postgres
+from failover_agent.ports import Clock, Postgres, StateFiles
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.promises import Promises
 
@@ -29,7 +29,7 @@ INCARNATION = "incarnation"
 class Incarnation:
     """Which copy of the data this node vouches for; another one after every replacement (S5)."""
 
-    def __init__(self, notes: Notebook, fresh: Callable[[], str]) -> None:
+    def __init__(self, notes: StateFiles, fresh: Callable[[], str]) -> None:
         self._notes = notes
         self._fresh = fresh
         self._lock = threading.Lock()
@@ -67,7 +67,7 @@ class Sealer:
         self,
         me: str,
         postgres: Postgres,
-        notes: Notebook,
+        notes: StateFiles,
         incarnation: Incarnation,
         clock: Clock,
         timings: Timings,

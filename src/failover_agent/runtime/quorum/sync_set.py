@@ -17,7 +17,7 @@ from failover_agent.core.replication.quorum import (
     AwaitBarrier,
     Barrier,
     InPlace,
-    LookAgain,
+    Recheck,
     ResendWrite,
     SetPostgres,
     Step,
@@ -283,6 +283,6 @@ def _progress(step: Step, choice: Choice, looked: SyncSeen) -> SyncProgress:
         in_place, waiting_for = choice.enough, ", ".join(choice.waiting_for)
     elif isinstance(step, AwaitBarrier):
         waiting_for = f"{', '.join(step.behind)} to flush what was committed before"
-    elif isinstance(step, LookAgain):
+    elif isinstance(step, Recheck):
         waiting_for = step.why
     return SyncProgress(in_place, waiting_for, hang, looked.waiting, looked.longest_wait_s)

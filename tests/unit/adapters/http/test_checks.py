@@ -26,8 +26,8 @@ class Node:
         self.looks = 0
         with socket.create_server(("127.0.0.1", 0)) as free:
             port = free.getsockname()[1]
-        self.doors = HttpServers(lambda *_: [])
-        self.doors.open_checks("127.0.0.1", port, Checks(self.report))
+        self.listeners = HttpServers(lambda *_: [])
+        self.listeners.open_checks("127.0.0.1", port, Checks(self.report))
         self.client = urllib3.HTTPConnectionPool("127.0.0.1", port, retries=False)
 
     def report(self) -> NodeReport:
@@ -44,7 +44,7 @@ def node() -> Iterator[Node]:
     made = Node()
     yield made
     made.client.close()
-    made.doors.close()
+    made.listeners.close()
 
 
 @pytest.mark.parametrize("method", ["GET", "HEAD", "OPTIONS"])

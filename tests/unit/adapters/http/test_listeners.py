@@ -22,7 +22,7 @@ from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.core.failover.seals import Seal, Sealed
 from failover_agent.core.model import Fork, Member, NodeReport, PeerReport, Server, ServerState, Unknown
-from failover_agent.core.requests import OnlyHere, Order
+from failover_agent.core.requests import LocalOnly, OperatorRequest
 from failover_agent.errors import FenceRefused, PeerRefused
 from failover_agent.json_values import NotUnderstood, decode, encode
 from failover_agent.runtime.commands.registry import command_for
@@ -71,11 +71,11 @@ class FakeAgent(CarriesNothing):
     def grant_rejoin(self, name: str) -> bool:
         return name == "db2"
 
-    def order(self, order: Order, *, from_member: bool) -> dict[str, object]:
+    def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
         """Refuses what the agent would refuse before it acts, and one order more."""
         if command_for(order, ["db1", "db2", "db3"]).only_here and from_member:
-            raise OnlyHere
-        if order == Order("confirm-fenced", {"name": "db2"}):
+            raise LocalOnly
+        if order == OperatorRequest("confirm-fenced", {"name": "db2"}):
             raise FenceRefused("nobody waits for it", hint="It is not fenced.")
         well = order.words.get("to") != "db3"
         return {"ok": well, "why": "no", "hint": "wait", "object": order.kind, **order.plain()}
@@ -99,7 +99,7 @@ class FakeAgent(CarriesNothing):
 
 
 @dataclasses.dataclass
-class Doorway:
+class Listener:
     agent: FakeAgent
     port: int
     authority: Authority
@@ -124,23 +124,23 @@ class Doorway:
 
 
 @pytest.fixture
-def doorway(tmp_path: Path) -> Iterator[Doorway]:
+def doorway(tmp_path: Path) -> Iterator[Listener]:
     authority = Authority(tmp_path)
     agent = FakeAgent()
     said: list[tuple[str, dict[str, object]]] = []
     journal = Journal(time.time, lambda event, values: said.append((event, values)))
-    doors = HttpServers(App(agent, ["db1", "db2", "db3"], journal=journal))
+    listeners = HttpServers(App(agent, ["db1", "db2", "db3"], journal=journal))
     cert, key = authority.certificate("db1", "127.0.0.1")
-    doors.open_https("127.0.0.1", 0, ca=authority.ca, cert=cert, key=key)
-    doors.open_unix(tmp_path / "control.sock")
-    yield Doorway(agent, doors.https_port(), authority, tmp_path, said)
-    doors.close()
+    listeners.open_https("127.0.0.1", 0, ca=authority.ca, cert=cert, key=key)
+    listeners.open_unix(tmp_path / "control.sock")
+    yield Listener(agent, listeners.https_port(), authority, tmp_path, said)
+    listeners.close()
 
 
 @pytest.mark.parametrize(
     "report", [REPORT, dataclasses.replace(REPORT, server=Unknown("silent"))], ids=["known", "unknown"]
 )
-def test_a_report_travels_whole(doorway: Doorway, report: NodeReport) -> None:
+def test_a_report_travels_whole(doorway: Listener, report: NodeReport) -> None:
     doorway.agent.now = report
 
     heard = doorway.peers().ask("db1")
@@ -150,7 +150,7 @@ def test_a_report_travels_whole(doorway: Doorway, report: NodeReport) -> None:
 
 
 def test_who_says_that_it_holds_the_lease_is_heard_in_its_certificates_name(
-    doorway: Doorway,
+    doorway: Listener,
 ) -> None:
     peers, heard = doorway.peers("db2"), []
     peers.ask("db1")
@@ -163,7 +163,7 @@ def test_who_says_that_it_holds_the_lease_is_heard_in_its_certificates_name(
     assert heard == ["db1"]
 
 
-def test_a_standby_is_told_who_the_clients_are(doorway: Doorway) -> None:
+def test_a_standby_is_told_who_the_clients_are(doorway: Listener) -> None:
     doorway.agent.clients = ("172.16.52.1 5432 10.0.11.7 40112",)
 
     heard = doorway.peers().ask("db1")
@@ -181,11 +181,11 @@ def test_a_report_of_another_version_is_read_as_far_as_it_is_known() -> None:
         decode(NodeReport, {"name": "db1"})
 
 
-def test_an_address_that_answers_in_another_name_is_unknown(doorway: Doorway) -> None:
+def test_an_address_that_answers_in_another_name_is_unknown(doorway: Listener) -> None:
     assert isinstance(doorway.peers().ask("db3"), Unknown)
 
 
-def test_what_was_heard_is_kept_fresh_in_the_background(doorway: Doorway) -> None:
+def test_what_was_heard_is_kept_fresh_in_the_background(doorway: Listener) -> None:
     peers = doorway.peers()
     assert isinstance(peers.reports()["db1"], Unknown)
 
@@ -195,7 +195,7 @@ def test_what_was_heard_is_kept_fresh_in_the_background(doorway: Doorway) -> Non
     peers.stop()
 
 
-def test_votes_and_seals_travel_whole(doorway: Doorway) -> None:
+def test_votes_and_seals_travel_whole(doorway: Listener) -> None:
     peers, other = doorway.peers(), dataclasses.replace(SEAL, version=8)
 
     assert peers.ask_vote("db1", SEAL) == ""
@@ -204,11 +204,13 @@ def test_votes_and_seals_travel_whole(doorway: Doorway) -> None:
     assert peers.ask_seal("db1", other) == Unknown("db1 does not seal: another seal")
 
 
-def test_a_vote_or_seal_of_an_address_that_answers_in_another_name_is_never_counted(doorway: Doorway) -> None:
+def test_a_vote_or_seal_of_an_address_that_answers_in_another_name_is_never_counted(
+    doorway: Listener,
+) -> None:
     assert isinstance(doorway.peers().ask_seal("db3", SEAL), Unknown)
 
 
-def test_silence_is_neither_a_vote_nor_a_seal(doorway: Doorway) -> None:
+def test_silence_is_neither_a_vote_nor_a_seal(doorway: Listener) -> None:
     peers = doorway.peers()
 
     assert isinstance(peers.ask_vote("db9", SEAL), Unknown)
@@ -228,30 +230,30 @@ def test_what_is_no_whole_seal_is_refused(field: str) -> None:
     assert decode(Seal, plain) == SEAL
 
 
-def test_wakes_rejoins_and_orders_arrive(doorway: Doorway) -> None:
+def test_wakes_rejoins_and_orders_arrive(doorway: Listener) -> None:
     peers = doorway.peers()
 
     peers.wake("db1")
     assert doorway.agent.woken.wait(60)
     assert peers.ask_rejoin("db1") is True
     assert doorway.peers("db3").ask_rejoin("db1") is False
-    outcome = peers.forward("db1", Order("switchover", {"to": "db3"}), 100, again=False)
+    outcome = peers.forward("db1", OperatorRequest("switchover", {"to": "db3"}), 100, again=False)
     assert not isinstance(outcome, Unknown)
     assert outcome["ok"] is False
 
 
-def test_a_certificate_of_the_cluster_that_is_no_members_is_refused(doorway: Doorway) -> None:
+def test_a_certificate_of_the_cluster_that_is_no_members_is_refused(doorway: Listener) -> None:
     with asked_by(doorway, doorway.context("app1")) as client:
         assert client.request("GET", "/status").status == 403
 
 
-def test_nobody_without_a_certificate_gets_an_answer(doorway: Doorway) -> None:
+def test_nobody_without_a_certificate_gets_an_answer(doorway: Listener) -> None:
     bare = ssl.create_default_context(cafile=str(doorway.authority.ca))
     with asked_by(doorway, bare) as client, pytest.raises(urllib3.exceptions.HTTPError):
         client.request("GET", "/status")
 
 
-def test_a_stranger_with_an_authority_of_its_own_is_unknown_to_us(doorway: Doorway, tmp_path: Path) -> None:
+def test_a_stranger_with_an_authority_of_its_own_is_unknown_to_us(doorway: Listener, tmp_path: Path) -> None:
     other = Authority(tmp_path / "other")
     cert, key = other.certificate("db2", "127.0.0.1")
     context = client_context(doorway.authority.ca, cert, key)
@@ -259,11 +261,11 @@ def test_a_stranger_with_an_authority_of_its_own_is_unknown_to_us(doorway: Doorw
         client.request("GET", "/status")
 
 
-def asked_by(doorway: Doorway, context: ssl.SSLContext) -> urllib3.HTTPSConnectionPool:
+def asked_by(doorway: Listener, context: ssl.SSLContext) -> urllib3.HTTPSConnectionPool:
     return urllib3.HTTPSConnectionPool("127.0.0.1", doorway.port, ssl_context=context, retries=False)
 
 
-def as_member(doorway: Doorway) -> urllib3.HTTPSConnectionPool:
+def as_member(doorway: Listener) -> urllib3.HTTPSConnectionPool:
     return asked_by(doorway, doorway.context("db2"))
 
 
@@ -286,7 +288,7 @@ STOPPED = dataclasses.replace(STANDBY, state=ServerState.STOPPED)
     ids=["serves", "primary with its gate shut", "open to readers", "shut to readers", "stopped", "unknown"],
 )
 def test_who_serves_and_who_takes_readers_is_told_by_the_status_alone(
-    doorway: Doorway, server: Server | Unknown, serving: bool, reads_open: bool, told: list[int]
+    doorway: Listener, server: Server | Unknown, serving: bool, reads_open: bool, told: list[int]
 ) -> None:
     doorway.agent.now = dataclasses.replace(REPORT, server=server, serving=serving, reads_open=reads_open)
 
@@ -294,7 +296,7 @@ def test_who_serves_and_who_takes_readers_is_told_by_the_status_alone(
         assert [client.request("GET", p).status for p in ("/primary", "/replica", "/health")] == told
 
 
-def test_what_no_member_may_ask_or_nobody_can_answer_is_refused_by_its_status(doorway: Doorway) -> None:
+def test_what_no_member_may_ask_or_nobody_can_answer_is_refused_by_its_status(doorway: Listener) -> None:
     with as_member(doorway) as client:
         assert "primacy_epoch 3.0" in client.request("GET", "/metrics").data.decode()
         assert client.request("GET", "/nowhere").status == 404
@@ -306,7 +308,7 @@ def test_what_no_member_may_ask_or_nobody_can_answer_is_refused_by_its_status(do
 
 
 def test_a_mistake_of_ours_stands_in_the_journal_with_its_place_until_it_is_none_any_more(
-    doorway: Doorway,
+    doorway: Listener,
 ) -> None:
     doorway.agent.mistaken = True
     with as_member(doorway) as client:
@@ -336,7 +338,7 @@ def test_a_mistake_of_ours_stands_in_the_journal_with_its_place_until_it_is_none
     ],
 )
 def test_an_order_that_no_node_could_carry_out_is_refused_with_every_field(
-    doorway: Doorway, path: str, body: dict[str, str]
+    doorway: Listener, path: str, body: dict[str, str]
 ) -> None:
     with as_member(doorway) as client:
         answer = client.request("POST", path, json=body)
@@ -349,7 +351,7 @@ def test_an_order_that_no_node_could_carry_out_is_refused_with_every_field(
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may use the control socket")
-def test_people_ask_through_the_socket_of_their_node(doorway: Doorway) -> None:
+def test_people_ask_through_the_socket_of_their_node(doorway: Listener) -> None:
     control = ControlClient(doorway.place / "control.sock")
 
     assert (doorway.place / "control.sock").stat().st_mode & 0o777 == 0o600
@@ -367,7 +369,7 @@ def test_people_ask_through_the_socket_of_their_node(doorway: Doorway) -> None:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may use the control socket")
 def test_a_pause_is_ordered_through_the_socket_and_a_refusal_comes_back_with_its_fields(
-    doorway: Doorway,
+    doorway: Listener,
 ) -> None:
     control = ControlClient(doorway.place / "control.sock")
 
@@ -375,21 +377,21 @@ def test_a_pause_is_ordered_through_the_socket_and_a_refusal_comes_back_with_its
     with pytest.raises(Refused, match="no") as refused:
         control.order("switchover", to="db3")
     assert (refused.value.hint, refused.value.object) == ("wait", "switchover")
-    passed_on = doorway.peers().forward("db1", Order("pause", {"pause": True}), 20, again=True)
+    passed_on = doorway.peers().forward("db1", OperatorRequest("pause", {"pause": True}), 20, again=True)
     assert not isinstance(passed_on, Unknown)
     assert passed_on["pause"] is True
 
 
-def test_an_order_to_take_over_with_a_loss_travels_with_its_word(doorway: Doorway) -> None:
+def test_an_order_to_take_over_with_a_loss_travels_with_its_word(doorway: Listener) -> None:
     control = ControlClient(doorway.place / "control.sock")
 
     assert control.order("failover", to="db2", accept_loss=True)["accept_loss"] is True
     assert control.order("failover", to="db2", accept_loss=False)["accept_loss"] is False
-    mode = doorway.peers().forward("db1", Order("mode", {"mode": "quorum"}), 20, again=True)
+    mode = doorway.peers().forward("db1", OperatorRequest("mode", {"mode": "quorum"}), 20, again=True)
     assert not isinstance(mode, Unknown)
     assert (mode["ok"], mode["mode"]) == (True, "quorum")
     passed_on = doorway.peers().forward(
-        "db1", Order("failover", {"to": "db1", "accept_loss": True}), 100, again=False
+        "db1", OperatorRequest("failover", {"to": "db1", "accept_loss": True}), 100, again=False
     )
     assert not isinstance(passed_on, Unknown)
     assert (passed_on["to"], passed_on["accept_loss"]) == ("db1", True)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.adapters.linux.files import JsonNotebook, TokenFile, write_durably, write_if_other
+from failover_agent.adapters.linux.files import JsonStateFiles, TokenFile, write_durably, write_if_other
 
 
 def test_a_replaced_file_has_its_mode_before_its_text(tmp_path: Path) -> None:
@@ -44,7 +44,7 @@ def test_a_failed_write_leaves_the_old_file_and_nothing_else(tmp_path: Path) -> 
 
 
 def test_a_notebook_gives_back_what_it_was_given_and_nothing_for_half_a_note(tmp_path: Path) -> None:
-    notes = JsonNotebook(tmp_path / "notes")
+    notes = JsonStateFiles(tmp_path / "notes")
     assert notes.load("lease") is None
 
     notes.save("lease", {"epoch": 7, "tokens": ["a", "b"]})
@@ -61,7 +61,7 @@ def test_a_notebook_gives_back_what_it_was_given_and_nothing_for_half_a_note(tmp
 @pytest.mark.parametrize("name", ["", "../lease", "a/b", ".hidden"])
 def test_a_note_cannot_leave_its_directory(tmp_path: Path, name: str) -> None:
     with pytest.raises(ValueError, match="no name"):
-        JsonNotebook(tmp_path).save(name, {})
+        JsonStateFiles(tmp_path).save(name, {})
 
 
 def test_a_token_that_names_data_is_leave_to_adopt_it_and_never_to_run_initdb(tmp_path: Path) -> None:

@@ -29,13 +29,13 @@ def test_a_stuck_primary_is_told_of_then_killed_and_loses_nothing(world: World) 
     took = world.run_until(lambda: world.answers("db1") is False and world.lease().holder is not None)
     assert took < 3
     assert world.run_until(lambda: any(world.acknowledges(n) for n in ("db2", "db3"))) < 2
-    heir = world.primary()
-    assert world.nodes[heir].postgres.disk.end >= end
+    successor = world.primary()
+    assert world.nodes[successor].postgres.disk.end >= end
     assert db1.postgres.starts[-1] != "stop", "a stop could hang; it was killed"
     assert "kill" in db1.postgres.starts
     assert overlapping_gates(world) == []
     db1.probes.stuck = False
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
 
 def test_a_stuck_primary_without_a_standby_that_has_everything_restarts_in_place(world: World) -> None:
@@ -80,11 +80,11 @@ def test_hung_storage_is_left_within_15_s_without_loss_and_without_being_touched
     assert overlapping_gates(world) == []
 
     db1.probes.hung = False
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     assert [a["name"] for _, a in world.said("alarm-over", by="db1")][-1] == "storage-hung"
 
 
-def test_on_hung_storage_the_heir_is_no_node_whose_storage_hangs_too(world: World) -> None:
+def test_on_hung_storage_the_successor_is_no_node_whose_storage_hangs_too(world: World) -> None:
     world.nodes["db2"].probes.hung = True
     world.run(1)
     world.nodes["db1"].probes.hung = True
@@ -125,7 +125,7 @@ def test_a_full_primary_hands_over_cleanly_to_a_standby_with_room(world: World) 
     assert took < 5
     assert world.nodes["db1"].postgres.starts.count("stop") == 1
     assert "kill" not in world.nodes["db1"].postgres.starts
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     assert world.primary() == "db3"
 
 

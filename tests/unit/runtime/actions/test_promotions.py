@@ -66,7 +66,7 @@ def test_a_node_whose_promotion_nobody_knows_is_cloned_though_its_wal_looks_like
 
     before = len(world.postgres("db2").starts)
     world.power_on("db2")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert world.postgres("db2").starts[before:] == ["clone db1", "standby of db1"]
     assert world.postgres("db2").disk.began == primary.began
@@ -85,16 +85,16 @@ def test_an_abandoned_node_never_claims(world: World) -> None:
     assert world.rules_of("db2")[-1] == "abandoned"
 
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     assert serving(world) == ["db1"]
 
 
 def test_an_old_primary_whose_promotion_is_recorded_returns_without_a_clone(world: World) -> None:
-    for lost, heir in (("db1", "db2"), ("db2", "db1")):
+    for lost, successor in (("db1", "db2"), ("db2", "db1")):
         world.power_off(lost)
-        world.run_until(lambda heir=heir: serving(world) == [heir])  # type: ignore[misc]
+        world.run_until(lambda successor=successor: serving(world) == [successor])  # type: ignore[misc]
         world.power_on(lost)
-        world.run_until(world.is_whole)
+        world.run_until(world.is_healthy)
 
     assert not [s for s in world.postgres("db2").starts[1:] if "clone" in s]
 

@@ -14,7 +14,7 @@ def test_an_old_primary_with_wal_of_its_own_is_rewound_and_follows(world: World)
     world.run_until(lambda: bool(serving(world)))
 
     world.power_on("db1")
-    took = world.run_until(world.is_whole)
+    took = world.run_until(world.is_healthy)
 
     assert "rewind db2" in world.postgres("db1").starts
     assert took <= 10
@@ -27,7 +27,7 @@ def test_an_old_primary_without_wal_of_its_own_just_follows(world: World) -> Non
     world.run_until(lambda: bool(serving(world)))
 
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert "rewind db2" not in world.postgres("db1").starts
 
@@ -40,7 +40,7 @@ def test_a_rewind_that_fails_ends_in_a_clone(world: World) -> None:
     world.run_until(lambda: bool(serving(world)))
 
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert "clone db2" in world.postgres("db1").starts
 
@@ -55,7 +55,7 @@ def test_a_rewind_refused_before_it_began_is_tried_again_before_a_clone(refusals
     world.run_until(lambda: bool(serving(world)))
 
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert ("clone db2" in world.postgres("db1").starts) is clones
 
@@ -67,7 +67,7 @@ def test_a_power_loss_in_the_middle_of_a_rewind_ends_in_a_clone(world: World) ->
     world.nodes["db1"].state_notes.save("rewinding", {"upstream": "db2"})
 
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert "clone db2" in world.postgres("db1").starts
 
@@ -104,7 +104,7 @@ def test_where_commits_wait_a_dead_postmaster_hands_over_to_who_has_each_commit(
     assert three.run_until(lambda: serving(three) == ["db3"]) < 1
     three.lagging.clear()
     assert three.postgres("db3").disk.end >= acknowledged
-    three.run_until(three.is_whole)
+    three.run_until(three.is_healthy)
     assert "rewind db3" in three.postgres("db1").starts
     assert_safe(three)
 

@@ -7,7 +7,7 @@ from tests.support.requests import give, place
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
-from failover_agent.core.requests import Order
+from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import AgentError, PostgresFailed
 from failover_agent.runtime.commands.pending import Pending
 
@@ -21,7 +21,7 @@ def test_a_switchover_goes_to_the_node_that_was_named() -> None:
     world.nodes["db1"].agent.wake()
 
     world.run_until(lambda: world.acknowledges("db3"))
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert world.lease().epoch == 2
     assert "promote" not in world.postgres("db2").starts
@@ -43,10 +43,10 @@ def test_of_two_orders_of_one_kind_the_second_is_refused_and_the_first_goes_on()
 
 def test_an_order_that_nobody_waits_for_any_more_makes_room_for_the_next() -> None:
     pending = Pending()
-    late = pending.place(Order("switchover", {"to": "db2"}))
+    late = pending.place(OperatorRequest("switchover", {"to": "db2"}))
     assert late is not None
     pending.withdraw(late)
-    second = pending.place(Order("switchover", {"to": "db3"}))
+    second = pending.place(OperatorRequest("switchover", {"to": "db3"}))
 
     pending.answer_switchover(late.number)
 

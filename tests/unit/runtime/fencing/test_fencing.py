@@ -56,7 +56,7 @@ def test_a_handover_fences_nobody() -> None:
     world.nodes["db1"].agent.wake()
 
     world.run_until(lambda: serves(world, "db2"))
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert world.cloud.asked == []
 
@@ -138,7 +138,7 @@ def test_nothing_is_asked_for_any_more_once_somebody_was_promoted_without() -> N
 
     world.cloud.silent = False
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     world.run(60)
 
     assert world.cloud.asked == [], "the old holder is a standby now"
@@ -257,7 +257,7 @@ def test_a_fenced_node_is_a_problem_until_a_person_lets_it_back() -> None:
 
     world.nodes["db1"].agent_stopped = False
     give(world.nodes["db3"].agent, "unfence", name="db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     world.run(15)
 
     assert world.postgres("db1").state is ServerState.STANDBY
@@ -338,7 +338,7 @@ def test_a_stop_that_lands_after_it_was_passed_over_is_found_and_undone() -> Non
     world.stop_agent("db1")
     world.run_until(lambda: serves(world, "db2"))
     world.start_agent("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     world.cloud_stops("i-db1")
     world.run_until(lambda: not world.cloud.stopped)

@@ -27,7 +27,7 @@ def test_an_agent_that_stays_away_longer_than_its_lease_does_not_adopt_it(world:
     assert serving(world) == ["db2"]
 
     world.start_agent("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert serving(world) == ["db2"]
     assert_safe(world)

@@ -25,15 +25,15 @@ def outage(world: World, hurt: Callable[[str], None]) -> float:
 
 
 @pytest.mark.parametrize("how", ["power_off", "freeze", "stop_agent"])
-def test_a_holder_whose_pulses_end_is_replaced_sooner(how: str) -> None:
-    world = quorum("db1", "db2", "db3", k=1, pulses=True)
+def test_a_holder_whose_heartbeats_end_is_replaced_sooner(how: str) -> None:
+    world = quorum("db1", "db2", "db3", k=1, heartbeats=True)
 
     assert world.lease().suspect_after_s == SOON_S
     assert SOON_S - BALANCED.pulse_s <= outage(world, getattr(world, how)) < SOON_S + 0.4
 
 
 def test_where_one_member_answers_none_todays_timings_hold() -> None:
-    world = World("db1", "db2", "db3", mode="quorum", pulses=True)
+    world = World("db1", "db2", "db3", mode="quorum", heartbeats=True)
     world.deaf.add("db3")
     world.bring_up()
     world.run(10)
@@ -43,7 +43,7 @@ def test_where_one_member_answers_none_todays_timings_hold() -> None:
 
 
 def test_the_gate_shuts_before_members_may_miss_a_holder_that_nobody_hears() -> None:
-    world = quorum("db1", "db2", "db3", k=1, pulses=True)
+    world = quorum("db1", "db2", "db3", k=1, heartbeats=True)
     last_heard = world.clock.time
     world.no_api.add("db1")
     world.cut_links |= {frozenset(("db1", other)) for other in ("db2", "db3")}
@@ -54,7 +54,7 @@ def test_the_gate_shuts_before_members_may_miss_a_holder_that_nobody_hears() -> 
 
 
 def test_a_silent_network_of_one_second_moves_nothing_and_ends_no_session() -> None:
-    world = quorum("db1", "db2", "db3", k=1, pulses=True)
+    world = quorum("db1", "db2", "db3", k=1, heartbeats=True)
     gate = world.nodes["db1"].gate
     openings, links = len(gate.openings), {frozenset(("db1", other)) for other in ("db2", "db3")}
     for _ in range(5):
@@ -69,8 +69,8 @@ def test_a_silent_network_of_one_second_moves_nothing_and_ends_no_session() -> N
     assert len(gate.openings) == openings, "never shut"
 
 
-def test_who_hears_pulses_reads_the_lease_once_a_beat_and_at_once_when_they_end() -> None:
-    world = quorum("db1", "db2", "db3", k=1, pulses=True)
+def test_who_hears_heartbeats_reads_the_lease_once_a_beat_and_at_once_when_they_end() -> None:
+    world = quorum("db1", "db2", "db3", k=1, heartbeats=True)
     store = world.nodes["db2"].store
     before = store.reads
     world.run(20 * BALANCED.beat_s)

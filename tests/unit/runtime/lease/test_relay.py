@@ -7,7 +7,7 @@ from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
 from failover_agent.core.lease.relay import RouteChange, why_not_carry, why_not_point
-from failover_agent.core.model import Holder, Landed, LeaseItem, ServerState, Unknown, Version
+from failover_agent.core.model import Holder, LeaseItem, ServerState, Unknown, Version, WriteAccepted
 from failover_agent.errors import PeerRefused, RenewedThroughPeer
 
 VIP = "172.16.52.1"
@@ -154,7 +154,9 @@ def test_a_node_asks_only_in_its_own_name() -> None:
 
     with pytest.raises(PeerRefused):
         world.nodes["db2"].agent.relay_write("db3", again, Version(item.epoch, item.token))
-    assert world.nodes["db2"].agent.relay_write("db1", again, Version(item.epoch, item.token)) == Landed()
+    assert (
+        world.nodes["db2"].agent.relay_write("db1", again, Version(item.epoch, item.token)) == WriteAccepted()
+    )
 
 
 # Routes

@@ -81,15 +81,15 @@ def test_a_switchover_offers_the_lease_and_pacemaker_sees_it_by_the_score() -> N
     world = under_pacemaker()
     world.postmaster_dies("db1")
     world.run_until(lambda: world.lease().holder is None)
-    heir = world.lease().offered_to
-    target = world.nodes[heir].pacemaker
+    successor = world.lease().offered_to
+    target = world.nodes[successor].pacemaker
     world.run_until(lambda: target.scores[-1] == OFFERED, limit_s=1)
     assert served_by(world) == []
-    assert ask(world, heir, "promote") == DONE
-    assert served_by(world) == [heir]
+    assert ask(world, successor, "promote") == DONE
+    assert served_by(world) == [successor]
 
 
-def test_who_hands_over_tells_its_new_score_when_the_heir_has_had_its_time() -> None:
+def test_who_hands_over_tells_its_new_score_when_the_successor_has_had_its_time() -> None:
     """D3."""
     world = under_pacemaker()
     old = world.nodes["db1"].pacemaker

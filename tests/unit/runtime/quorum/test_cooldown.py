@@ -26,7 +26,7 @@ def test_nodes_that_stand_back_hand_over_to_one_that_stays_and_no_commit_waits_f
     place(world.nodes["db1"].agent, "switchover", to="")
     world.nodes["db1"].agent.wake()
     world.run_until(lambda: any(world.acknowledges(name) for name in ("db3", "db4")))
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     world.run(10)
 
     assert not {*LEAVE} & {*world.lease().sync.members}

@@ -22,7 +22,7 @@ def test_a_new_holder_learns_of_the_last_ones_grant_from_who_uses_it() -> None:
     world = three_after_a_failover()
     holder, rejoins = world.nodes["db2"].agent, world.nodes["db3"].agent.context.jobs
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     rejoins.permit_from = "db1"  # granted by the holder before
     assert not holder.grant_rejoin("db1")

@@ -233,7 +233,7 @@ def test_a_replaced_data_directory_has_another_incarnation() -> None:
     world.power_off("db1")
     world.run_until(lambda: world.lease().epoch == 2)
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     after = {name: world.nodes[name].agent.report().incarnation for name in world.nodes}
 
     assert any(start.startswith("rewind") for start in world.postgres("db1").starts)
@@ -247,7 +247,7 @@ def test_a_restart_of_the_agent_or_its_host_is_no_replacement() -> None:
     before = world.nodes["db3"].agent.report().incarnation
     world.power_off("db3")
     world.power_on("db3")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
 
     assert world.nodes["db3"].agent.report().incarnation == before
 

@@ -45,7 +45,7 @@ def test_after_a_switchover_the_others_vouch_for_the_new_primary(mode: Mode) -> 
     world = three(mode)
     place(world.nodes["db1"].agent, "switchover", to="db2")
     world.run_until(lambda: world.acknowledges("db2"))
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     world.run(3)
 
     item = world.lease()
@@ -130,7 +130,7 @@ def test_the_old_primary_is_rewound_and_vouches_again() -> None:
     world.power_off("db1")
     world.run_until(lambda: any(world.acknowledges(n) for n in ("db2", "db3")))
     world.power_on("db1")
-    world.run_until(world.is_whole)
+    world.run_until(world.is_healthy)
     world.run(5)
 
     assert "rewind" in " ".join(world.postgres("db1").starts)

@@ -119,7 +119,7 @@ def test_a_member_that_returns_enters_through_the_store_first() -> None:
     holder.world.power_off("db3")
     holder.rounds(8)
     holder.world.power_on("db3")
-    holder.world.run_until(holder.world.is_whole)
+    holder.world.run_until(holder.world.is_healthy)
     holder.rounds(2)
 
     assert of_item(holder.item) == BOTH

@@ -17,10 +17,10 @@ from pathlib import Path
 
 from failover_agent.adapters.linux import programs
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from failover_agent.core.failover.promotion import Beginning
+from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.model import Fork, Unknown
 from failover_agent.core.replication import lsn
-from failover_agent.core.replication.history import parse_history
+from failover_agent.core.replication.history import parse_history as parse_history
 from failover_agent.errors import DataDirectoryDamaged, DataDirectoryRefused, HalfClonedDirectory
 
 PROGRAM_TIMEOUT_S = 5.0
@@ -200,14 +200,14 @@ def segment_name(timeline: int, position: int, segment_bytes: int) -> str:
     return f"{timeline:08X}{number // per_log:08X}{number % per_log:08X}"
 
 
-def beginning(plan: PostgresPlan, timeline: int) -> Beginning | Unknown:
+def beginning(plan: PostgresPlan, timeline: int) -> TimelineStart | Unknown:
     """Where `timeline` left its parent, and a digest of its first record: nearly always END_OF_RECOVERY.
 
     The record carries the moment of the promotion and its checksum; no two promotions share it. Where
     it is recycled already (an older agent did not record it), the digest is empty.
     """
     if timeline == 1:
-        return Beginning(1, 0, "")
+        return TimelineStart(1, 0, "")
     history = read_history(plan.wal_dir, timeline)
     if not history:
         return Unknown(f"the history of timeline {timeline} is not in {plan.wal_dir}")
@@ -218,7 +218,7 @@ def beginning(plan: PostgresPlan, timeline: int) -> Beginning | Unknown:
     except (DataDirectoryRefused, programs.TookTooLong, OSError) as error:
         return Unknown(f"the first record of timeline {timeline} cannot be read: {error}")
     first = next(iter(records), "")
-    return Beginning(timeline, fork, hashlib.sha256(first.encode()).hexdigest() if first else "")
+    return TimelineStart(timeline, fork, hashlib.sha256(first.encode()).hexdigest() if first else "")
 
 
 @dataclass(frozen=True, slots=True)

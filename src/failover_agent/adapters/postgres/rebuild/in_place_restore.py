@@ -42,8 +42,8 @@ _SETTLED = (
 )
 
 
-class InPlaceRestore:
-    """Implements `ports.WayBack`."""
+class LocalRestore:
+    """Implements `ports.InPlaceRestore`."""
 
     def __init__(self, plan: PostgresPlan, sql: LocalSql, control: ServerControl) -> None:
         self._plan, self._sql, self._control = plan, sql, control

@@ -42,14 +42,14 @@ SELECT count(*) FILTER (WHERE relpersistence = 'u'), count(*) FILTER (WHERE relp
 
 
 @dataclass(frozen=True, slots=True)
-class Outside:
+class UnprotectedCommits:
     settings: tuple[str, ...]  # each as `local for role app in database shop`
     unlogged: int  # relations of all databases that were looked at
     temporary: int
     not_seen: tuple[str, ...] = ()  # databases that let nobody in, or did not answer
 
 
-def outside(plan: PostgresPlan) -> Outside:
+def outside(plan: PostgresPlan) -> UnprotectedCommits:
     """Raises PostgresFailed. Takes one session per database, one after the other; nothing is changed."""
     try:
         with contextlib.closing(_connect(plan, "postgres")) as connection:
@@ -69,7 +69,7 @@ def outside(plan: PostgresPlan) -> Outside:
             not_seen.append(name)
             continue
         unlogged, temporary = unlogged + int(row[0]), temporary + int(row[1])
-    return Outside(settings, unlogged, temporary, tuple(not_seen))
+    return UnprotectedCommits(settings, unlogged, temporary, tuple(not_seen))
 
 
 def _connect(plan: PostgresPlan, database: str) -> psycopg.Connection[Any]:

@@ -15,7 +15,7 @@ from failover_agent.adapters.postgres.data_dir.interrupted import refuse_half_re
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import hot_standby_settings, process, promote, settings
 from failover_agent.core.backup.archive import Unarchived
-from failover_agent.core.failover.promotion import Beginning
+from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.model import SyncSet, Unknown
 from failover_agent.core.replication.quorum import NOBODY, at_start
 from failover_agent.errors import AgentError, PostgresFailed
@@ -232,7 +232,7 @@ class ServerControl:
                 hint="Nothing to do: the agent starts PostgreSQL again, with the primary's value.",
             )
 
-    def beginning(self) -> Beginning | Unknown:
+    def beginning(self) -> TimelineStart | Unknown:
         try:
             row = self._sql.do("SELECT pg_walfile_name(pg_current_wal_insert_lsn())", COMMAND_TIMEOUT_S)
         except PostgresFailed as error:
