@@ -93,7 +93,7 @@ class NetworkFaults:
 
     # The cloud
 
-    def way(self, ways: dict[str, list[Way]], name: str, way: RejoinMethod) -> Undo:
+    def way(self, ways: dict[str, list[Way]], name: str, way: Way) -> Undo:
         ways.setdefault(name, []).append(way)
         network, scheduler = self._world.network, self._world.scheduler
         if ways is network.ec2_ways:

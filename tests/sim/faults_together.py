@@ -169,9 +169,7 @@ class Together:
         links = [(host.name, away.name), (away.name, host.name)]
         mend = faults.once(faults.links(links))
         ends, then = [mend], dice.choice(("lags", "lags", "lags at once", "carried", ""))
-        way = dice.choice(
-            (Way(lost_answers=1.0), RejoinMethod(late=1.0, late_s=0.6 * world.timings.ttl_s), None)
-        )
+        way = dice.choice((Way(lost_answers=1.0), Way(late=1.0, late_s=0.6 * world.timings.ttl_s), None))
         delay, length = dice.uniform(0.1, 0.8), world.timings.ttl_s * dice.uniform(0.3, 1.0)
 
         def back() -> None:
