@@ -31,7 +31,7 @@ from ec2_lab.model import API_ADDRESS, DYNAMODB_ADDRESS, METADATA_ADDRESS, LabPa
 
 if TYPE_CHECKING:
     from ec2_lab.api.app import ApiServer
-    from ec2_lab.s3 import beside
+    from ec2_lab.s3 import process
 
 log = logging.getLogger("ec2_lab.daemon")
 
@@ -148,19 +148,19 @@ def serve(paths: LabPaths, image_root: Path, debian: int, ready: Callable[[], No
     """Bring the lab up and serve it until SIGTERM or SIGINT; removes all of it then."""
     from ec2_lab import hosts, vpc
     from ec2_lab.api import app as api_app
-    from ec2_lab.s3 import beside
+    from ec2_lab.s3 import process
 
     # Before there is anything to remove: from here on a signal is an orderly end.
     signal.signal(signal.SIGTERM, _end)
     signal.signal(signal.SIGINT, _end)
-    objects: beside.Process | None = None
+    objects: process.S3Process | None = None
     try:
         wires = vpc.Vpc(paths)
-        objects = beside.Process(paths)
-        api = api_app.build(paths, wires, hosts.Hosts(paths, image_root), beside.relay(paths), debian)
+        objects = process.S3Process(paths)
+        api = api_app.build(paths, wires, hosts.Hosts(paths, image_root), process.relay(paths), debian)
         local = socket.create_server(("127.0.0.1", 0), backlog=BACKLOG)
         endpoint = _fresh_endpoint(local.getsockname()[1])
-        api.front.rights.trust(endpoint.access_key_id)
+        api.front.iam.trust(endpoint.access_key_id)
         servers = Servers()
         servers.add(call_lock.around(paths, api.wsgi), local)
         for address in (API_ADDRESS, DYNAMODB_ADDRESS):
@@ -186,7 +186,7 @@ def serve(paths: LabPaths, image_root: Path, debian: int, ready: Callable[[], No
         vpc.sweep(paths)
 
 
-def _save(paths: LabPaths, api: ApiServer, objects: beside.Process) -> None:
+def _save(paths: LabPaths, api: ApiServer, objects: process.S3Process) -> None:
     api.save(paths)
     objects.save()
 

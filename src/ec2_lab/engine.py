@@ -41,7 +41,7 @@ from ec2_lab.api.calls import Call
 from ec2_lab.api.moto_patches import primary
 from ec2_lab.api.worker import Worker
 from ec2_lab.errors import CommandFailed, LabError
-from ec2_lab.life import ENDING, Life, Stage
+from ec2_lab.lifecycle import ENDING, Stage, VirtualMachine
 from ec2_lab.model import Power
 from ec2_lab.ports import Machines, Wires
 
@@ -63,7 +63,7 @@ class Engine:
         self.machines = machines
         self.lock = lock
         self.settled = threading.Condition(lock)  # notified whenever an instance changes its stage
-        self.lives: dict[str, Life] = {}
+        self.vms: dict[str, VirtualMachine] = {}
         self.plugged: set[str] = set()
         self.states_lag_s = STATES_LAG_S
         self.volumes_lag_s = VOLUMES_LAG_S
@@ -89,9 +89,9 @@ class Engine:
                 self._follow_instance(instance, hard, stops_s)
         if call.action == "RebootInstances":
             for instance_id in call.listed("InstanceId"):
-                life = self.lives[instance_id]
-                life.move(Stage.RUNNING)
-                self._start_job(life, partial(self._reboot, life))
+                vm = self.vms[instance_id]
+                vm.move(Stage.RUNNING)
+                self._start_job(vm, partial(self._reboot, vm))
         waits = self._follow_volumes()
         self.apply()
         return waits
@@ -111,50 +111,50 @@ class Engine:
         self.trouble = ""
 
     def _follow_instance(self, instance: Any, hard: bool, stops_s: float) -> None:
-        life = self.lives.get(instance.id)
-        if life is None:
+        vm = self.vms.get(instance.id)
+        if vm is None:
             if instance.state == "terminated":
                 return
-            life = self._track(instance)
-            life.move(Stage.PENDING)
-            self._start_job(life, partial(self._power_on, life))
+            vm = self._track(instance)
+            vm.move(Stage.PENDING)
+            self._start_job(vm, partial(self._power_on, vm))
             return
-        stated, was = instance.state, life.stage
+        stated, was = instance.state, vm.stage
         if stated == "terminated" and was not in (Stage.SHUTTING_DOWN, Stage.TERMINATED):
-            life.move(Stage.SHUTTING_DOWN)
-            self._start_job(life, partial(self._destroy, life))
+            vm.move(Stage.SHUTTING_DOWN)
+            self._start_job(vm, partial(self._destroy, vm))
         elif stated == "stopped" and was is Stage.RUNNING:
-            life.move(Stage.STOPPING)
-            self._start_job(life, partial(self._power_off, life, hard, stops_s))
+            vm.move(Stage.STOPPING)
+            self._start_job(vm, partial(self._power_off, vm, hard, stops_s))
         elif stated == "running" and was is Stage.STOPPED:
-            life.move(Stage.PENDING)
-            self._start_job(life, partial(self._power_on, life))
+            vm.move(Stage.PENDING)
+            self._start_job(vm, partial(self._power_on, vm))
         else:
-            life.move(was)  # moto may have run ahead; what we say is what is
+            vm.move(was)  # moto may have run ahead; what we say is what is
 
-    def _track(self, instance: Any) -> Life:
-        life = Life(instance, view.interface(primary(instance)), Worker(instance.id))
-        life.volumes = {v.volume_id: v for v in view.data_volumes(instance)}
-        self._disks |= dict.fromkeys(life.volumes, life.worker)
-        self.lives[instance.id] = life
-        return life
+    def _track(self, instance: Any) -> VirtualMachine:
+        vm = VirtualMachine(instance, view.interface(primary(instance)), Worker(instance.id))
+        vm.volumes = {v.volume_id: v for v in view.data_volumes(instance)}
+        self._disks |= dict.fromkeys(vm.volumes, vm.worker)
+        self.vms[instance.id] = vm
+        return vm
 
     def _follow_volumes(self) -> list[Future[Any]]:
         waits = []
-        for life in self.lives.values():
-            if life.stage in (Stage.SHUTTING_DOWN, Stage.TERMINATED):
+        for vm in self.vms.values():
+            if vm.stage in (Stage.SHUTTING_DOWN, Stage.TERMINATED):
                 continue
-            stated = {v.volume_id: v for v in view.data_volumes(life.instance)}
-            for volume_id in life.volumes.keys() - stated.keys():
+            stated = {v.volume_id: v for v in view.data_volumes(vm.instance)}
+            for volume_id in vm.volumes.keys() - stated.keys():
                 waits.append(
-                    life.worker.submit(partial(self.machines.detach_volume, life.instance_id, volume_id))
+                    vm.worker.submit(partial(self.machines.detach_volume, vm.instance_id, volume_id))
                 )
-            for volume_id in stated.keys() - life.volumes.keys():
-                self._disks[volume_id] = life.worker
-                if life.stage is not Stage.STOPPED:  # a stopped one gets it when it boots
-                    attach = partial(self.machines.attach_volume, life.instance_id, stated[volume_id])
-                    waits.append(life.worker.submit(attach))
-            life.volumes = stated
+            for volume_id in stated.keys() - vm.volumes.keys():
+                self._disks[volume_id] = vm.worker
+                if vm.stage is not Stage.STOPPED:  # a stopped one gets it when it boots
+                    attach = partial(self.machines.attach_volume, vm.instance_id, stated[volume_id])
+                    waits.append(vm.worker.submit(attach))
+            vm.volumes = stated
         for volume_id in self._disks.keys() - self.backend.volumes.keys():
             # On the worker that used it last: a machine that is dying is gone by then.
             worker = self._disks.pop(volume_id)
@@ -163,128 +163,128 @@ class Engine:
 
     def notice_shutdowns(self) -> None:
         """A machine that powered itself off is a stopped instance. Under the lock."""
-        for life in self.lives.values():
-            if life.stage is not Stage.RUNNING or life.dark:
+        for vm in self.vms.values():
+            if vm.stage is not Stage.RUNNING or vm.dark:
                 continue
-            if self.machines.power(life.instance_id) is Power.OFF:
+            if self.machines.power(vm.instance_id) is Power.OFF:
                 reason = "Client.InstanceInitiatedShutdown"
-                life.instance.state_reason.code = reason
-                life.instance.state_reason.message = f"{reason}: Instance initiated shutdown"
-                life.move(Stage.STOPPING)
-                self._start_job(life, partial(self._power_off, life, False))
+                vm.instance.state_reason.code = reason
+                vm.instance.state_reason.message = f"{reason}: Instance initiated shutdown"
+                vm.move(Stage.STOPPING)
+                self._start_job(vm, partial(self._power_off, vm, False))
 
     def _hurry(self, instance_ids: list[str]) -> None:
         """A forced stop of what is stopping already: cut the power while the worker waits for init."""
-        for life in (self.lives[i] for i in instance_ids if i in self.lives):
-            if life.stage is Stage.STOPPING:
-                self._spare.submit(partial(self._cut_power, life)).add_done_callback(_log_failure)
+        for vm in (self.vms[i] for i in instance_ids if i in self.vms):
+            if vm.stage is Stage.STOPPING:
+                self._spare.submit(partial(self._cut_power, vm)).add_done_callback(_log_failure)
 
     # --- on the instance's worker, lock not held ---
 
-    def _start_job(self, life: Life, job: Callable[[], None]) -> Future[Any]:
-        future = life.worker.submit(job)
+    def _start_job(self, vm: VirtualMachine, job: Callable[[], None]) -> Future[Any]:
+        future = vm.worker.submit(job)
         future.add_done_callback(_log_failure)
         return future
 
-    def _power_on(self, life: Life) -> None:
+    def _power_on(self, vm: VirtualMachine) -> None:
         try:
-            self.boot(life)
+            self.boot(vm)
         except Exception as error:
-            log.exception("instance %s does not boot", life.instance_id)
-            self._settle_failed_boot(life, error)
+            log.exception("instance %s does not boot", vm.instance_id)
+            self._settle_failed_boot(vm, error)
         else:
-            self._settle(life, Stage.RUNNING, unless=(Stage.SHUTTING_DOWN,))
+            self._settle(vm, Stage.RUNNING, unless=(Stage.SHUTTING_DOWN,))
 
-    def boot(self, life: Life) -> None:
+    def boot(self, vm: VirtualMachine) -> None:
         """Plug it in and boot it. On its worker."""
         with self.lock:
-            life.interface = view.interface(primary(life.instance))
-            prefix_length, gateway = view.addressing(primary(life.instance))
-            spec = view.host(self.backend, life.instance)
-        netns = self.wires.plug(life.interface, prefix_length=prefix_length, gateway=gateway)
+            vm.interface = view.interface(primary(vm.instance))
+            prefix_length, gateway = view.addressing(primary(vm.instance))
+            spec = view.host(self.backend, vm.instance)
+        netns = self.wires.plug(vm.interface, prefix_length=prefix_length, gateway=gateway)
         with self.lock:
-            self.plugged.add(life.interface.eni_id)
+            self.plugged.add(vm.interface.eni_id)
             self.apply()
         self.machines.boot(spec, netns)
-        life.dark = False
+        vm.dark = False
 
-    def _settle_failed_boot(self, life: Life, error: Exception) -> None:
-        for step in (partial(self.machines.crash, life.instance_id), partial(self.unplug, life)):
+    def _settle_failed_boot(self, vm: VirtualMachine, error: Exception) -> None:
+        for step in (partial(self.machines.crash, vm.instance_id), partial(self.unplug, vm)):
             try:
                 step()
             except Exception:
-                log.exception("cleaning up after instance %s", life.instance_id)
+                log.exception("cleaning up after instance %s", vm.instance_id)
         with self.lock:
-            life.instance.state_reason.code = "Server.InternalError"
-            life.instance.state_reason.message = f"Server.InternalError: {error}"
-            life.instance._reason = "Server.InternalError"
-        self._settle(life, Stage.STOPPED, unless=(Stage.SHUTTING_DOWN,))
+            vm.instance.state_reason.code = "Server.InternalError"
+            vm.instance.state_reason.message = f"Server.InternalError: {error}"
+            vm.instance._reason = "Server.InternalError"
+        self._settle(vm, Stage.STOPPED, unless=(Stage.SHUTTING_DOWN,))
 
-    def _power_off(self, life: Life, hard: bool, stops_s: float = 0.0) -> None:
+    def _power_off(self, vm: VirtualMachine, hard: bool, stops_s: float = 0.0) -> None:
         try:
             if hard:
-                self._cut_power(life)
+                self._cut_power(vm)
             else:
-                self.machines.shut_down(life.instance_id, GRACEFUL_STOP_S)
-            self.unplug(life)
+                self.machines.shut_down(vm.instance_id, GRACEFUL_STOP_S)
+            self.unplug(vm)
         finally:
             self._lag(stops_s)
-            self._settle(life, Stage.STOPPED, unless=(Stage.SHUTTING_DOWN,))
+            self._settle(vm, Stage.STOPPED, unless=(Stage.SHUTTING_DOWN,))
 
-    def _reboot(self, life: Life) -> None:
-        self._shut_down_unnoticed(life)
-        self._power_on(life)
+    def _reboot(self, vm: VirtualMachine) -> None:
+        self._shut_down_unnoticed(vm)
+        self._power_on(vm)
 
-    def _destroy(self, life: Life) -> None:
+    def _destroy(self, vm: VirtualMachine) -> None:
         try:
-            self.wires.silence(life.interface.eni_id)
-            self.machines.destroy(life.instance_id)
-            self.unplug(life)
+            self.wires.silence(vm.interface.eni_id)
+            self.machines.destroy(vm.instance_id)
+            self.unplug(vm)
         finally:
             self._lag()
-            self._settle(life, Stage.TERMINATED)
-            life.worker.stop()
+            self._settle(vm, Stage.TERMINATED)
+            vm.worker.stop()
 
     def _lag(self, at_least_s: float = 0.0) -> None:
         """The API learns later than we do that a machine is gone."""
         threading.Event().wait(max(self.states_lag_s, at_least_s))
 
-    def _cut_power(self, life: Life) -> None:
-        self.wires.silence(life.interface.eni_id)
-        self.machines.crash(life.instance_id)
+    def _cut_power(self, vm: VirtualMachine) -> None:
+        self.wires.silence(vm.interface.eni_id)
+        self.machines.crash(vm.instance_id)
 
-    def lose_power(self, life: Life) -> None:
+    def lose_power(self, vm: VirtualMachine) -> None:
         """Cut the power behind the API's back. On the instance's worker."""
-        life.dark = True
-        self._cut_power(life)
-        self.unplug(life)
+        vm.dark = True
+        self._cut_power(vm)
+        self.unplug(vm)
 
-    def pause(self, life: Life) -> None:
+    def pause(self, vm: VirtualMachine) -> None:
         """Freeze the machine. Its kernel is ours and would go on answering, so its cable goes dumb, too."""
-        self.wires.silence(life.interface.eni_id)
+        self.wires.silence(vm.interface.eni_id)
         try:
-            self.machines.pause(life.instance_id)
+            self.machines.pause(vm.instance_id)
         except Exception:
-            self.wires.wake(life.interface.eni_id)
+            self.wires.wake(vm.interface.eni_id)
             raise
 
-    def resume(self, life: Life) -> None:
-        self.machines.resume(life.instance_id)
-        self.wires.wake(life.interface.eni_id)
+    def resume(self, vm: VirtualMachine) -> None:
+        self.machines.resume(vm.instance_id)
+        self.wires.wake(vm.interface.eni_id)
 
-    def unplug(self, life: Life) -> None:
+    def unplug(self, vm: VirtualMachine) -> None:
         """Routes first, then the cable."""
         with self.lock:
-            self.plugged.discard(life.interface.eni_id)
+            self.plugged.discard(vm.interface.eni_id)
             self.apply()
-        self.wires.unplug(life.interface.eni_id)
+        self.wires.unplug(vm.interface.eni_id)
 
-    def _settle(self, life: Life, stage: Stage, unless: tuple[Stage, ...] = ()) -> None:
+    def _settle(self, vm: VirtualMachine, stage: Stage, unless: tuple[Stage, ...] = ()) -> None:
         with self.lock:
-            if life.booted_at is None:
-                life.booted_at = time.monotonic()
-            if life.stage not in unless:
-                life.move(stage)
+            if vm.booted_at is None:
+                vm.booted_at = time.monotonic()
+            if vm.stage not in unless:
+                vm.move(stage)
             self.settled.notify_all()
 
     # --- freezing a region, and starting from a frozen one; lock not held ---
@@ -294,26 +294,26 @@ class Engine:
         with self.lock:
             self.notice_shutdowns()
             self.settled.wait_for(self.is_settled, GRACEFUL_STOP_S)
-            running = [life for life in self.lives.values() if life.stage is Stage.RUNNING]
-        for job in [life.worker.submit(partial(self._shut_down_cleanly, life)) for life in running]:
+            running = [vm for vm in self.vms.values() if vm.stage is Stage.RUNNING]
+        for job in [vm.worker.submit(partial(self._shut_down_cleanly, vm)) for vm in running]:
             job.result()
 
-    def _shut_down_cleanly(self, life: Life) -> None:
+    def _shut_down_cleanly(self, vm: VirtualMachine) -> None:
         """With a hung volume the shutdown would end in a power cut, and lose what is not synced."""
         with contextlib.suppress(LabError):  # it has none mounted
-            self.machines.free_disk(life.instance_id)
-        self._shut_down_unnoticed(life)
+            self.machines.free_disk(vm.instance_id)
+        self._shut_down_unnoticed(vm)
 
-    def _shut_down_unnoticed(self, life: Life) -> None:
-        life.dark = True
-        if self.machines.power(life.instance_id) is Power.PAUSED:
-            self.resume(life)
-        self.machines.shut_down(life.instance_id, GRACEFUL_STOP_S)
-        self.unplug(life)
+    def _shut_down_unnoticed(self, vm: VirtualMachine) -> None:
+        vm.dark = True
+        if self.machines.power(vm.instance_id) is Power.PAUSED:
+            self.resume(vm)
+        self.machines.shut_down(vm.instance_id, GRACEFUL_STOP_S)
+        self.unplug(vm)
 
     def is_settled(self) -> bool:
         """Whether no instance is starting or stopping. Under the lock."""
-        return all(life.stage not in (Stage.PENDING, *ENDING) for life in self.lives.values())
+        return all(vm.stage not in (Stage.PENDING, *ENDING) for vm in self.vms.values())
 
     def boot_saved(self) -> None:
         """Boot the instances that a loaded state shows as running; returns when they run or have failed."""
@@ -321,17 +321,17 @@ class Engine:
             self._disks |= dict.fromkeys(self.backend.volumes, self._spare)
             saved = [i for r in self.backend.reservations.values() for i in r.instances]
             jobs = []
-            for life in [self._track(instance) for instance in saved if instance.state != "terminated"]:
-                life.booted_at = -math.inf  # its volumes are shown at once
-                life.move(Stage.PENDING if life.instance.state == "running" else Stage.STOPPED)
-                if life.stage is Stage.PENDING:
-                    jobs.append((life, self._start_job(life, partial(self._power_on, life))))
+            for vm in [self._track(instance) for instance in saved if instance.state != "terminated"]:
+                vm.booted_at = -math.inf  # its volumes are shown at once
+                vm.move(Stage.PENDING if vm.instance.state == "running" else Stage.STOPPED)
+                if vm.stage is Stage.PENDING:
+                    jobs.append((vm, self._start_job(vm, partial(self._power_on, vm))))
             self.apply()
-        for life, job in jobs:
+        for vm, job in jobs:
             job.result()
-            if life.stage is not Stage.RUNNING:
+            if vm.stage is not Stage.RUNNING:
                 raise CommandFailed(
-                    f"{view.name_of(life.instance)} did not boot: {life.instance.state_reason.message}",
+                    f"{view.name_of(vm.instance)} did not boot: {vm.instance.state_reason.message}",
                     hint="try again; if it fails again, build the region from nothing",
                 )
 
@@ -342,9 +342,9 @@ class Engine:
 
         def still() -> bool:
             return not any(
-                life.stage in ENDING
-                for life in self.lives.values()
-                if not instance_ids or life.instance_id in instance_ids
+                vm.stage in ENDING
+                for vm in self.vms.values()
+                if not instance_ids or vm.instance_id in instance_ids
             )
 
         with self.lock:

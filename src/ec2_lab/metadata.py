@@ -27,7 +27,7 @@ from typing import Any
 from ec2_lab.api import ACCOUNT, REGION
 from ec2_lab.api.moto_patches import primary
 from ec2_lab.engine import Engine
-from ec2_lab.life import Life, Stage
+from ec2_lab.lifecycle import Stage, VirtualMachine
 
 TOKEN_TTL_MAX_S = 21_600
 CREDENTIALS_LIFE_S = 6 * 3600
@@ -71,12 +71,12 @@ class Identities:
         self._current: dict[str, Credentials] = {}  # by instance id
         self.issued: dict[str, Credentials] = {}  # by access key, old ones too
 
-    def life_at(self, address: str) -> Life | None:
+    def vm_at(self, address: str) -> VirtualMachine | None:
         """The running instance with this private address."""
         with self._engine.lock:
-            for life in self._engine.lives.values():
-                if life.stage is not Stage.TERMINATED and address in life.interface.private_ips:
-                    return life
+            for vm in self._engine.vms.values():
+                if vm.stage is not Stage.TERMINATED and address in vm.interface.private_ips:
+                    return vm
         return None
 
     def who(self, access_key: str) -> str:
@@ -84,34 +84,34 @@ class Identities:
         known = self.issued.get(access_key)
         return f"{known.instance_id}/{known.role}" if known else access_key
 
-    def profile(self, life: Life) -> Any:
+    def profile(self, vm: VirtualMachine) -> Any:
         """Moto's instance profile of the instance, or None."""
-        association = self._engine.backend.iam_instance_profile_associations.get(life.instance_id)
+        association = self._engine.backend.iam_instance_profile_associations.get(vm.instance_id)
         return association.iam_instance_profile if association else None
 
-    def credentials(self, life: Life, role: Any) -> Credentials:
+    def credentials(self, vm: VirtualMachine, role: Any) -> Credentials:
         """Keys of this role for this instance; new ones shortly before the old ones end."""
         with self._engine.lock:
             now = datetime.now(UTC)
-            known = self._current.get(life.instance_id)
+            known = self._current.get(vm.instance_id)
             left_s = (known.expires - now).total_seconds() if known and known.role == role.name else 0.0
             if known and left_s > CREDENTIALS_RENEWED_BEFORE_S:
                 return known
-            fresh = _assume(life.instance_id, role)
-            self._current[life.instance_id] = self.issued[fresh.access_key] = fresh
+            fresh = _assume(vm.instance_id, role)
+            self._current[vm.instance_id] = self.issued[fresh.access_key] = fresh
             return fresh
 
-    def tree(self, life: Life) -> Tree:
+    def tree(self, vm: VirtualMachine) -> Tree:
         """Everything this instance may read, as folders and files."""
         with self._engine.lock:
-            profile = self.profile(life)
+            profile = self.profile(vm)
             return {
-                "meta-data": _meta_data(life, profile),
-                "dynamic": {"instance-identity": {"document": _identity_document(life)}},
+                "meta-data": _meta_data(vm, profile),
+                "dynamic": {"instance-identity": {"document": _identity_document(vm)}},
             }
 
-    def key_of(self, life: Life) -> tuple[str, str] | None:
-        pair = self._engine.backend.key_pairs.get(life.instance.key_name or "")
+    def key_of(self, vm: VirtualMachine) -> tuple[str, str] | None:
+        pair = self._engine.backend.key_pairs.get(vm.instance.key_name or "")
         return (pair.key_name, pair.public_key.strip()) if pair else None
 
 
@@ -120,19 +120,19 @@ def metadata_app(identities: Identities) -> Callable[..., Iterable[bytes]]:
     tokens: dict[str, tuple[str, float]] = {}  # token → (instance id, end on the monotonic clock)
 
     def app(environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
-        life = identities.life_at(environ.get("REMOTE_ADDR", ""))
-        if life is None:
+        vm = identities.vm_at(environ.get("REMOTE_ADDR", ""))
+        if vm is None:
             status, body = "404 Not Found", ""
-        elif life.instance.metadata_options.http_endpoint == "disabled":
+        elif vm.instance.metadata_options.http_endpoint == "disabled":
             status, body = "403 Forbidden", ""
         elif environ["REQUEST_METHOD"] == "PUT":
-            status, body = _new_token(environ, life, tokens)
-        elif not _token_holds(environ, life, tokens):
+            status, body = _new_token(environ, vm, tokens)
+        elif not _token_holds(environ, vm, tokens):
             status, body = "401 Unauthorized", ""
         elif environ["REQUEST_METHOD"] != "GET":
             status, body = "405 Method Not Allowed", ""
         else:
-            status, body = _read(identities, life, environ.get("PATH_INFO", "/"))
+            status, body = _read(identities, vm, environ.get("PATH_INFO", "/"))
         content = body.encode()
         headers = [("Content-Type", "text/plain"), ("Content-Length", str(len(content)))]
         if ttl := environ.get("ec2_lab.ttl"):
@@ -143,7 +143,7 @@ def metadata_app(identities: Identities) -> Callable[..., Iterable[bytes]]:
     return app
 
 
-def _new_token(environ: dict[str, Any], life: Life, tokens: dict[str, Any]) -> tuple[str, str]:
+def _new_token(environ: dict[str, Any], vm: VirtualMachine, tokens: dict[str, Any]) -> tuple[str, str]:
     if environ.get("PATH_INFO") != "/latest/api/token":
         return "404 Not Found", ""
     if "HTTP_X_FORWARDED_FOR" in environ:
@@ -155,27 +155,27 @@ def _new_token(environ: dict[str, Any], life: Life, tokens: dict[str, Any]) -> t
     for old in [t for t, (_, end) in tokens.items() if end < now]:
         tokens.pop(old, None)
     token = secrets.token_urlsafe(40)
-    tokens[token] = (life.instance_id, now + int(asked))
+    tokens[token] = (vm.instance_id, now + int(asked))
     environ["ec2_lab.ttl"] = asked
     return "200 OK", token
 
 
-def _token_holds(environ: dict[str, Any], life: Life, tokens: dict[str, Any]) -> bool:
+def _token_holds(environ: dict[str, Any], vm: VirtualMachine, tokens: dict[str, Any]) -> bool:
     owner, end = tokens.get(environ.get("HTTP_X_AWS_EC2_METADATA_TOKEN", ""), ("", 0.0))
-    return bool(owner == life.instance_id and time.monotonic() < end)
+    return bool(owner == vm.instance_id and time.monotonic() < end)
 
 
-def _read(identities: Identities, life: Life, path: str) -> tuple[str, str]:
+def _read(identities: Identities, vm: VirtualMachine, path: str) -> tuple[str, str]:
     parts = [part for part in path.split("/") if part]
     if parts[:1] != ["latest"]:
         return "404 Not Found", ""
-    node: Any = identities.tree(life)
-    profile = identities.profile(life)
+    node: Any = identities.tree(vm)
+    profile = identities.profile(vm)
     if parts[1:3] == ["meta-data", "iam"] and len(parts) == 5 and profile:
         role = next((r for r in profile.roles if r.name == parts[4]), None)
         if parts[3] == "security-credentials" and role:
-            return "200 OK", identities.credentials(life, role).document()
-    if parts[1:3] == ["meta-data", "public-keys"] and (key := identities.key_of(life)):
+            return "200 OK", identities.credentials(vm, role).document()
+    if parts[1:3] == ["meta-data", "public-keys"] and (key := identities.key_of(vm)):
         if len(parts) == 3:
             return "200 OK", f"0={key[0]}"
         return ("200 OK", key[1]) if parts[3:] == ["0", "openssh-key"] else ("200 OK", "openssh-key")
@@ -188,8 +188,8 @@ def _read(identities: Identities, life: Life, path: str) -> tuple[str, str]:
     return "200 OK", str(node)
 
 
-def _meta_data(life: Life, profile: Any) -> Tree:
-    instance = life.instance
+def _meta_data(vm: VirtualMachine, profile: Any) -> Tree:
+    instance = vm.instance
     eni = primary(instance)
     name = instance.private_dns_name
     tree: Tree = {
@@ -253,8 +253,8 @@ def _interface(eni: Any, name: str) -> Tree:
     return tree
 
 
-def _identity_document(life: Life) -> str:
-    instance = life.instance
+def _identity_document(vm: VirtualMachine) -> str:
+    instance = vm.instance
     return json.dumps(
         {
             "accountId": ACCOUNT,

@@ -134,5 +134,5 @@ class Region(Protocol):
         ...
 
     def s3_caller(self, access_key: str) -> dict[str, object]:
-        """What S3's process must know of the owner of a key (s3.rights.Caller)."""
+        """What S3's process must know of the owner of a key (s3.iam.Caller)."""
         ...

@@ -11,7 +11,7 @@ import os
 # moto reads these while it is being imported, so they stand before any of its modules.
 # Its own list of AMIs costs 1.3 s and is of no use: the region registers the one it has.
 os.environ.setdefault("MOTO_EC2_LOAD_DEFAULT_AMIS", "false")
-# A bucket stands in the path, whatever the host is called (s3.asked puts it there).
+# A bucket stands in the path, whatever the host is called (s3.request puts it there).
 os.environ.setdefault("S3_IGNORE_SUBDOMAIN_BUCKETNAME", "true")
 
 REGION = "eu-central-1"

@@ -35,21 +35,21 @@ from typing import Any
 from ec2_lab.api import (
     calls,
     faults,
-    late_volumes,
     moto_patches,
     moto_state,
     rules,
     seed,
     simulator,
     stale_reads,
+    volume_lag,
 )
 from ec2_lab.api.answers import Answer, Refused, refusal
 from ec2_lab.api.calls import Call
 from ec2_lab.api.faults import ApiFaults
 from ec2_lab.api.history import History
+from ec2_lab.api.iam import Authorizer
 from ec2_lab.api.quotas import Quotas
 from ec2_lab.api.region import LabRegion
-from ec2_lab.api.rights import Rights
 from ec2_lab.api.throttle import Throttle
 from ec2_lab.engine import VOLUME_DEADLINE_S, Engine
 from ec2_lab.errors import LabError
@@ -57,7 +57,7 @@ from ec2_lab.image.recipe import DEBIAN
 from ec2_lab.metadata import Identities, metadata_app
 from ec2_lab.model import LabPaths
 from ec2_lab.ports import Machines, Region, Wires
-from ec2_lab.s3 import asked
+from ec2_lab.s3 import request
 
 log = logging.getLogger(__name__)
 
@@ -120,7 +120,7 @@ def build(
     return ApiServer(
         wsgi=front,
         metadata=metadata_app(identities),
-        region=LabRegion(engine, history, front.faults, front.rights),
+        region=LabRegion(engine, history, front.faults, front.iam),
         engine=engine,
         front=front,
     )
@@ -136,10 +136,10 @@ class ApiFrontend:
     objects: Wsgi  # S3 for the controller
     patience_s: float = CONTROLLER_PATIENCE_S
     faults: ApiFaults = field(default_factory=ApiFaults)
-    rights: Rights = field(default_factory=Rights)
+    iam: Authorizer = field(default_factory=Authorizer)
     throttle: Throttle = field(default_factory=Throttle)
     quotas: Quotas = field(default_factory=Quotas)
-    _past: stale_reads.Past = field(default_factory=stale_reads.Past)
+    _past: stale_reads.PastStates = field(default_factory=stale_reads.PastStates)
     tokens: dict[str, tuple[str, Answer]] = field(default_factory=dict)
     _moto: Any = None
     store_lock: threading.Lock = field(default_factory=threading.Lock)
@@ -154,7 +154,7 @@ class ApiFrontend:
     ) -> Iterable[bytes]:
         began = time.monotonic()
         if bound_to is None and calls.is_for_s3(environ):
-            return self._hand_on(environ, start_response, began)
+            return self._forward_to_s3(environ, start_response, began)
         call = calls.read(environ, bound_to)
         answer = self._answer(call, environ)
         if self.faults.hits(faults.LOST_ANSWERS, call):
@@ -165,11 +165,11 @@ class ApiFrontend:
         start_response(answer.status, answer.headers)
         return [answer.body]
 
-    def _hand_on(
+    def _forward_to_s3(
         self, environ: dict[str, Any], start_response: StartResponse, began: float
     ) -> Iterable[bytes]:
         """To S3, outside the lock and without reading the body."""
-        wanted = asked.read(environ)
+        wanted = request.read(environ)
 
         def started(status: str, headers: list[tuple[str, str]]) -> None:
             self.history.note(
@@ -203,7 +203,7 @@ class ApiFrontend:
     def _answer(self, call: Call, environ: dict[str, Any]) -> Answer:
         try:
             self.faults.before(call)
-            _right_endpoint(call)
+            _check_endpoint(call)
             if call.service == "ec2" and call.action in _INSTANCE_STATE and call.from_controller:
                 self.engine.wait_ended(set(call.listed("InstanceId")), self.patience_s)
             # Another service: who renews a lease does not wait for a route to reach the kernel.
@@ -221,7 +221,7 @@ class ApiFrontend:
 
     def _under_lock(self, call: Call, environ: dict[str, Any]) -> tuple[Answer, list[Future[Any]]]:
         self.throttle.take(call)
-        self.rights.check(call, self.engine.backend)
+        self.iam.check(call, self.engine.backend)
         if call.service != "ec2":
             if call.service == "iam" and call.action == "SimulatePrincipalPolicy":
                 return simulator.simulate(call), []
@@ -238,8 +238,8 @@ class ApiFrontend:
             return remembered, []
         rules.check(call, self.engine.backend)
         self.quotas.check(call, self.engine.backend)
-        if call.action == "StartInstances" and not self.rights.may_use_the_keys(call, self.engine.backend):
-            return self._start_in_vain(call, environ), []
+        if call.action == "StartInstances" and not self.iam.may_use_the_keys(call, self.engine.backend):
+            return self._start_without_key_grant(call, environ), []
         if call.action in faults.ROUTE_CHANGES and (late_s := self.faults.hits(faults.LATE_ROUTES, call)):
             return self._change_later(call, environ, late_s), []
         return self._change(call, environ)
@@ -248,7 +248,7 @@ class ApiFrontend:
         stale_s = self.faults.hits(faults.STALE, call) if call.action.startswith("Describe") else 0.0
         old = self._past.as_of(self.faults.now() - stale_s) if stale_s else None
         if old is None:
-            with late_volumes.hidden(self.engine.lives.values(), self.engine.volumes_lag_s):
+            with volume_lag.hidden(self.engine.vms.values(), self.engine.volumes_lag_s):
                 return self._ask_moto(environ)
         with stale_reads.instead(old):
             answer = self._ask_moto(environ)
@@ -281,7 +281,7 @@ class ApiFrontend:
             timer.start()
         return answer
 
-    def _start_in_vain(self, call: Call, environ: dict[str, Any]) -> Answer:
+    def _start_without_key_grant(self, call: Call, environ: dict[str, Any]) -> Answer:
         """The request is taken; the machines do not get their volumes and stay stopped."""
         answer = self._on_a_copy(environ)
         for instance_id in call.listed("InstanceId") if answer.succeeded else ():
@@ -352,7 +352,7 @@ def _hang_up() -> None:
     raise ClientDisconnected
 
 
-def _right_endpoint(call: Call) -> None:
+def _check_endpoint(call: Call) -> None:
     if not call.access_key:
         raise Refused("MissingAuthenticationToken", "Request is missing Authentication Token", 403)
     own = call.service if call.service in ("dynamodb", "s3") else "api"

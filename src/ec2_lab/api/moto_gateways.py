@@ -33,7 +33,7 @@ from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
 
 CHANGING_S = 1.0
-THERE = ("pending", "available")
+LIVE_STATES = ("pending", "available")
 
 
 def apply(amend: Callable[..., None]) -> None:

@@ -157,7 +157,7 @@ def _routes_know_their_target() -> None:
             up = bool(eni and eni.id in backend.enis and eni.instance and eni.instance.state in ALIVE)
             return "active" if up else "blackhole"
         if self.nat_gateway:
-            return "active" if self.nat_gateway.state in moto_gateways.THERE else "blackhole"
+            return "active" if self.nat_gateway.state in moto_gateways.LIVE_STATES else "blackhole"
         if self.gateway and self.gateway.id.startswith("igw-"):
             gateway = backend.internet_gateways.get(self.gateway.id)
             return "active" if gateway and gateway.vpc else "blackhole"

@@ -9,10 +9,10 @@ from typing import Any
 from ec2_lab.api import view
 from ec2_lab.api.faults import ApiFaults
 from ec2_lab.api.history import History
-from ec2_lab.api.rights import Rights
+from ec2_lab.api.iam import Authorizer
 from ec2_lab.engine import Engine
 from ec2_lab.errors import LabError, NoSuchHost
-from ec2_lab.life import Life, Stage
+from ec2_lab.lifecycle import Stage, VirtualMachine
 from ec2_lab.model import S3_FAULTS, Power
 
 VERB_DEADLINE_S = 90.0
@@ -21,11 +21,11 @@ VERB_DEADLINE_S = 90.0
 class LabRegion:
     """Faults and facts by host name or instance id. Every verb may be repeated safely."""
 
-    def __init__(self, engine: Engine, history: History, faults: ApiFaults, rights: Rights) -> None:
+    def __init__(self, engine: Engine, history: History, faults: ApiFaults, iam: Authorizer) -> None:
         self._engine = engine
         self._history = history
         self._faults = faults
-        self._rights = rights
+        self._iam = iam
         self._api_reachable = self._s3_reachable = True
         self._s3_faults: dict[str, float] = {}
 
@@ -34,19 +34,19 @@ class LabRegion:
         with self._engine.lock:
             known = [
                 {
-                    "id": life.instance_id,
-                    "name": view.name_of(life.instance),
-                    "az": str(life.instance.availability_zone),
-                    "private_ip": str(life.instance.private_ip_address),
+                    "id": vm.instance_id,
+                    "name": view.name_of(vm.instance),
+                    "az": str(vm.instance.availability_zone),
+                    "private_ip": str(vm.instance.private_ip_address),
                 }
-                for life in self._alive()
+                for vm in self._alive()
             ]
         rows = [host | {"state": self._engine.machines.power(host["id"]).value} for host in known]
         return sorted(rows, key=lambda host: (host["name"], host["id"]))
 
     def status(self) -> dict[str, object]:
         with self._engine.lock:
-            stages = [life.stage.value[0] for life in self._alive()]
+            stages = [vm.stage.value[0] for vm in self._alive()]
             counts = {stage: stages.count(stage) for stage in sorted(set(stages))}
             vpcs, tables = len(self._engine.backend.vpcs), len(self._engine.backend.route_tables)
         return {
@@ -67,27 +67,27 @@ class LabRegion:
 
     def crash(self, host: str) -> None:
         """Power loss: nothing more leaves the machine, and what it had not synced is lost."""
-        life = self._find(host)
-        self._engine.wires.silence(life.interface.eni_id)
-        self._do(life, lambda: self._engine.lose_power(life))
+        vm = self._find(host)
+        self._engine.wires.silence(vm.interface.eni_id)
+        self._do(vm, lambda: self._engine.lose_power(vm))
 
     def start(self, host: str) -> None:
         """Give it power again. The API must want it to run."""
-        life = self._find(host)
-        if life.stage in (Stage.STOPPED, Stage.STOPPING):
+        vm = self._find(host)
+        if vm.stage in (Stage.STOPPED, Stage.STOPPING):
             raise LabError(
-                f"host {host} is {life.stage.value[0]} by the API, not without power",
-                hint=f"start it through the API: aws ec2 start-instances --instance-ids {life.instance_id}",
+                f"host {host} is {vm.stage.value[0]} by the API, not without power",
+                hint=f"start it through the API: aws ec2 start-instances --instance-ids {vm.instance_id}",
             )
-        self._do(life, lambda: self._power_up(life))
+        self._do(vm, lambda: self._power_up(vm))
 
     def pause(self, host: str) -> None:
-        life = self._find(host)
-        self._do(life, lambda: self._engine.pause(life))
+        vm = self._find(host)
+        self._do(vm, lambda: self._engine.pause(vm))
 
     def resume(self, host: str) -> None:
-        life = self._find(host)
-        self._do(life, lambda: self._engine.resume(life))
+        vm = self._find(host)
+        self._do(vm, lambda: self._engine.resume(vm))
 
     def cut(self, host: str, peer: str | None, one_way: bool) -> None:
         far = self._find(peer).interface.eni_id if peer else None
@@ -97,20 +97,20 @@ class LabRegion:
         self._engine.wires.heal(self._find(host).interface.eni_id)
 
     def disk_hang(self, host: str) -> None:
-        life = self._find(host)
-        self._do(life, lambda: self._engine.machines.hang_disk(life.instance_id))
+        vm = self._find(host)
+        self._do(vm, lambda: self._engine.machines.hang_disk(vm.instance_id))
 
     def disk_free(self, host: str) -> None:
-        life = self._find(host)
-        self._do(life, lambda: self._engine.machines.free_disk(life.instance_id))
+        vm = self._find(host)
+        self._do(vm, lambda: self._engine.machines.free_disk(vm.instance_id))
 
     def disk_fill(self, host: str) -> None:
-        life = self._find(host)
-        self._do(life, lambda: self._engine.machines.fill_disk(life.instance_id))
+        vm = self._find(host)
+        self._do(vm, lambda: self._engine.machines.fill_disk(vm.instance_id))
 
     def disk_empty(self, host: str) -> None:
-        life = self._find(host)
-        self._do(life, lambda: self._engine.machines.empty_disk(life.instance_id))
+        vm = self._find(host)
+        self._do(vm, lambda: self._engine.machines.empty_disk(vm.instance_id))
 
     def api(self, reachable: bool) -> None:
         self._engine.wires.reach_api(reachable)
@@ -136,31 +136,31 @@ class LabRegion:
     def s3_caller(self, access_key: str) -> dict[str, object]:
         """Who calls S3 with this key, what the role may do, and what S3 has to suffer now."""
         with self._engine.lock:
-            return {**self._rights.owner(access_key), "faults": self._s3_faults}
+            return {**self._iam.owner(access_key), "faults": self._s3_faults}
 
-    def _power_up(self, life: Life) -> None:
-        power = self._engine.machines.power(life.instance_id)
+    def _power_up(self, vm: VirtualMachine) -> None:
+        power = self._engine.machines.power(vm.instance_id)
         if power is Power.OFF:
-            self._engine.unplug(life)  # whatever the dead machine left of its cable
-            self._engine.boot(life)
+            self._engine.unplug(vm)  # whatever the dead machine left of its cable
+            self._engine.boot(vm)
         elif power is Power.PAUSED:
-            self._engine.resume(life)
+            self._engine.resume(vm)
 
-    def _do(self, life: Life, job: Callable[[], Any]) -> None:
-        life.worker.submit(job).result(VERB_DEADLINE_S)
+    def _do(self, vm: VirtualMachine, job: Callable[[], Any]) -> None:
+        vm.worker.submit(job).result(VERB_DEADLINE_S)
 
-    def _alive(self) -> list[Life]:
+    def _alive(self) -> list[VirtualMachine]:
         gone = (Stage.SHUTTING_DOWN, Stage.TERMINATED)
-        return [life for life in self._engine.lives.values() if life.stage not in gone]
+        return [vm for vm in self._engine.vms.values() if vm.stage not in gone]
 
-    def _find(self, host: str) -> Life:
+    def _find(self, host: str) -> VirtualMachine:
         with self._engine.lock:
             alive = self._alive()
-            named = [life for life in alive if host in (life.instance_id, view.name_of(life.instance))]
-            names = sorted(view.name_of(life.instance) for life in alive)
+            named = [vm for vm in alive if host in (vm.instance_id, view.name_of(vm.instance))]
+            names = sorted(view.name_of(vm.instance) for vm in alive)
         if not named:
             raise NoSuchHost(f"no host is called {host}", hint=f"hosts: {', '.join(names) or 'none'}")
         if len(named) > 1:
-            ids = ", ".join(life.instance_id for life in named)
+            ids = ", ".join(vm.instance_id for vm in named)
             raise NoSuchHost(f"{len(named)} hosts are called {host}", hint=f"say which by its id: {ids}")
         return named[0]

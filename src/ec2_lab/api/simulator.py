@@ -18,8 +18,8 @@ from xml.sax.saxutils import escape
 from ec2_lab.api import REGION
 from ec2_lab.api.answers import Answer
 from ec2_lab.api.calls import Call
+from ec2_lab.api.iam import statements_of
 from ec2_lab.api.policies import Decision, Request, decide, several
-from ec2_lab.api.rights import statements_of
 
 _ALL: list[dict[str, Any]] = [{"Effect": "Allow", "Action": "*", "Resource": "*"}]
 

@@ -29,7 +29,7 @@ def instead(backend: Any) -> Iterator[None]:
         regions[REGION] = true
 
 
-class Past:
+class PastStates:
     """Copies, each true until the moment it was made. Under the lock."""
 
     def __init__(self) -> None:

@@ -160,8 +160,8 @@ def _remove(paths: LabPaths) -> None:
     _end(Process.running(paths))
     hosts.sweep(paths)
     vpc.sweep(paths)
-    for folder in (paths.run, paths.disks):
-        shutil.rmtree(folder, ignore_errors=not folder.exists())
+    for directory in (paths.run, paths.disks):
+        shutil.rmtree(directory, ignore_errors=not directory.exists())
 
 
 def _end(process: Process | None) -> None:

@@ -29,7 +29,7 @@ DISK_NEEDED_MIB = 4096
 STATE = Path("/var/lib")
 
 # Each proves one thing in a namespace that ends with the program.
-KERNEL_PROOFS = (
+KERNEL_CHECKS = (
     ("network namespaces", ["true"]),
     ("veth links", ["ip", "link", "add", "one", "type", "veth", "peer", "name", "other"]),
     ("policy routing", ["ip", "rule", "add", "iif", "one", "lookup", "1000"]),
@@ -79,7 +79,7 @@ def _check_disk() -> None:
 
 
 def _check_kernel() -> None:
-    for what, argv in KERNEL_PROOFS:
+    for what, argv in KERNEL_CHECKS:
         done = subprocess.run(["unshare", "--net", *argv], capture_output=True, text=True)
         if done.returncode != 0:
             said = done.stderr.strip().partition("\n")[0]

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from ec2_lab.hosts.cleanup import sweep
     from ec2_lab.hosts.machines import Hosts
-    from ec2_lab.hosts.remains import sweep
 
 __all__ = ["Hosts", "sweep"]
 
@@ -18,7 +18,7 @@ def __getattr__(name: str) -> object:
 
         return Hosts
     if name == "sweep":
-        from ec2_lab.hosts.remains import sweep
+        from ec2_lab.hosts.cleanup import sweep
 
         return sweep
     raise AttributeError(name)

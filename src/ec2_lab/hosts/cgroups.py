@@ -69,17 +69,17 @@ class HostCgroup:
 
     def remove(self) -> None:
         """Remove the empty cgroup and all below it."""
-        for folder, _, _ in os.walk(self.path, topdown=False):
+        for directory, _, _ in os.walk(self.path, topdown=False):
             with contextlib.suppress(FileNotFoundError):
-                Path(folder).rmdir()
+                Path(directory).rmdir()
 
     def pids(self) -> list[int]:
         """All processes of the host, those that run it from outside included."""
         found: list[int] = []
-        for folder, _, files in os.walk(self.path):
+        for directory, _, files in os.walk(self.path):
             if "cgroup.procs" in files:
                 with contextlib.suppress(OSError):  # the host may remove a cgroup while we walk
-                    found += [int(line) for line in Path(folder, "cgroup.procs").read_text().split()]
+                    found += [int(line) for line in Path(directory, "cgroup.procs").read_text().split()]
         return found
 
     def init_pid(self) -> int | None:
@@ -147,9 +147,9 @@ def wait_until_dead(cgroup: HostCgroup, timeout_s: float) -> None:
 
 def instances(paths: LabPaths) -> Iterator[str]:
     """Every instance that has a cgroup in this lab."""
-    folder = lab_cgroup(paths)
-    if folder.is_dir():
-        yield from (child.name for child in folder.iterdir() if child.is_dir())
+    directory = lab_cgroup(paths)
+    if directory.is_dir():
+        yield from (child.name for child in directory.iterdir() if child.is_dir())
 
 
 def _pairs(text: str) -> dict[str, str]:

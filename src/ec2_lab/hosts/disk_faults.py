@@ -28,16 +28,16 @@ FILLER = ".ec2-lab-filler"
 
 def hang(disks: Iterable[MountedDisk]) -> None:
     for disk in disks:
-        with _opened(disk.path) as folder:
-            _freeze(folder)
+        with _opened(disk.path) as directory:
+            _freeze(directory)
 
 
 def fill(disks: Iterable[MountedDisk]) -> None:
     """Take every free block of the volume; what was written out already keeps its place."""
     for disk in disks:
-        with _opened(disk.path) as folder:
-            _refuse_hung(disk, folder)
-            file = os.open(FILLER, os.O_CREAT | os.O_WRONLY, 0o600, dir_fd=folder)
+        with _opened(disk.path) as directory:
+            _refuse_hung(disk, directory)
+            file = os.open(FILLER, os.O_CREAT | os.O_WRONLY, 0o600, dir_fd=directory)
             try:
                 _take_all(file)
                 os.fsync(file)  # it is still full after a power loss
@@ -47,11 +47,11 @@ def fill(disks: Iterable[MountedDisk]) -> None:
 
 def empty(disks: Iterable[MountedDisk]) -> None:
     for disk in disks:
-        with _opened(disk.path) as folder:
-            _refuse_hung(disk, folder)
+        with _opened(disk.path) as directory:
+            _refuse_hung(disk, directory)
             with contextlib.suppress(FileNotFoundError):
-                os.unlink(FILLER, dir_fd=folder)
-            os.fsync(folder)
+                os.unlink(FILLER, dir_fd=directory)
+            os.fsync(directory)
 
 
 def _take_all(file: int) -> None:
@@ -74,10 +74,10 @@ def _take_all(file: int) -> None:
             wanted = os.fstatvfs(file).f_bfree
 
 
-def _freeze(folder: int) -> bool:
+def _freeze(directory: int) -> bool:
     """Whether it was we who froze it."""
     try:
-        fcntl.ioctl(folder, FIFREEZE, 0)
+        fcntl.ioctl(directory, FIFREEZE, 0)
     except OSError as already:
         if already.errno != errno.EBUSY:
             raise
@@ -85,17 +85,17 @@ def _freeze(folder: int) -> bool:
     return True
 
 
-def _refuse_hung(disk: MountedDisk, folder: int) -> None:
+def _refuse_hung(disk: MountedDisk, directory: int) -> None:
     """A write of ours would wait like any other. The only way to ask is to freeze it for a moment."""
-    if not _freeze(folder):
+    if not _freeze(directory):
         raise VolumeHangs(f"{disk.image.stem} hangs, nothing can be written to it", hint="disk-free it first")
-    fcntl.ioctl(folder, FITHAW, 0)
+    fcntl.ioctl(directory, FITHAW, 0)
 
 
 @contextlib.contextmanager
 def _opened(path: Path) -> Iterator[int]:
-    folder = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+    directory = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        yield folder
+        yield directory
     finally:
-        os.close(folder)
+        os.close(directory)

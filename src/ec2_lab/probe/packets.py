@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
-class Question:
+class Probe:
     source: Host
     address: str  # under which it is sent
     destination: str
@@ -60,49 +60,54 @@ class Disagreement:
 def disagreements(paths: LabPaths, ec2: Any) -> list[Disagreement]:
     """Everything the API says of the running hosts and packets do not do, or the other way round."""
     facts = reading.read(ec2)
-    asked = list(questions(facts))
+    asked = list(probes(facts))
     arrived = observe(paths, facts, asked)
     found = []
-    for question, seen in zip(asked, arrived, strict=True):
-        stated = reading.path(facts, question.source, question.address, question.destination, question.port)
+    for probe, seen in zip(asked, arrived, strict=True):
+        stated = reading.path(facts, probe.source, probe.address, probe.destination, probe.port)
         if sorted(stated) != sorted(seen):
-            q = question
+            q = probe
             found.append(Disagreement(q.source.name, q.address, q.destination, q.port, stated, tuple(seen)))
     return found
 
 
-def questions(facts: Facts) -> Iterator[Question]:
+def probes(facts: Facts) -> Iterator[Probe]:
     """Every pair at every port that a rule names and at one that none does, also under a foreign address."""
     addresses = {a for host in facts.hosts for a in host.addresses}
     for source in facts.hosts:
         for destination in sorted((addresses | facts.overlays() | {API_ADDRESS}) - {*source.addresses}):
             for port in sorted({*facts.ports(), UNNAMED_PORT}):
-                yield Question(source, source.addresses[0], destination, port)
+                yield Probe(source, source.addresses[0], destination, port)
             if source.eni_id not in facts.translators():
-                yield Question(source, FOREIGN, destination, min(facts.ports(), default=UNNAMED_PORT))
+                yield Probe(source, FOREIGN, destination, min(facts.ports(), default=UNNAMED_PORT))
 
 
-def observe(paths: LabPaths, facts: Facts, asked: list[Question]) -> list[list[str]]:
+def observe(paths: LabPaths, facts: Facts, asked: list[Probe]) -> list[list[str]]:
     """For each question the places at which its packet arrived."""
     if len(asked) > PORTS_MAX:
         raise ValueError(f"{len(asked)} questions, there are {PORTS_MAX} source ports")
     with contextlib.ExitStack() as stack:
-        rooms = {h.eni_id: stack.enter_context(_Room(paths.host_netns(h.instance_id))) for h in facts.hosts}
-        outside = stack.enter_context(_Room(paths.internet_netns))
-        ears = {stack.enter_context(room.do(lambda: _ear("eth0"))): eni for eni, room in rooms.items()}
+        threads = {
+            h.eni_id: stack.enter_context(_NamespaceThread(paths.host_netns(h.instance_id)))
+            for h in facts.hosts
+        }
+        outside = stack.enter_context(_NamespaceThread(paths.internet_netns))
+        sniffers = {
+            stack.enter_context(thread.do(lambda: _sniffer("eth0"))): eni for eni, thread in threads.items()
+        }
         for link in ("igw", "svc"):
-            ears[stack.enter_context(outside.do(lambda link=link: _ear(link)))] = INTERNET  # type: ignore[misc]
-        for number, question in enumerate(asked):
-            room = rooms[question.source.eni_id]
-            stack.enter_context(room.do(lambda q=question, n=number: _send(q, FIRST_PORT + n)))  # type: ignore[misc]
+            sniffers[stack.enter_context(outside.do(lambda link=link: _sniffer(link)))] = INTERNET  # type: ignore[misc]
+        for number, probe in enumerate(asked):
+            thread = threads[probe.source.eni_id]
+            stack.enter_context(thread.do(lambda q=probe, n=number: _send(q, FIRST_PORT + n)))  # type: ignore[misc]
         arrived: list[list[str]] = [[] for _ in asked]
-        for place, number in _hear(ears, len(asked)):
+        for place, number in _hear(sniffers, len(asked)):
             if place not in arrived[number]:
                 arrived[number].append(place)
         return arrived
 
 
-class _Room:
+class _NamespaceThread:
     """A thread inside a namespace."""
 
     def __init__(self, netns: str) -> None:
@@ -111,33 +116,33 @@ class _Room:
     def do(self, work: Callable[[], T]) -> T:
         return self._thread.submit(work).result()
 
-    def __enter__(self) -> _Room:
+    def __enter__(self) -> _NamespaceThread:
         return self
 
     def __exit__(self, *_: object) -> None:
         self._thread.shutdown()
 
 
-def _ear(link: str) -> socket.socket:
+def _sniffer(link: str) -> socket.socket:
     made = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ETH_P_IP))
     made.bind((link, ETH_P_IP))
     made.setblocking(False)
     return made
 
 
-def _send(question: Question, source_port: int) -> socket.socket:
+def _send(probe: Probe, source_port: int) -> socket.socket:
     """Begin a connection and do not wait for it; the packet is sent by the time this returns."""
     made = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     made.setblocking(False)
     made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     made.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # leave nothing behind
     made.setsockopt(socket.SOL_IP, IP_TRANSPARENT, 1)  # also under an address that is not its own
-    made.bind((question.address, source_port))
-    made.connect_ex((question.destination, question.port))
+    made.bind((probe.address, source_port))
+    made.connect_ex((probe.destination, probe.port))
     return made
 
 
-def _hear(ears: dict[socket.socket, str], count: int) -> Iterator[tuple[str, int]]:
+def _hear(sniffers: dict[socket.socket, str], count: int) -> Iterator[tuple[str, int]]:
     """(place, number of the question) for every first packet that arrives while we listen.
 
     The last look comes after the time is over: what arrived while this process stood still lies there.
@@ -145,13 +150,13 @@ def _hear(ears: dict[socket.socket, str], count: int) -> Iterator[tuple[str, int
     deadline = time.monotonic() + LISTEN_S
     while True:
         left_s = max(0.0, deadline - time.monotonic())
-        for ear in select.select(list(ears), [], [], left_s)[0]:
+        for sniffer in select.select(list(sniffers), [], [], left_s)[0]:
             with contextlib.suppress(BlockingIOError):
                 while True:
-                    data, (_, _, kind, *_) = ear.recvfrom(128)
+                    data, (_, _, kind, *_) = sniffer.recvfrom(128)
                     number = _number(data)
                     if kind != PACKET_OUTGOING and 0 <= number < count:
-                        yield ears[ear], number
+                        yield sniffers[sniffer], number
         if not left_s:
             return
 

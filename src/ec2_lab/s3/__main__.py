@@ -29,14 +29,14 @@ def main() -> None:
     os.nice(NICE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     namespace.enter(paths.internet_netns)  # threads that are made later live there, too
-    from ec2_lab.s3.doors import Doors
+    from ec2_lab.s3.listeners import Listeners
 
-    doors = Doors(paths, given.objects)
-    doors.open(S3_ADDRESS, https=443, http=80)
+    listeners = Listeners(paths, given.objects)
+    listeners.open(S3_ADDRESS, https=443, http=80)
     print("ready", flush=True)
     for request in sys.stdin:  # until the daemon ends, however it does
         try:
-            doors.save()
+            listeners.save()
         except Exception:  # the daemon reports it; the buckets must stay available
             logging.exception("saving failed")
             print("failed", flush=True)

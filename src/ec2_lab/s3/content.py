@@ -93,11 +93,11 @@ class _Forgetful(list[Any]):
     def append(self, _: Any) -> None: ...
 
 
-def keep_on_disk(folder: Path) -> None:
+def keep_on_disk(directory: Path) -> None:
     """From now on moto keeps the content of objects in this folder. For the whole process."""
     from moto.s3 import models
 
-    tempfile.tempdir = str(folder)
+    tempfile.tempdir = str(directory)
     key: Any = models.FakeKey
     multipart: Any = models.FakeMultipart
     marker: Any = models.FakeDeleteMarker

@@ -21,7 +21,7 @@ from moto.s3.models import s3_backends
 
 from ec2_lab.api import ACCOUNT
 from ec2_lab.api.answers import Refused
-from ec2_lab.s3.asked import Asked
+from ec2_lab.s3.request import S3Request
 
 log = logging.getLogger(__name__)
 
@@ -55,11 +55,11 @@ class Replication:
                     log.exception("%s/%s was not replicated", bucket, key)
 
 
-def refuse_other_region(asked: Asked) -> None:
+def refuse_other_region(call: S3Request) -> None:
     """Raises Refused. The controller's SDK would follow the redirect, so only hosts are refused."""
-    bucket = _backend().buckets.get(asked.bucket)
-    if bucket is not None and asked.region not in ("", bucket.region_name):
-        text = f"the region '{asked.region}' is wrong; expecting '{bucket.region_name}'"
+    bucket = _backend().buckets.get(call.bucket)
+    if bucket is not None and call.region not in ("", bucket.region_name):
+        text = f"the region '{call.region}' is wrong; expecting '{bucket.region_name}'"
         raise Refused("AuthorizationHeaderMalformed", f"The authorization header is malformed; {text}", 400)
 
 

@@ -101,7 +101,7 @@ def batch_anyway(lines: Iterable[str]) -> None:
         command(["ip", "-force", "-batch", "-"], "\n".join(lines) + "\n")
 
 
-class Room:
+class Namespace:
     """A namespace of the lab's own, with a thread in it. Made fresh: what had the name before is removed."""
 
     def __init__(self, name: str) -> None:

@@ -29,7 +29,7 @@ RouteKey = tuple[int, str]
 
 
 @dataclass(slots=True)
-class Numbers:
+class TableNumbers:
     """Kernel table numbers by VPC or route table id; a number once given stays."""
 
     given: dict[str, int] = field(default_factory=dict)
@@ -52,7 +52,7 @@ class Plan:
     gateways: frozenset[str]
 
 
-def plan(network: Network, plugged: frozenset[str], numbers: Numbers) -> Plan:
+def plan(network: Network, plugged: frozenset[str], numbers: TableNumbers) -> Plan:
     """The kernel's state for `network` when the interfaces `plugged` (by id) have a cable."""
     interfaces = {i.eni_id: i for i in network.interfaces}
     subnets = {s.subnet_id: s for s in network.subnets}
@@ -83,7 +83,7 @@ def _destination(route: Route) -> str:
 
 
 def _addresses(
-    interface: Interface, subnets: dict[str, Subnet], plugged: frozenset[str], numbers: Numbers
+    interface: Interface, subnets: dict[str, Subnet], plugged: frozenset[str], numbers: TableNumbers
 ) -> dict[RouteKey, str]:
     """A /32 per private address; without a machine the address still answers ARP, then silence."""
     number = numbers.of(interface.vpc_id)
@@ -110,7 +110,7 @@ def _target(route: Route, interfaces: dict[str, Interface], plugged: frozenset[s
 
 
 def _rules(
-    network: Network, subnets: dict[str, Subnet], plugged: frozenset[str], numbers: Numbers
+    network: Network, subnets: dict[str, Subnet], plugged: frozenset[str], numbers: TableNumbers
 ) -> Iterable[str]:
     for interface in network.interfaces:
         if interface.eni_id in plugged:
@@ -150,7 +150,7 @@ def changes(was: Plan, wanted: Plan) -> list[str]:
     return lines
 
 
-def afresh(numbers: Numbers) -> list[str]:
+def afresh(numbers: TableNumbers) -> list[str]:
     """Lines (for `ip -force`) that empty all our tables, when nobody knows any more what is in them."""
     flush = [f"route flush table {number}" for number in numbers.given.values()]
     return [*flush, "rule flush", "rule add pref 32766 lookup main"]

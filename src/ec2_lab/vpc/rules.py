@@ -50,13 +50,13 @@ class Faults:
     cut: set[str] = field(default_factory=set)
     muted: set[str] = field(default_factory=set)  # what it sends is lost, what is sent to it arrives
     pairs: set[tuple[str, str]] = field(default_factory=set)  # from, to
-    api_away: bool = False
-    s3_away: bool = False
+    api_down: bool = False
+    s3_down: bool = False
 
     @property
     def unreachable(self) -> set[str]:
         """Addresses of the API."""
-        return set(API_ADDRESSES) if self.api_away else {S3_ADDRESS} if self.s3_away else set()
+        return set(API_ADDRESSES) if self.api_down else {S3_ADDRESS} if self.s3_down else set()
 
 
 def ruleset(network: Network, faults: Faults) -> str:

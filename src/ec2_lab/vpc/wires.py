@@ -55,12 +55,12 @@ class Vpc:
         self._network = Network()
         self._plugged: dict[str, str] = {}  # ENI id → namespace of its host
         self._faults = rules.Faults()
-        self._numbers = routing.Numbers()
+        self._numbers = routing.TableNumbers()
         self._planned: routing.Plan | None = routing.EMPTY  # None: nobody knows
         self._judged: object = None  # what the security groups in the kernel were made from
         self._services: frozenset[str] = frozenset()
-        self._internet = namespace.Room(paths.internet_netns)
-        self._router = namespace.Room(paths.router_netns)
+        self._internet = namespace.Namespace(paths.internet_netns)
+        self._router = namespace.Namespace(paths.router_netns)
         self._lay_trunks()
         self.apply(Network())
 
@@ -207,13 +207,13 @@ class Vpc:
     def reach_api(self, reachable: bool) -> None:
         """Let the machines reach the API's addresses, or drop what they send there."""
         with self._lock:
-            before, self._faults.api_away = self._faults.unreachable, not reachable
+            before, self._faults.api_down = self._faults.unreachable, not reachable
             self._reach(before)
 
     def reach_s3(self, reachable: bool) -> None:
         """The same for S3 alone."""
         with self._lock:
-            before, self._faults.s3_away = self._faults.unreachable, not reachable
+            before, self._faults.s3_down = self._faults.unreachable, not reachable
             self._reach(before)
 
     def _reach(self, before: set[str]) -> None:
@@ -232,8 +232,8 @@ class Vpc:
 
     def listen(self, place: Place, address: str, port: int) -> socket.socket:
         """A listening TCP socket bound inside one of the lab's own namespaces."""
-        room = self._router if place == "router" else self._internet
-        return room.listen(address, port)
+        netns = self._router if place == "router" else self._internet
+        return netns.listen(address, port)
 
     def close(self) -> None:
         """Leave the namespaces and remove them all."""

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 from ec2_lab.probe import packets
-from ec2_lab.probe.packets import Question
+from ec2_lab.probe.packets import Probe
 from ec2_lab.probe.reading import Host
 
 from .vpc_world import ADDRESSES, ANSWER_S, PORT, World, eni
@@ -34,7 +34,7 @@ def test_what_arrived_while_the_prober_stood_still_is_heard(
 ) -> None:
     """Method: the time to listen is over when the listening begins; the packet lies there already."""
     monkeypatch.setattr(packets, "LISTEN_S", 0.0)
-    question = Question(APP1, ADDRESSES["app1"], ADDRESSES["db1"], PORT)
+    question = Probe(APP1, ADDRESSES["app1"], ADDRESSES["db1"], PORT)
     with (
         world["db1"].do(lambda: packets._ear("eth0")) as ear,
         world["app1"].do(lambda: packets._send(question, packets.FIRST_PORT)),

@@ -106,7 +106,7 @@ class Lab:
         return made["InstanceId"], made["NetworkInterfaces"][0]["NetworkInterfaceId"]
 
     def state(self, instance_id: str) -> str:
-        return self.api.engine.lives[instance_id].stage.value[0]
+        return self.api.engine.vms[instance_id].stage.value[0]
 
     def until_state(self, instance_id: str, state: str) -> None:
         until(lambda: self.state(instance_id) == state)

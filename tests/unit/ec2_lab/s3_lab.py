@@ -16,8 +16,8 @@ from cheroot import wsgi
 from tests.unit.ec2_lab.api_lab import Lab, PathsHere, fresh_lab
 
 from ec2_lab import control
-from ec2_lab.s3 import beside
-from ec2_lab.s3.doors import Doors
+from ec2_lab.s3 import process
+from ec2_lab.s3.listeners import Listeners
 
 
 @dataclass
@@ -54,17 +54,17 @@ class S3Lab:
 @contextmanager
 def fresh_s3(here: Path) -> Iterator[S3Lab]:
     paths = PathsHere("unit", here)
-    with fresh_lab(here, beside.relay(paths)) as region:
+    with fresh_lab(here, process.relay(paths)) as region:
         asked = wsgi.Server(str(paths.control_socket), control.app(region.api.region, dict))
         asked.shutdown_timeout = 1
         asked.prepare()
         threading.Thread(target=asked.serve, daemon=True).start()
         usual = tempfile.tempdir
-        doors = Doors(paths, here / "objects")
-        doors.open("127.0.0.1", https=0, http=0)
+        listeners = Listeners(paths, here / "objects")
+        listeners.open("127.0.0.1", https=0, http=0)
         try:
-            yield S3Lab(region, paths.s3_authority, *doors.ports(), here)
+            yield S3Lab(region, paths.s3_authority, *listeners.ports(), here)
         finally:
-            doors.close()
+            listeners.close()
             tempfile.tempdir = usual  # of this process, where S3 has one of its own in a lab
             asked.stop()

@@ -88,7 +88,7 @@ def test_an_endpoint_serves_its_own_service_only(
         "dynamodb": lambda client: client.list_tables(),
         "s3": lambda client: client.list_buckets(),
     }
-    lab.api.front.rights.trust("AKIACONTROLLER")
+    lab.api.front.iam.trust("AKIACONTROLLER")
     for service in answers:
         ask[service](lab.client(service, port))
     for service in refuses:

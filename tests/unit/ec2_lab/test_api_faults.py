@@ -26,7 +26,7 @@ LONG_S = 3600.0
 @pytest.fixture
 def inside(lab: Lab) -> Any:
     """EC2 as a host in the VPC sees it. Its key may do everything."""
-    lab.api.front.rights.trust("AKIACONTROLLER")
+    lab.api.front.iam.trust("AKIACONTROLLER")
     return lab.client("ec2", lab.port_of(lab.api.at(API_ADDRESS)))
 
 

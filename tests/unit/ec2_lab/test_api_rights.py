@@ -40,8 +40,8 @@ class Node:
         self.instance_id, self.eni = lab.run("db1", IamInstanceProfile={"Name": f"of-{role}"})
         lab.until_state(self.instance_id, "running")
         identities = lab.api.front.identities
-        life = lab.api.engine.lives[self.instance_id]
-        self.keys = identities.credentials(life, identities.profile(life).roles[0])
+        vm = lab.api.engine.vms[self.instance_id]
+        self.keys = identities.credentials(vm, identities.profile(vm).roles[0])
 
     def may(self, *statements: dict[str, Any], name: str = "only") -> None:
         document = json.dumps({"Version": "2012-10-17", "Statement": list(statements)})

@@ -33,7 +33,7 @@ def test_a_dry_run_starts_nothing(lab: Lab) -> None:
     asked = {"ImageId": IMAGE, "MinCount": 1, "MaxCount": 1, "SubnetId": lab.subnet}
 
     assert code_of(ec2.run_instances, **asked, DryRun=True) == "DryRunOperation"
-    assert lab.api.engine.lives == {}
+    assert lab.api.engine.vms == {}
 
 
 def test_a_second_route_for_one_destination_is_refused_and_the_first_stays(lab: Lab) -> None:
@@ -99,7 +99,7 @@ def test_one_client_token_runs_one_instance(lab: Lab) -> None:
     again = lab.run("db1", ClientToken="once")
 
     assert first == again
-    assert len(lab.api.engine.lives) == 1
+    assert len(lab.api.engine.vms) == 1
     other = {"ImageId": IMAGE, "MinCount": 1, "MaxCount": 2, "SubnetId": lab.subnet, "ClientToken": "once"}
     assert code_of(lab.client("ec2").run_instances, **other) == "IdempotentParameterMismatch"
 

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from ec2_lab.model import Interface, Network, Route, RouteTable, Subnet, TargetKind
 from ec2_lab.vpc import routing
 from ec2_lab.vpc.names import link
-from ec2_lab.vpc.routing import EMPTY, Numbers, Plan, changes, plan
+from ec2_lab.vpc.routing import EMPTY, Plan, TableNumbers, changes, plan
 
 VPC = "vpc-1"
 ENI = "eni-0123456789abcdef0"
@@ -32,7 +32,7 @@ def network(*routes: Route, interfaces: tuple[Interface, ...] = ()) -> Network:
 
 def planned(*routes: Route, plugged: bool = True, interfaces: tuple[Interface, ...] = ()) -> dict[str, str]:
     """Destination → route, of both tables."""
-    made = plan(network(*routes, interfaces=interfaces), frozenset({ENI} if plugged else ()), Numbers())
+    made = plan(network(*routes, interfaces=interfaces), frozenset({ENI} if plugged else ()), TableNumbers())
     return {destination: what for (_, destination), what in made.routes.items()}
 
 
@@ -63,7 +63,7 @@ def test_a_second_address_of_an_interface_goes_by_its_first() -> None:
 
 
 def test_a_table_keeps_its_number_whatever_comes_before_it_later() -> None:
-    numbers = Numbers()
+    numbers = TableNumbers()
     before = plan(network(Route(VIP, TargetKind.BLACKHOLE)), frozenset(), numbers)
     more = network(Route(VIP, TargetKind.BLACKHOLE))
     more = dataclasses.replace(more, tables=(RouteTable("rtb-0", VPC, ()), *more.tables))
@@ -74,7 +74,7 @@ def test_a_table_keeps_its_number_whatever_comes_before_it_later() -> None:
 
 
 def test_one_replaced_route_is_one_line() -> None:
-    numbers, plugged = Numbers(), frozenset({ENI})
+    numbers, plugged = TableNumbers(), frozenset({ENI})
     hole = plan(network(Route(VIP, TargetKind.BLACKHOLE)), plugged, numbers)
     led = plan(network(Route(VIP, TargetKind.INTERFACE, ENI)), plugged, numbers)
 
@@ -134,7 +134,7 @@ def test_the_changes_lead_from_any_plan_to_any_other(first: Plan, second: Plan) 
 
 
 def test_a_network_made_anew_uses_only_tables_that_afresh_empties() -> None:
-    numbers = Numbers()
+    numbers = TableNumbers()
     used = {table for table, _ in plan(network(), frozenset({ENI}), numbers).routes}
 
     assert {f"route flush table {table}" for table in used} <= set(routing.afresh(numbers))

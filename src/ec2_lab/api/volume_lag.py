@@ -12,13 +12,13 @@ import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
-from ec2_lab.life import Life
+from ec2_lab.lifecycle import VirtualMachine
 
 
 @contextmanager
-def hidden(lives: Iterable[Life], lag_s: float) -> Iterator[None]:
+def hidden(vms: Iterable[VirtualMachine], lag_s: float) -> Iterator[None]:
     """Let moto answer without the volumes of instances that are this young. Under the lock."""
-    young = [life.instance for life in lives if lag_s and _is_young(life, lag_s)]
+    young = [vm.instance for vm in vms if lag_s and _is_young(vm, lag_s)]
     devices = [(instance, instance.block_device_mapping) for instance in young]
     volumes = [
         v
@@ -40,5 +40,5 @@ def hidden(lives: Iterable[Life], lag_s: float) -> Iterator[None]:
             volume.attachment = attachment
 
 
-def _is_young(life: Life, lag_s: float) -> bool:
-    return life.booted_at is None or time.monotonic() < life.booted_at + lag_s
+def _is_young(vm: VirtualMachine, lag_s: float) -> bool:
+    return vm.booted_at is None or time.monotonic() < vm.booted_at + lag_s

@@ -25,7 +25,7 @@ ENDING = (Stage.STOPPING, Stage.SHUTTING_DOWN)
 
 
 @dataclass(slots=True)
-class Life:
+class VirtualMachine:
     """One instance: what the API says of it and who works on its machine."""
 
     instance: Any  # moto's

@@ -27,7 +27,7 @@ from typing import Any
 from ec2_lab.api import ACCOUNT, REGION
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
-from ec2_lab.api.concerned import requests
+from ec2_lab.api.iam_resources import requests
 from ec2_lab.api.policies import Decision, Request, UnknownCondition, decide, several
 
 
@@ -43,7 +43,7 @@ class Principal:
         return f"arn:aws:sts::{ACCOUNT}:assumed-role/{self.role}/{self.session}"
 
 
-class Rights:
+class Authorizer:
     """Judges calls by what moto's IAM holds. Under the lock."""
 
     def __init__(self) -> None:

@@ -53,7 +53,7 @@ _CHOICES = re.compile(
 
 
 @dataclass(frozen=True, slots=True)
-class Asked:
+class S3Request:
     """One request to S3."""
 
     method: str
@@ -120,7 +120,7 @@ class Asked:
         return f"{verb}Object{'Version' if 'versionId' in self.query and verb != 'Put' else ''}"
 
 
-def read(environ: dict[str, Any]) -> Asked:
+def read(environ: dict[str, Any]) -> S3Request:
     """Without its body. A bucket named by the host's name is put into the path, for whoever reads it next."""
     if found := _BUCKET_IN_HOST.match(environ.get("HTTP_HOST", "")):
         bucket = found[1]
@@ -132,7 +132,7 @@ def read(environ: dict[str, Any]) -> Asked:
     query = dict(parse_qsl(environ.get("QUERY_STRING", ""), keep_blank_values=True))
     bucket, _, key = _text(environ.get("PATH_INFO", "/")).removeprefix("/").partition("/")
     signed = _KEY.search(environ.get("HTTP_AUTHORIZATION", ""))
-    return Asked(
+    return S3Request(
         method=environ["REQUEST_METHOD"],
         bucket=bucket,
         key=key,

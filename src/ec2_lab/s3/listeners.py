@@ -15,9 +15,9 @@ from ec2_lab import control
 from ec2_lab.api.history import History
 from ec2_lab.control import Wsgi
 from ec2_lab.model import LabPaths
-from ec2_lab.s3 import certificates, content, rights
-from ec2_lab.s3.front import Front
-from ec2_lab.s3.rights import Caller
+from ec2_lab.s3 import certificates, content, iam
+from ec2_lab.s3.frontend import S3Frontend
+from ec2_lab.s3.iam import Caller
 
 THREADS = 16  # per door: each may have a part of an object in memory. A connection that waits keeps none
 IDLE_S = 20
@@ -34,15 +34,15 @@ class _Tls(BuiltinSSLAdapter):
         return wrapped, environ
 
 
-class Doors:
+class Listeners:
     """All of them lead to one `Front`."""
 
     def __init__(self, paths: LabPaths, objects: Path) -> None:
         objects.mkdir(parents=True, exist_ok=True)
         content.keep_on_disk(objects)
-        rights.judge_alone()
+        iam.disable_moto_checks()
         self._paths = paths
-        self._front = Front(self._who_is, History(paths.run / "s3-history.jsonl"))
+        self._front = S3Frontend(self._who_is, History(paths.run / "s3-history.jsonl"))
         if paths.s3_state.exists():
             self._front.load(paths.s3_state)
         self._servers: list[wsgi.Server] = []

@@ -28,9 +28,9 @@ from ec2_lab.api import moto_state
 from ec2_lab.api.answers import Answer, Refused
 from ec2_lab.api.history import History
 from ec2_lab.model import S3_FAULTS
-from ec2_lab.s3 import asked, replication, rights
-from ec2_lab.s3.asked import Asked
-from ec2_lab.s3.rights import Caller
+from ec2_lab.s3 import iam, replication, request
+from ec2_lab.s3.iam import Caller
+from ec2_lab.s3.request import S3Request
 
 log = logging.getLogger(__name__)
 
@@ -38,7 +38,7 @@ SLOW, REFUSE, ERRORS = S3_FAULTS
 ASKED_AGAIN_S = 0.5  # so soon who waits for a slow answer feels that the fault is over
 
 
-class Front:
+class S3Frontend:
     """The WSGI application for callers in the VPC. `who_is` asks the region whose access key it is."""
 
     def __init__(self, who_is: Callable[[str], Caller], history: History) -> None:
@@ -51,16 +51,16 @@ class Front:
         self._errors = 0.0  # how much of the next one is due
 
     def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
-        began, wanted = time.monotonic(), asked.read(environ)
+        began, wanted = time.monotonic(), request.read(environ)
         caller = Caller()
 
         def judged(body: bytes) -> tuple[Answer, Iterable[bytes]]:
             nonlocal caller
-            caller = self._suffered(wanted.access_key, began)
+            caller = self._apply_faults(wanted.access_key, began)
             replication.refuse_other_region(wanted)
-            rights.check(caller, wanted, body)
+            iam.check(caller, wanted, body)
             answer, sent = self._ask_moto(environ, wanted, body)
-            if answer.status.startswith("404") and wanted.key and not rights.may_list(caller, wanted.bucket):
+            if answer.status.startswith("404") and wanted.key and not iam.may_list(caller, wanted.bucket):
                 raise Refused("AccessDenied", "Access Denied", 403)
             return answer, sent
 
@@ -71,7 +71,7 @@ class Front:
 
     def for_controller(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
         """The same without faults and rights; the daemon, which hands these calls on, notes them itself."""
-        wanted = asked.read(environ)
+        wanted = request.read(environ)
         answer, sent = _answered(environ, lambda body: self._ask_moto(environ, wanted, body))
         start_response(answer.status, answer.headers)
         return sent
@@ -86,7 +86,7 @@ class Front:
         """Without the buckets' owners, CreateBucket would replace a bucket with an empty one."""
         s3_backends.bucket_accounts.update(moto_state.load(file))
 
-    def _suffered(self, access_key: str, began: float) -> Caller:
+    def _apply_faults(self, access_key: str, began: float) -> Caller:
         """Wait, or fail, as the lab was told to; then say who calls."""
         caller = self._who_is(access_key)
         while (left_s := began + caller.faults.get(SLOW, 0.0) - time.monotonic()) > 0:
@@ -103,7 +103,7 @@ class Front:
         return caller
 
     def _ask_moto(
-        self, environ: dict[str, Any], wanted: Asked, body: bytes
+        self, environ: dict[str, Any], wanted: S3Request, body: bytes
     ) -> tuple[Answer, Iterable[bytes]]:
         answer = Answer("500 Internal Server Error")
 
@@ -120,7 +120,7 @@ class Front:
         return answer, sent
 
     def _note(
-        self, environ: dict[str, Any], caller: Caller, wanted: Asked, answer: Answer, began: float
+        self, environ: dict[str, Any], caller: Caller, wanted: S3Request, answer: Answer, began: float
     ) -> None:
         self._history.note(
             caller=environ.get("REMOTE_ADDR", ""),

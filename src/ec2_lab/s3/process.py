@@ -22,7 +22,7 @@ BLOCK_BYTES = 1 << 20
 _ITS_OWN = {"connection", "transfer-encoding", "server", "date", "keep-alive"}
 
 
-class Process:
+class S3Process:
     """`python -m ec2_lab.s3`; it also ends when this process dies, which closes its standard input."""
 
     def __init__(self, paths: LabPaths) -> None:

@@ -21,7 +21,7 @@ from typing import Any
 from ec2_lab.api import ACCOUNT
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.policies import Decision, Request, UnknownCondition, decide, several
-from ec2_lab.s3.asked import Asked
+from ec2_lab.s3.request import S3Request
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +40,7 @@ class Caller:
         return f"arn:aws:iam::{ACCOUNT}:role/{self.role}"
 
 
-def judge_alone() -> None:
+def disable_moto_checks() -> None:
     """Moto denies whatever a bucket's policy denies to somebody, and looks at no condition."""
     from moto.iam.access_control import PermissionResult
     from moto.s3 import models
@@ -49,14 +49,14 @@ def judge_alone() -> None:
     bucket.get_permission = lambda *_: PermissionResult.NEUTRAL
 
 
-def check(caller: Caller, asked: Asked, body: bytes) -> None:
+def check(caller: Caller, call: S3Request, body: bytes) -> None:
     """Raises Refused."""
     if caller.trusted:
         return
     if not caller.role:
-        code = "InvalidAccessKeyId" if asked.access_key else "AccessDenied"
+        code = "InvalidAccessKeyId" if call.access_key else "AccessDenied"
         raise Refused(code, "The AWS Access Key Id you provided does not exist in our records.", 403)
-    for request in asked.requests(body, caller.role_arn):
+    for request in call.requests(body, caller.role_arn):
         decision = _decide(caller, request)
         if decision is not Decision.ALLOWED:
             why = "with an explicit deny" if decision is Decision.DENIED else "because no policy allows it"
@@ -67,8 +67,8 @@ def check(caller: Caller, asked: Asked, body: bytes) -> None:
 def may_list(caller: Caller, bucket: str) -> bool:
     """Who may not is told that an object is forbidden where there is none."""
     secure = {"aws:securetransport": ("true",), "aws:principalarn": (caller.role_arn,)}
-    asked = Request("s3:ListBucket", f"arn:aws:s3:::{bucket}", secure)
-    return caller.trusted or _decide(caller, asked) is Decision.ALLOWED
+    call = Request("s3:ListBucket", f"arn:aws:s3:::{bucket}", secure)
+    return caller.trusted or _decide(caller, call) is Decision.ALLOWED
 
 
 def _decide(caller: Caller, request: Request) -> Decision:

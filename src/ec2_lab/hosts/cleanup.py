@@ -30,9 +30,9 @@ def sweep(paths: LabPaths) -> None:
         disks.detach_loop(image)
     shutil.rmtree(paths.disks, ignore_errors=True)
     shutil.rmtree(state.folder(paths), ignore_errors=True)
-    folder = cgroups.lab_cgroup(paths)
-    if folder.is_dir():
-        folder.rmdir()
+    directory = cgroups.lab_cgroup(paths)
+    if directory.is_dir():
+        directory.rmdir()
     with contextlib.suppress(OSError):  # others may have left something of theirs there
         paths.run.rmdir()
 
