@@ -9,9 +9,9 @@
     entries:
       - {path: /etc/systemd/system/pgbouncer.service, link: /dev/null}
 
-- name: Install PgBouncer
+- name: Install PgBouncer, and psycopg for its watch
   ansible.builtin.apt:
-    name: pgbouncer
+    name: [pgbouncer, python3-psycopg]
     install_recommends: false
 
 - name: Make a user of its own

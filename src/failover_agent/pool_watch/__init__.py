@@ -4,5 +4,5 @@ pgpool and PgBouncer hold connections for hours and ask nobody whether the other
 failover a session that waits for an answer would hang for ever, and the next clients would be given dead
 connections. The watch notices the new server as a client would, and ends what leads to the old one.
 
-Needs Python alone, and no key of the cluster.
+It needs no key of the cluster, and beside PgBouncer psycopg; otherwise only the standard library.
 """

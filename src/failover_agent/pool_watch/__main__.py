@@ -13,7 +13,6 @@ from pathlib import Path
 
 from failover_agent.adapters.linux import sockets
 from failover_agent.pool_watch import pooler, server, silence, watch
-from failover_agent.pool_watch.login import LoginRefused
 from failover_agent.pool_watch.pause import Pause
 from failover_agent.pool_watch.silence import Silence
 from failover_agent.pool_watch.waiting import Waiting
@@ -21,7 +20,7 @@ from failover_agent.pool_watch.waiting import Waiting
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """Of PostgreSQL, as the pooler of this host uses it. Implements `watch.Surroundings`."""
+    """Of PostgreSQL, as the pooler of this host uses it. Implements `watch.PoolerHost`."""
 
     host: str
     port: int
@@ -68,7 +67,7 @@ class Writer(Address):
     def connect(self) -> watch.Held:
         try:
             return Listening(server.Connection(self.host, self.port, self.secret), self.pause)
-        except LoginRefused as error:
+        except watch.LoginRefused as error:
             self.pause.cannot_begin(str(error))
             return Listening(server.Connection(self.host, self.port), self.pause)
 

@@ -12,9 +12,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from failover_agent.pool_watch import login
 from failover_agent.pool_watch.silence import MARK
-from failover_agent.pool_watch.watch import End, Server
+from failover_agent.pool_watch.watch import End, LoginRefused, Server
 
 CONNECT_TIMEOUT_S = 0.1  # inside a region; an address that is silent is tried again at once
 HANDSHAKE_TIMEOUT_S = 2.0
@@ -33,45 +32,44 @@ class Connection:
     def __init__(self, host: str, port: int, secret: Path | None = None) -> None:
         """Logs in by `secret`. Raises OSError where nobody answers, LoginRefused."""
         self._host, self._port = host, port
-        self._messages: login.Messages | None = None
+        self._session = None
         self._line = _marked(host, port)
         try:
-            self._line.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-            for option in (socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL):
-                self._line.setsockopt(socket.IPPROTO_TCP, option, KEEPALIVE_S)
-            self._line.settimeout(HANDSHAKE_TIMEOUT_S)
-            self._line.sendall(_TLS_WANTED)
-            answer = self._line.recv(1)
-            if not answer:
-                raise ConnectionResetError("the server hung up")
-            if answer == b"S":
-                self._line = _context().wrap_socket(self._line)
-                self._messages = login.listen(self._line, secret) if secret else None
-        except (OSError, login.LoginRefused):
-            self._line.close()
+            address = str(self._line.getpeername()[0])
+            if secret:
+                from failover_agent.pool_watch import login  # pgpool's hosts have no psycopg
+
+                self._session = login.Session(address, port, secret)
+            # libpq does not show the certificate. This connection spans the login, so both reach one server.
+            self.server = Server(address, self._fingerprint())
+        except (OSError, LoginRefused):
+            self.close()
             raise
+        if self._session:
+            self._line.close()
+            self._line = socket.socket(fileno=socket.dup(self._session.connection.fileno()))
         self._line.setblocking(False)
-        self._was_here = _is_here(str(self._line.getpeername()[0]))
-        der = self._line.getpeercert(binary_form=True) if isinstance(self._line, ssl.SSLSocket) else None
-        self.server = Server(self._line.getpeername()[0], hashlib.sha256(der).hexdigest() if der else "")
+        self._was_here = _is_here(address)
 
     def wait(self, announced: Callable[[], None] = lambda: None) -> End:
-        """Until it is over. Calls `announced` when the server says that it is about to leave."""
+        """Wait until the connection ends. Calls `announced` when the server announces a switchover."""
         looked_up, ask_until = time.monotonic(), 0.0
         while True:
-            if select.select([self._line], [], [], LOOK_AFTER_S)[0]:
-                try:
-                    # Past TLS, which does not tell a reset from an end in order.
-                    if not socket.socket.recv(self._line, 1024, socket.MSG_PEEK if self._messages else 0):
+            try:
+                if select.select([self._line], [], [], LOOK_AFTER_S)[0]:
+                    # Below TLS, which does not tell a reset from an orderly close.
+                    if not socket.socket.recv(self._line, 1024, socket.MSG_PEEK if self._session else 0):
                         return End.IN_ORDER
-                    if self._messages and self._hears(self._messages):
+                    if self._session and self._session.is_announced():
                         ask_until = time.monotonic() + LEAVES_WITHIN_S
                         announced()
-                except (BlockingIOError, ssl.SSLWantReadError):
-                    continue
-                except OSError:
-                    return End.RESET
-            elif time.monotonic() < ask_until and not self._asks():
+                elif self._session and time.monotonic() < ask_until:
+                    self._session.ask()  # a gate that closes does not reset idle connections of other nodes
+            except BlockingIOError:
+                continue
+            except EOFError:
+                return End.IN_ORDER
+            except OSError:
                 return End.RESET
             # An address that comes to this host or leaves it cuts its connections off, without a word.
             if self._silent_s() > SILENT_S or _is_here(self.server.address) != self._was_here:
@@ -83,26 +81,22 @@ class Connection:
 
     def close(self) -> None:
         self._line.close()
+        if self._session:
+            self._session.connection.close()
 
-    def _hears(self, messages: login.Messages) -> bool:
-        """Whether the agent announced it. A row only comes in answer to `who_says`."""
-        heard = False
-        for kind, body in messages.take(self._line.recv(65536)):
-            if kind == b"A":
-                self._line.sendall(login.who_says(body))
-            heard |= kind == b"D"
-        return heard
-
-    def _asks(self) -> bool:
-        """False where the server's host refuses it. It tells nobody but strangers that it has shut its gate,
-        and a pooler may run on another node."""
-        try:
-            self._line.sendall(login.SYNC)
-        except ssl.SSLWantWriteError:
-            return True
-        except OSError:
-            return False
-        return True
+    def _fingerprint(self) -> str:
+        """Negotiate TLS, and return the digest of the server's certificate; empty without TLS."""
+        self._line.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for option in (socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL):
+            self._line.setsockopt(socket.IPPROTO_TCP, option, KEEPALIVE_S)
+        self._line.settimeout(HANDSHAKE_TIMEOUT_S)
+        self._line.sendall(_TLS_WANTED)
+        if not (answer := self._line.recv(1)):
+            raise ConnectionResetError("the server closed the connection")
+        if answer != b"S":
+            return ""
+        self._line = secured = _context().wrap_socket(self._line)
+        return hashlib.sha256(secured.getpeercert(binary_form=True) or b"").hexdigest()
 
     def _silent_s(self) -> float:
         """Since the other host last acknowledged anything; it does so without PostgreSQL."""

@@ -20,6 +20,10 @@ BLIP_S = 1.0
 Connection = TypeVar("Connection")
 
 
+class LoginRefused(Exception):
+    """The server accepts connections, but not the watch's login."""
+
+
 @dataclass(frozen=True, slots=True)
 class Server:
     """Who answered."""

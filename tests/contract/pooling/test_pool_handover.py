@@ -13,7 +13,7 @@ import psycopg
 import pytest
 
 from failover_agent.pool_watch import login, server
-from failover_agent.pool_watch.watch import End
+from failover_agent.pool_watch.watch import End, LoginRefused
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import MEMBERS, Node, empty_nodes, until
 
@@ -152,5 +152,5 @@ def test_who_is_not_let_in_hears_so(pair: tuple[Node, Node], tmp_path: Path) -> 
     wrong = tmp_path / "wrong"
     wrong.write_text("of another cluster\n")
 
-    with entered(db2.namespace), pytest.raises(login.LoginRefused, match="password authentication failed"):
+    with entered(db2.namespace), pytest.raises(LoginRefused, match="password authentication failed"):
         server.Connection(MEMBERS["db1"], PORT, wrong)
