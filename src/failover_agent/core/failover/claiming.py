@@ -1,10 +1,14 @@
-"""Who may take the lease: in mode async the election says it (`election`), in quorum and strict seals do.
+"""Decides which node may claim the lease: by `election` in async mode, by `seals` in quorum and strict.
 
-Where seals decide, neither the lag limit nor a wait for silent members counts: |S| - k + 1 sealed members
-hold every acknowledged commit between them, whoever else is silent (S1). So they also let a member claim
-before the lease ends (the fast path), which in async mode nobody may.
+In quorum and strict, these nodes have every acknowledged commit and may claim (S1):
 
-Where something is not known, each fact takes the side that cannot lose data.
+- a member that is the most advanced of |S| - k + 1 sealed ones, once the lease is free or its holder is
+  suspected. The latter is the fast path, which async mode lacks;
+- the last holder, without seals, once the lease is free, if it has the WAL position that the lease records;
+- for one ttl, the node that the lease was released to: the holder checked it before the release.
+
+Neither the lag limit nor a wait for unreachable nodes applies to seals. When something is unknown, each
+predicate returns the answer that cannot lose data.
 """
 
 from __future__ import annotations
@@ -21,7 +25,7 @@ from failover_agent.core.replication.lsn import show
 from failover_agent.core.replication.quorum import seals_needed
 from failover_agent.core.snapshot import Snapshot
 
-PATIENCE_POLLS = 2  # for how long each of those who may claim lets the one before it
+PATIENCE_POLLS = 2  # how long an eligible member waits for each one that ranks before it
 
 
 def seals_decide(s: Snapshot) -> bool:
@@ -30,7 +34,7 @@ def seals_decide(s: Snapshot) -> bool:
 
 
 def the_holder_is_suspected(s: Snapshot) -> bool:
-    """F1 on both ways: no beat in successful reads, and its agent has not told us that it holds the lease."""
+    """True if neither successful lease reads nor direct contact show a live holder (F1)."""
     if not isinstance(s.lease, LeaseSeen) or not is_suspected(s.lease, s.timings):
         return False
     holder, patience_s = s.lease.item.last_holder, suspects_after_s(s.lease.item, s.timings)
@@ -39,18 +43,18 @@ def the_holder_is_suspected(s: Snapshot) -> bool:
 
 
 def i_may_seal(s: Snapshot) -> bool:
-    """In S, while it promises something: only then seals of it, mine among them, say anything."""
+    """True if this node is in S and k > 0. Only then does its seal prove anything."""
     item = s.item()
     return item is not None and item.sync.k > 0 and s.me.name in item.sync.members
 
 
 def the_lease_may_be_taken(s: Snapshot) -> bool:
-    """As far as time goes: it is free, or its holder is missed and seals can make up for the time."""
+    """True if the lease is free, or if its holder is suspected and seals allow an early claim."""
     return f.the_lease_is_free_for_me(s) or (seals_decide(s) and i_may_seal(s) and the_holder_is_suspected(s))
 
 
 def seals_are_missing(s: Snapshot) -> bool:
-    """Asked for again and again until they are there: who seals stays sealed, so nothing is asked in vain."""
+    """True while a claim needs more seals. Sealed members stay sealed, so asking again is harmless."""
     if not isinstance(s.lease, LeaseSeen) or not seals_decide(s) or not i_may_seal(s):
         return False
     if f.it_was_offered_to_me(s) and not is_expired(s.lease, s.now):
@@ -63,11 +67,11 @@ def i_am_the_choice(s: Snapshot) -> bool:
 
 
 def why_not(s: Snapshot) -> str:
-    """Why this node may not claim a lease that may be taken; empty when it may.
+    """Return why this node may not claim an available lease, or "" if it may.
 
-    An offer by name needs no seals: the holder saw that this node has everything before it made it.
+    An offer by name needs no seals: the holder checked that this node has every commit.
     """
-    assert isinstance(s.lease, LeaseSeen), "asked only where a lease was seen"
+    assert isinstance(s.lease, LeaseSeen), "requires a lease that was read"
     item = s.lease.item
     if f.it_was_offered_to_me(s) and not is_expired(s.lease, s.now):
         return unfit(o.myself(s), item, s.lag_limit_bytes)
@@ -75,15 +79,15 @@ def why_not(s: Snapshot) -> str:
         return _why_not_by_seals(s, item)
     waits = [*o.unheard(s), *o.not_started_yet(s), *o.still_starting(s)]
     chosen = verdict(s)
-    return "" if chosen.winner == s.me.name and not waits else "another is, or may be, before it"
+    return "" if chosen.winner == s.me.name and not waits else "another node ranks higher, or might"
 
 
 def verdict(s: Snapshot) -> Verdict:
-    """The election among me and those who answer, and may claim (P2)."""
-    assert isinstance(s.lease, LeaseSeen), "asked only where a lease was seen"
+    """Run the election among this node and the reachable nodes that may claim (P2)."""
+    assert isinstance(s.lease, LeaseSeen), "requires a lease that was read"
     item = s.lease.item
     everybody = [o.myself(s), *(o.candidate_of(r) for r in s.fresh())]
-    # A single name is what an older agent's claim leaves behind: it must not lock everybody else out.
+    # An older agent's claim leaves a single name, which must not exclude all other nodes.
     named = [c for c in everybody if len(item.may_claim) < 2 or c.name in item.may_claim]
     named = [c for c in named if _may_stand_in_my_way(s, c, item)]
     chosen = elect(named, item, s.lag_limit_bytes, o.last_holders_az(s))
@@ -93,7 +97,7 @@ def verdict(s: Snapshot) -> Verdict:
 
 
 def _may_stand_in_my_way(s: Snapshot, other: Candidate, item: LeaseItem) -> bool:
-    """Under a pause, or Pacemaker, only who has more WAL than I: who just ranks before me may not claim."""
+    """True if `other` competes. During a pause or under Pacemaker, only a node with more WAL does."""
     if not (item.paused or item.stack == "pacemaker") or other.name == s.me.name:
         return True
     if not isinstance(other.server, Server) or not isinstance(s.server, Server):
@@ -108,11 +112,10 @@ def _why_not_by_seals(s: Snapshot, item: LeaseItem) -> str:
 
 
 def _whose_turn(s: Snapshot, item: LeaseItem) -> str:
-    """Of those who may claim, one after the other: whoever does not within its time is passed over.
+    """Return the members to wait for, as a reason. Each better-ranked one gets PATIENCE_POLLS to claim.
 
-    Where nothing but a name puts another before me, I do not wait for it to gather what I have: of two claims
-    of one token the store lets the first through, and either has every acknowledged commit. Where Pacemaker
-    has chosen me, nobody else may claim.
+    Members that differ only by name claim at once: DynamoDB accepts the first, and each has every
+    acknowledged commit. If Pacemaker has chosen this node, no other may claim.
     """
     if item.stack == "pacemaker":
         return ""
@@ -123,9 +126,9 @@ def _whose_turn(s: Snapshot, item: LeaseItem) -> str:
 
 
 def _rank(s: Snapshot, of: Sealed) -> tuple[object, ...]:
-    """Who does not stand back first, then the most advanced. Names do not count.
+    """Rank a sealed member: nodes in cooldown last, otherwise the most advanced first. Names do not count.
 
-    Among equals, who says nothing about itself comes last.
+    Among equals, a node without a report comes last.
     """
     ahead, report = (-of.timeline, -of.lsn), s.report_of(of.name)
     if of.name != s.me.name and report is None:
@@ -135,7 +138,7 @@ def _rank(s: Snapshot, of: Sealed) -> tuple[object, ...]:
 
 
 def _why_not_whole(s: Snapshot, item: LeaseItem) -> str:
-    """The last holder has every commit it acknowledged, unless its disk is not what it was."""
+    """Check that the last holder still has the WAL that the lease records; its disk may have changed."""
     assert isinstance(s.server, Server), "checked by unfit"
     has = on_the_line(s.server, item)
-    return "" if has >= item.lsn else f"it held the lease at {show(item.lsn)} and has {show(has)}"
+    return "" if has >= item.lsn else f"it held the lease at {show(item.lsn)} but has only {show(has)}"

@@ -1,13 +1,41 @@
-"""Sealing: how standbys make sure that the old primary acknowledges nothing more (S1, F1 to F6).
+"""Seals: how standbys ensure that the old primary acknowledges no further commits (S1, F1 to F6).
 
-A sealed member takes no WAL from the old primary any more and says what it holds. With |S| - k + 1 members
-of S sealed for one version, at most k - 1 are left to the old primary, which needs k of them for every
-acknowledgement (core.replication.quorum): it acknowledges nothing more, and one of the sealed holds everything it ever
-acknowledged. The most advanced of them holds what that one holds, so it may claim.
+A sealed member has stopped replicating from the old primary and reports its WAL position. The sync set
+(S, k) and its invariant are defined in `core.replication.quorum`.
 
-Invariant: seals are counted only for the epoch and version that the claim's condition names. A primary that
-changes S writes another version, so either its write lands and these seals are worth nothing, or the claim
-lands and its write is refused (F5).
+Theorem (quorum and strict): every later primary has every commit that was acknowledged to a client that
+waited for it (S8). If too few members answer to prove this, the cluster waits.
+
+1. With |S| - k + 1 members sealed, the old primary has at most k - 1 left and needs k for each commit. It
+   acknowledges nothing more, however long it runs.
+2. These members together hold every acknowledged commit (S1), so the most advanced of them holds them all.
+   Only such a member may claim the lease (`claiming`).
+3. A seal counts only for the epoch and version in the claim's condition, and for the data directory that S
+   records (S5). A renewal changes the token and a change of S also the version, so DynamoDB accepts either
+   that write or the claim, never both (F5).
+4. A seal lasts until the claim is decided. It is recorded on disk before the stream is cut (F2), is applied
+   again before PostgreSQL starts (F3), and ends only with a later version or epoch (F4). If no node claims,
+   the members stay sealed until the primary writes a new version.
+
+A needless seal blocks commits, so seals are requested only after enough members have voted for one (F1).
+
+The gate (F6). A claim by seals can precede the end of the lease, so the holder's gate must close earlier
+too. A member does not seal within `suspect_after` of a renewal that it read, or of a heartbeat or status
+request in which the holder said that it holds the lease. If k members have recorded such a contact, the
+other |S| - k are one seal short. The gate therefore closes `suspect_after` less a margin after the later of
+two send times: the last accepted renewal, and the k-th most recent recorded contact. The end of the lease
+bounds both. A change that lets members claim sooner shortens the gate's deadline before it is written.
+
+Nodes may have different timings. The holder writes its `suspect_after` into the lease, and members wait for
+the greater of that and their own. A lower value binds the holder before it is written, a higher one counts
+once accepted, and no member is relied on for longer than its own answer says.
+
+Promises before a restart of the holder's agent extend the gate's deadline, never beyond the lease. They
+count only if they arrive while the bound above still proves that no node has claimed; in a DynamoDB outage it
+does not. Each of k such members was unsealed when it promised, and neither seals nor claims for longer than
+the holder counts, even if its agent restarts (P1). That again leaves |S| - k. A promise covers all versions,
+so the new agent may change S, and then counts only the members that remain in it. A promise ends early only
+with a later epoch, which requires a claim, or with a release, before which the gate is closed.
 """
 
 from __future__ import annotations
@@ -29,18 +57,18 @@ from failover_agent.core.timings import gate_margin_s
 
 @dataclass(frozen=True, slots=True)
 class Seal:
-    """What a member notes durably before it cuts the stream: until when it takes nothing (F2 to F4)."""
+    """The record that a member writes to disk before it cuts the replication stream (F2 to F4)."""
 
     cluster: str
     epoch: int
     version: int
-    incarnation: str  # of the data directory that the answer speaks for (S5)
+    incarnation: str  # identifies the data directory that is sealed (S5)
     against: str  # the holder that is cut off
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Position:
-    """How far a sealed member's WAL goes; a later timeline is further whatever its LSN."""
+    """The end of a sealed member's WAL. A later timeline is ahead regardless of its LSN."""
 
     timeline: int
     lsn: int  # the greater of received and replayed
@@ -48,7 +76,7 @@ class Position:
 
 @dataclass(frozen=True, slots=True)
 class Sealed:
-    """A member's answer once nothing can reach it from the old primary any more."""
+    """A member's answer once it can no longer receive anything from the old primary."""
 
     name: str
     seal: Seal
@@ -62,21 +90,21 @@ class Sealed:
 
 @dataclass(frozen=True, slots=True)
 class Gathered:
-    """What members of S answered to a node that wants to claim one item; empty where nobody was asked."""
+    """The answers of the members of S to a node that wants to claim; empty if none was asked."""
 
     seals: tuple[Sealed, ...] = ()
-    enough_since: float = math.inf  # when as many as a claim needs had come
-    why_not: tuple[tuple[str, str], ...] = ()  # of who was asked and is not sealed: name, reason
+    enough_since: float = math.inf  # when enough seals for a claim had arrived
+    why_not: tuple[tuple[str, str], ...] = ()  # name and reason of each member that did not seal
 
 
 NOTHING_GATHERED = Gathered()
 
 
 def ends(seal: Seal, item: LeaseItem) -> bool:
-    """Whether a consistent read of `item` ends the seal: by a later version or epoch, never by time (F4).
+    """True if a consistent read of `item` ends the seal: by a later version or epoch, never by time (F4).
 
-    Where the epoch is later, the seal's end is no leave to stream from the old holder again, only from the
-    new one: a member that did would acknowledge for the deposed (tests/model: "unsealed to the old one").
+    After a later epoch the member may stream only from the new holder. Otherwise it would acknowledge
+    commits of the deposed primary (tests/model: "unsealed to the old one").
     """
     return (item.epoch, item.sync.version) > (seal.epoch, seal.version)
 
@@ -84,21 +112,21 @@ def ends(seal: Seal, item: LeaseItem) -> bool:
 def why_not_seal(
     seen: LeaseSeen, now: float, holder_heard_at: float | None, own: Timings, asked: Seal
 ) -> str:
-    """A vote without effect (F1): why this member would not seal, empty when it would.
+    """Vote on a seal, without side effects (F1): return the reason to refuse, or "" to agree.
 
-    `holder_heard_at` is when the holder itself last answered or asked us; `seen` shows its beats; `own` are
-    this member's own timings.
+    `holder_heard_at` is the last direct contact with the holder, `seen` shows its lease renewals, and `own`
+    are this member's timings.
     """
     item = seen.item
     if (item.cluster, item.epoch, item.sync.version) != (asked.cluster, asked.epoch, asked.version):
         return (
             f"the lease is at epoch {item.epoch} version {item.sync.version},"
-            f" asked was epoch {asked.epoch} version {asked.version}"
+            f" but the request is for epoch {asked.epoch} version {asked.version}"
         )
     if not item.last_holder or item.last_holder != asked.against:
-        return f"the lease is {_whose(item)}, asked was a seal against {asked.against or 'nobody'}"
+        return f"the lease is {_whose(item)}, but the seal would be against {asked.against or 'no node'}"
     if is_expired(seen, now):
-        return ""  # also where its agent still answers: it lost the store, and would block everybody for ever
+        return ""  # even if its agent still answers: a holder without DynamoDB must not block failover
     if item.holder is None:
         return f"the lease is offered to {item.offered_to}" if item.offered_to else ""
     return _why_not_suspected(seen, now, holder_heard_at, suspects_after_s(item, own))
@@ -107,7 +135,7 @@ def why_not_seal(
 def _whose(item: LeaseItem) -> str:
     if item.holder is not None:
         return f"held by {item.holder.name}"
-    return f"released by {item.released_by or 'nobody'}"
+    return f"released by {item.released_by or 'an unknown node'}"
 
 
 def _why_not_suspected(
@@ -122,12 +150,12 @@ def _why_not_suspected(
 
 
 def sealed_members(reports: Iterable[NodeReport], epoch: int, version: int) -> tuple[str, ...]:
-    """Who says it is sealed for this very version: the holder then writes another one (F4)."""
+    """Return the members that are sealed for this version. The holder then writes a new one (F4)."""
     return tuple(sorted(r.name for r in reports if r.sealed == (epoch, version)))
 
 
 def counted(item: LeaseItem, answers: Iterable[Sealed]) -> dict[str, Sealed]:
-    """Of `answers`, those a claim of `item` may count: of S, this version, the incarnation in S."""
+    """Return the seals that count for a claim of `item`: member of S, same version and incarnation."""
     known = dict(zip(item.sync.members, item.sync.incarnations, strict=False))
     return {
         a.name: a
@@ -140,10 +168,10 @@ def counted(item: LeaseItem, answers: Iterable[Sealed]) -> dict[str, Sealed]:
 
 
 def eligible_by_seals(item: LeaseItem, answers: Iterable[Sealed]) -> tuple[Sealed, ...]:
-    """The sealed members that may claim, most advanced first; asked only where k > 0.
+    """Return the sealed members that may claim, most advanced first. Requires k > 0.
 
-    Each is the most advanced of |S| - k + 1 sealed ones, itself included, so it has every acknowledged commit
-    whatever the others have besides (S1). Where more are sealed than needed, more than one may be that.
+    Each is the most advanced of some |S| - k + 1 sealed members, itself included, so it has every
+    acknowledged commit (S1). If more members are sealed than needed, several may qualify.
     """
     seals = counted(item, answers).values()
     needed = seals_needed(item.sync)
@@ -152,9 +180,9 @@ def eligible_by_seals(item: LeaseItem, answers: Iterable[Sealed]) -> tuple[Seale
 
 
 def have_every_commit(item: LeaseItem, syncs: Iterable[SyncSet], streaming: Iterable[NodeReport]) -> set[str]:
-    """Who of `streaming` has all that was acknowledged by a PostgreSQL that is dead and streams no more.
+    """Return the nodes in `streaming` that have every commit that a dead PostgreSQL acknowledged.
 
-    That is what a seal is for, so their answers count like seals. `syncs`: what the item says, or may say.
+    A dead server sends no WAL, so their reports count as seals. `syncs`: the sync sets that may be in force.
     """
     answers = [
         Sealed(
@@ -175,15 +203,15 @@ def have_every_commit(item: LeaseItem, syncs: Iterable[SyncSet], streaming: Iter
 
 
 def why_not_claim(item: LeaseItem, me: str, answers: Iterable[Sealed]) -> str:
-    """Why `me` may not claim `item` as far as acknowledged commits go; empty when it may.
+    """Return why a claim of `item` by `me` could lose acknowledged commits, or "" if it cannot.
 
-    `may_claim` empty: the async mode, in which lag_limit_bytes decides (S9). Named in it without being in S:
-    the last holder, which has everything it acknowledged. Everybody else needs seals (S1).
+    In async mode, lag_limit_bytes decides instead (S9). A node that is in `may_claim` but not in S is the
+    last holder, which has everything it acknowledged. All other nodes need seals (S1).
     """
     if anybody_may_claim(item):
         return ""
     if me not in item.may_claim:
-        return f"only {', '.join(item.may_claim) or 'nobody'} may claim"
+        return f"only {', '.join(item.may_claim)} may claim" if item.may_claim else "no node may claim"
     if me not in item.sync.members:
         return ""
     seals = counted(item, answers)
@@ -200,28 +228,30 @@ def why_not_claim(item: LeaseItem, me: str, answers: Iterable[Sealed]) -> str:
 def _too_few(item: LeaseItem, seals: dict[str, Sealed]) -> str:
     away = [name for name in item.sync.members if name not in seals]
     return (
-        f"{len(seals)} of {seals_needed(item.sync)} seals of version {item.sync.version} are there;"
+        f"{len(seals)} of {seals_needed(item.sync)} seals of version {item.sync.version} collected;"
         f" waiting for {', '.join(away)}"
     )
 
 
 class Heard(NamedTuple):
-    """A member answered that it had heard the holder, and for how long it does not suspect it then (F6)."""
+    """A member's answer that it heard the holder, and for how long it will not suspect it (F6)."""
 
-    sent_at: float  # when the holder sent what was heard
+    sent_at: float  # when the holder sent the heartbeat or request
     patience_s: float
 
     def as_early_as(self, suspect_after_s: float) -> float:
-        """When it would have been heard, were it as patient as the item asks.
+        """Return the send time, moved back by as much as the member waits less than `suspect_after_s`.
 
-        It is less where it has not read yet what the holder wrote last: it goes by its own timings, or by an
-        earlier item.
+        A member that has not read the holder's last write uses its own timings, or those of an earlier item.
         """
         return self.sent_at - max(0.0, suspect_after_s - self.patience_s)
 
 
 def counts_as_heard(report: NodeReport | HeartbeatAnswer, epoch: int) -> bool:
-    """Whether who reports does not seal soon: it noted who holds the lease and was not sealed then (F6)."""
+    """True if the member recorded the holder of `epoch` while unsealed, and so will not seal soon (F6).
+
+    The epoch matters: a member whose seal was ended by another node's claim is unsealed too.
+    """
     return report.noted == epoch > 0 and report.sealed == (0, 0)
 
 
@@ -233,15 +263,12 @@ def unchallenged_until(
     timings: Timings,
     promised: Mapping[str, float] = MappingProxyType({}),
 ) -> float:
-    """Until when (exclusive) nobody can have claimed `item` from its holder, by the fast path either (F6).
+    """Return the time (exclusive) before which no node can have claimed `item`, even by seals (F6).
 
-    A member that promised neither to seal nor to claim (P1) counts like one that heard us as late as reaches
-    as far: `promised` says until when, the margin taken off. Only promises that came while nobody could have
-    claimed yet may be in it: k members that are not sealed then, and seal nothing from then on, leave
-    |S| - k, one seal too few for the whole time, whoever of them restarts meanwhile (P1).
+    `promised` holds the end of each member's promise (P1), less the margin. It must contain only promises
+    that arrived while no node could have claimed yet: see the module docstring.
 
-    Members go by what the item says, where that is more than their own: this node by what is less (an older
-    agent's item says nothing, and they go by their own alone).
+    Members use the greater of the item's `suspect_after_s` and their own, so the holder uses the lesser.
     """
     if item.mode == "async" or not item.sync.members:
         return valid_until
@@ -266,11 +293,10 @@ def gate_until(
     suspect_after_s: float,
     margin_s: float,
 ) -> float:
-    """Until when (exclusive) the gate may be open while members may claim by the fast path (F6).
+    """Return the time (exclusive) until which the gate may be open if members can claim by seals (F6).
 
-    The lease alone is not enough: members that suspect claim before its ttl is over, and sessions outside the
-    promise (S8) would still get answers here. `answered`: of each member of S that heard us, when we *sent*
-    what it heard. k that heard us leave |S| - k that did not, one seal too few.
+    The lease alone is not enough: after an early claim, sessions that wait for no standby (S8) would still
+    be served here. `answered`: for each member of S that heard us, when we *sent* what it heard.
     """
     heard = sorted(answered, reverse=True)
     by_members = heard[k - 1] if 0 < k <= len(heard) else last_renewal_sent

@@ -1,13 +1,34 @@
-"""Promises not to claim, by which a holder outlives a store that is away (P1 to P3).
+"""Promises not to claim, which keep the primary running during a DynamoDB outage (P1 to P3).
 
-Invariant: while a promise binds a node, that node sends no claim, seals nothing, votes for nothing, and acts
-on no claim. It counts from the receipt of the question and lasts one ttl; the holder counts the same ttl from
-the sending of the oldest question it counts, and takes the margin off. Sending comes before receipt, so with
-promises of everybody who may claim, the holder's right ends before any of theirs begins (as in `suspicion`).
+Invariant: for one ttl from receiving the request, a node that promised does not claim, seal, vote or act on
+a claim. The holder counts one ttl, less the margin, from sending the oldest request that it relies on. It
+keeps resending its unanswered write, and stops at once if DynamoDB refuses it (P3).
 
-A new life of a member's agent has forgotten what it promised. It needs no memory of it: a claim by expiry has
-to watch one token for a whole ttl of its own first, and votes and seals wait as long after any start. That a
-promise was given is no proof, as a heartbeat is, that nobody has claimed yet: F6 does not count it.
+Theorem: while holder A of epoch e relies on promises, no other node accepts writes. Let B be the first node
+to act on a claim of a later epoch.
+
+1. A asked B. Only A changes `may_claim`, and it asks the nodes of both the accepted and the pending list
+   (P2). A claim keeps that list (async) or names only the claimant, so a claim that no node acts on cannot
+   admit a node unknown to A.
+2. B checks and records claims, seals and promises under one lock. So it sent its claim either before the
+   promise or after the promise ended.
+3. After: the promise lasts one ttl from receipt, allowing for clock error. A counted from the earlier
+   sending and subtracted the margin, so A has stopped.
+4. Before: B had abandoned the claim, or it would have refused to promise. DynamoDB may accept the claim
+   late, but B does not act on it. A's next write is refused, and no node serves for one ttl.
+5. If B's agent restarted, it has forgotten the promise. But it must see one token for a full ttl before it
+   claims an expired lease, and it neither votes nor seals for as long, so the promise ends first. It may
+   also have forgotten an early claim by seals under which it served. Where those are possible, a new agent
+   therefore promises during its first ttl only if it has read epoch e.
+6. If the promise ended early, B read a release or a later epoch. A closes its gate before it sends a release.
+   A later epoch is a claim of case 4, whose token B must watch for a full ttl from that read.
+
+If A's agent restarts, it reads the deadline from its state file. A host that was paused finds the deadline
+passed, and stops (N7).
+
+A promise does not prove that no node has claimed yet, because a node can promise without having read the
+current epoch. In quorum and strict, the gate therefore also needs answers from k members (F6). `seals`
+covers the exception: promises before a planned restart.
 """
 
 from __future__ import annotations
@@ -22,14 +43,14 @@ from failover_agent.errors import LeaseMoved, StoreSchemaWrong, StoreTableMissin
 
 @dataclass(frozen=True, slots=True)
 class Promise:
-    """What a holder asks of everybody who may claim, and what they are then bound by."""
+    """The promise that a holder requests from every node that may claim."""
 
     cluster: str
     epoch: int
     holder: Holder
-    version: int  # of the sync set that the holder knows to stand
+    version: int  # of the sync set, as the holder knows it
     ttl_s: float
-    early: bool = False  # members may claim by seals, before a ttl of the holder is over (F1)
+    early: bool = False  # members may claim by seals before the holder's ttl ends (F1)
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,12 +61,12 @@ class ActivePromise:
 
 @dataclass(frozen=True, slots=True)
 class MemberStanding:
-    """What a member knows of itself and of the lease when it is asked."""
+    """A member's knowledge of itself and of the lease when it is asked for a promise."""
 
     cluster: str
-    holds: bool  # the lease, or had it confirmed and has not dropped it
-    claiming: bool  # a claim was sent and its fate is not known
-    sealed: tuple[int, int]  # epoch and version; zeros: not
+    holds: bool  # it was granted the lease and has not dropped it
+    claiming: bool  # a claim was sent and its outcome is unknown
+    sealed: tuple[int, int]  # epoch and version; zeros if unsealed
     epoch: int  # the highest it has seen
     item: LeaseItem | None  # as it last read it
     fresh: bool = False  # its agent started less than one ttl ago
@@ -55,7 +76,7 @@ class MemberStanding:
 
 
 def why_not_promise(asked: Promise, me: MemberStanding, given: ActivePromise | None) -> str:
-    """Why this member does not promise; empty when it does."""
+    """Return why this member refuses to promise, or "" if it promises."""
     if asked.cluster != me.cluster:
         return f"it belongs to cluster {me.cluster}"
     if me.holds:
@@ -67,7 +88,7 @@ def why_not_promise(asked: Promise, me: MemberStanding, given: ActivePromise | N
     if me.epoch > asked.epoch:
         return f"the lease is at epoch {me.epoch}"
     if asked.early and me.fresh and me.epoch != asked.epoch:
-        # → it claimed by seals while the holder's own right went on, acted, and lost power and memory
+        # It may have claimed early by seals, served, and then lost power (case 5 above).
         return "its agent started less than one ttl ago and has not read the lease since"
     if given is not None and given.promise.epoch > asked.epoch:
         return f"it was asked for epoch {given.promise.epoch} already"
@@ -75,18 +96,18 @@ def why_not_promise(asked: Promise, me: MemberStanding, given: ActivePromise | N
 
 
 def _why_not_this_holder(asked: Promise, item: LeaseItem | None) -> str:
-    """What is known of the holder of that very epoch; nothing known is no reason: the store is away."""
+    """Check the holder against the last read of its epoch. In an outage, having no such read is normal."""
     if item is None or item.epoch != asked.epoch:
         return ""
     if item.holder is None:
-        return f"epoch {item.epoch} was given away"
+        return f"epoch {item.epoch} was released"
     if (item.holder.name, item.holder.instance_id) != (asked.holder.name, asked.holder.instance_id):
         return f"epoch {item.epoch} is held by {item.holder.name} of {item.holder.instance_id}"
     return ""
 
 
 def give(asked: Promise, received_at: float, before: ActivePromise | None) -> ActivePromise:
-    """Counted from the receipt (P1), and never shorter than what was given before."""
+    """Start a promise at the receipt of the request (P1). It never shortens an earlier one."""
     until = received_at + asked.ttl_s * (1 + CLOCK_RATE_ERROR)
     return ActivePromise(asked, max(until, before.until) if before is not None else until)
 
@@ -96,13 +117,13 @@ def binds(given: ActivePromise | None, now: float) -> bool:
 
 
 def is_over(given: ActivePromise, item: LeaseItem) -> bool:
-    """Whether a consistent read ends it early: a later epoch, or this one given away by its holder (P1)."""
+    """True if a consistent read ends the promise early: a later epoch, or this one's release (P1)."""
     released = item.epoch == given.promise.epoch and item.holder is None
     return item.epoch > given.promise.epoch or released
 
 
 def is_fresh_start(began: float, now: float, ttl_s: float, item: LeaseItem | None) -> bool:
-    """Whether this life may have forgotten a promise; the item's ttl counts where it is the longer one."""
+    """True if this process may have forgotten a promise. The longer of its ttl and the item's counts."""
     longest = max(ttl_s, item.ttl_s) if item is not None else ttl_s
     return now < began + longest * (1 + CLOCK_RATE_ERROR)
 
@@ -111,19 +132,19 @@ def is_fresh_start(began: float, now: float, ttl_s: float, item: LeaseItem | Non
 
 
 def anybody_may_claim(item: LeaseItem) -> bool:
-    """Whether the item leaves it open who may claim.
+    """True if the item does not restrict which nodes may claim.
 
-    In mode async one name alone locks nobody out: an older agent's claim leaves it like this (P2). In the
-    others no name means nobody.
+    In async mode a single name, which an older agent's claim leaves, excludes no node (P2). In the other
+    modes an empty list excludes all nodes.
     """
     return item.mode == "async" and len(item.may_claim) < 2
 
 
 def to_ask(standing: LeaseItem, under_way: LeaseItem, me: str) -> tuple[str, ...]:
-    """Of whom the holder needs promises (P2); empty: no promises can carry it.
+    """Return the nodes whose promises the holder needs (P2); empty if promises cannot keep it running.
 
-    Either item may stand in the store, so whoever may claim by either. With nobody to ask there is no
-    failsafe: a holder whom nobody hears must not go on for ever.
+    DynamoDB may hold either item, so both lists count. With no node to ask there is no failsafe: an isolated
+    holder must not run forever.
     """
     if anybody_may_claim(standing) or anybody_may_claim(under_way):
         return ()
@@ -131,19 +152,19 @@ def to_ask(standing: LeaseItem, under_way: LeaseItem, me: str) -> tuple[str, ...
 
 
 def promised_until(asked_at: float, ttl_s: float, margin_s: float) -> float:
-    """Until when (exclusive) the holder may count on a promise: from the sending of its question (P1)."""
+    """Return the time (exclusive) until which the holder may rely on a promise that it requested (P1)."""
     return asked_at + ttl_s - margin_s
 
 
 def carried_until(promised: Mapping[str, float], names: Iterable[str]) -> float | None:
-    """Until when (exclusive) promises carry the holder; None: somebody's is missing."""
+    """Return the time (exclusive) until which promises cover the holder, or None if one is missing."""
     ends = [promised.get(name) for name in names]
     known = [end for end in ends if end is not None]
     return min(known) if known and len(known) == len(ends) else None
 
 
 def ask_from(valid_until: float, beat_s: float, request_timeout_s: float) -> float:
-    """When to begin to ask: a try of our own, one through peers, the questions and a beat still fit."""
+    """Return when to start asking, leaving time for a direct try, a relayed try, promises and a renewal."""
     return valid_until - beat_s - 3 * request_timeout_s
 
 
@@ -151,13 +172,11 @@ _ANSWERS = (LeaseMoved, StoreTableMissing, StoreSchemaWrong)
 
 
 def is_silence(outcome: Unknown) -> bool:
-    """Whether the store was away. An item that we cannot read refused the condition all the same (P3), and
-    a table that is gone is an alarm (L6).
-    """
+    """True if DynamoDB was unavailable, as opposed to a refusal (P3) or a missing table (L6)."""
     return not isinstance(outcome, TooNew) and not isinstance(outcome.cause, _ANSWERS)
 
 
 def is_no_answer(outcome: Unknown) -> bool:
-    """Whether nothing came back at all: a right that is denied is denied over a network that works."""
+    """True if no response arrived at all. A denied permission shows that the network works."""
     silent = outcome.cause is None or isinstance(outcome.cause, StoreUnreachable)
     return silent and not isinstance(outcome, TooNew)

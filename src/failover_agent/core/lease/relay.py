@@ -1,7 +1,12 @@
-"""What a node carries for another that cannot reach the store or EC2 itself (P4, R1).
+"""Checks on requests that a node relays for a holder that cannot reach DynamoDB or EC2 (P4, R1).
 
-Invariant: the one who carries gains no right, and gives none. A write of the lease goes on as it came, token
-and condition included, and only from the node that it names; so it can do nothing that the asker could not.
+Invariant: relaying gives neither node any new authority. A lease write is forwarded unchanged, with its token
+and condition, only for the holder that the peer's certificate names, and only within its epoch. So it can be
+a renewal, a sync set change or a release, but never a claim. Duplicates act as one write: the second copy is
+refused, and the holder takes its own token in the item as success (L3).
+
+ReplaceRoute takes no condition, so the relaying node reads the lease first and drops an outdated request. If
+one still arrives late, the current holder repairs the route.
 """
 
 from __future__ import annotations
@@ -13,30 +18,30 @@ from failover_agent.core.model import LeaseItem, Version
 
 @dataclass(frozen=True, slots=True)
 class RouteChange:
-    """A change of a route, for as long as the asker may still make it."""
+    """A requested route change, valid while the requester holds the lease."""
 
     table_id: str
     vip: str
     interface_id: str
-    epoch: int  # in which the asker holds the lease
-    within_s: float  # of its lease were left when it asked
+    epoch: int  # in which the requester holds the lease
+    within_s: float  # time left on its lease when it asked
 
 
 def why_not_carry(asker: str, item: LeaseItem, only_if: Version) -> str:
-    """Why a write is not carried; empty when it is. Only a holder's own: no claim needs another's way."""
+    """Return why a write is not relayed, or "" if it is. Only the holder's own writes are, never claims."""
     if asker != item.last_holder:
-        return f"{asker} asks to write a lease of {item.last_holder or 'nobody'}"
+        return f"{asker} asked to write a lease that belongs to {item.last_holder or 'no node'}"
     if only_if.epoch != item.epoch:
-        return f"it claims epoch {item.epoch}; claims are carried by nobody"
+        return f"it claims epoch {item.epoch}; claims are never relayed"
     return ""
 
 
 def why_not_point(asker: str, change: RouteChange, waited_s: float, item: LeaseItem | None) -> str:
-    """Why the route is not changed; empty when it is. `item`: the lease, read right before (R1)."""
+    """Return why the route is not changed, or "" if it is. `item`: the lease, read just before (R1)."""
     if waited_s >= change.within_s:
-        return f"it comes {waited_s:.1f} s after it was asked, {change.within_s:.1f} s were left"
+        return f"the request is {waited_s:.1f} s old, and the lease had only {change.within_s:.1f} s left"
     if item is not None and item.epoch > change.epoch:
-        return f"the lease is at epoch {item.epoch}, asked was for epoch {change.epoch}"
+        return f"the lease is at epoch {item.epoch}, but the request is for epoch {change.epoch}"
     if item is not None and item.epoch == change.epoch and (item.holder is None or item.holder.name != asker):
         return f"epoch {item.epoch} is not held by {asker}"
     return ""

@@ -1,23 +1,28 @@
-"""Who must hold a commit before it is acknowledged, and in which order that may change (S1, S3, S4).
+"""The commit quorum, and the order in which it may change (S1, S3, S4).
 
-Two places speak of it. The lease item says (S, k): *any |S| - k + 1 members of S together hold every
-acknowledged commit*, and a claim needs that many seals. PostgreSQL says `ANY q (T)`: a commit is
-acknowledged when q members of T have flushed it. They cannot change in one instant, so between any two
-steps this must hold:
+The quorum is stored in two places. The lease item has (S, k): *any |S| - k + 1 members of S together hold
+every acknowledged commit*, and a claim needs that many seals. PostgreSQL has `ANY q (T)`: it acknowledges a
+commit when q members of T have flushed it. The two cannot change atomically, so between any two steps:
 
     Invariant: k <= q - |T - S|, or k = 0.
 
-Why: of the q members that let a commit go, at most |T - S| lie outside S, so at least k lie in S; then at
-most |S| - k members of S lack the commit, and any |S| - k + 1 include one that has it. With k = 0 the item
-promises nothing, and nobody but the last holder may claim (S2), who has everything.
+Proof of S1: of the q members that acknowledge a commit, at most |T - S| are outside S, so at least k are in
+S. At most |S| - k members of S then lack the commit, and any |S| - k + 1 include one that has it. With k = 0
+the item guarantees nothing, and only the last holder, which has every commit, may claim (S2).
 
-Commits acknowledged before a change are covered in one of two ways: the item grew laxer, S kept all its
-members and k did not rise (what k members of S held is still held by k); or the item grew stricter, and k
-members of the new S have flushed a *barrier*, an LSN taken after PostgreSQL was seen to obey the new rule.
+Commits acknowledged before a change remain covered (S3):
 
-The plan has no memory: from what the item and PostgreSQL show, one next step. So a coordinator that dies
-between any two steps is continued by its next life, and no interrupted prefix breaks the invariant
-(tests/unit/core/test_quorum_plan.py replays them all; tests/model adds crashes and late writes).
+- To relax the quorum, the item changes first. S keeps all its members and k does not rise, so what k members
+  held, k members still hold.
+- To tighten it, PostgreSQL changes first. The item follows when k members of the new S have flushed a
+  *barrier*: an LSN taken after PostgreSQL was seen to apply the new list
+  (`adapters.postgres.replication.synchronous` shows how).
+
+An unanswered write is resent, and a pending reload completed, before anything else changes (S4).
+
+The plan is stateless: it derives one step from the item and from PostgreSQL. A restarted agent continues
+where the last one died, and no interrupted sequence breaks the invariant (tests/unit/core/test_quorum_plan.py
+replays them all; tests/model adds crashes and late writes).
 """
 
 from __future__ import annotations
@@ -30,7 +35,7 @@ from failover_agent.core.model import SyncSet, Unknown
 
 @dataclass(frozen=True, slots=True)
 class CommitQuorum:
-    """What PostgreSQL waits for at a commit: any `k` of `members` (sorted); with none, for nobody."""
+    """The standbys that a commit waits for: any `k` of `members` (sorted), or none."""
 
     members: tuple[str, ...] = ()
     k: int = 0
@@ -40,7 +45,7 @@ NOBODY = CommitQuorum()
 
 
 def waits(members: Iterable[str], k: int) -> CommitQuorum:
-    """In the one form that compares equal; raises ValueError on what PostgreSQL could never fulfil."""
+    """Return the quorum in canonical form. Raises ValueError if PostgreSQL could never satisfy it."""
     names = tuple(sorted(set(members)))
     if not 0 <= k <= len(names) or (k == 0 and names):
         raise ValueError(f"any {k} of {len(names)} members ({', '.join(names)}) cannot be waited for")
@@ -48,43 +53,43 @@ def waits(members: Iterable[str], k: int) -> CommitQuorum:
 
 
 def of_item(sync: SyncSet) -> CommitQuorum:
-    """What PostgreSQL has to wait for where it agrees with the item."""
+    """Return the PostgreSQL quorum that matches the lease item."""
     return waits(sync.members, sync.k)
 
 
 def seals_needed(sync: SyncSet) -> int:
-    """How many members of S must be sealed for a claim (S1). Asked only where k > 0."""
+    """Return how many members of S must be sealed for a claim (S1). Requires k > 0."""
     if sync.k < 1:
-        raise ValueError("an item that promises nothing cannot be claimed by seals")
+        raise ValueError("a lease without a sync set cannot be claimed by seals")
     return len(sync.members) - sync.k + 1
 
 
 def acknowledgers_inside(wait: CommitQuorum, members: Iterable[str]) -> int:
-    """How many of those that let a commit go lie in `members`, at the least."""
+    """Return the minimum number of a commit's acknowledgements that come from `members`."""
     return wait.k - len(set(wait.members) - set(members))
 
 
 def permits(sync: SyncSet, wait: CommitQuorum) -> bool:
-    """Whether PostgreSQL may wait for `wait` while the item says `sync`: the invariant."""
+    """True if the invariant allows PostgreSQL to wait for `wait` while the item has `sync`."""
     return sync.k == 0 or sync.k <= acknowledgers_inside(wait, sync.members)
 
 
 def complaint(sync: SyncSet, wait: CommitQuorum) -> str:
-    """Empty while the invariant holds, else the sentence that says how it is broken."""
+    """Describe how the invariant is violated, or return "" if it holds."""
     if permits(sync, wait):
         return ""
     inside = max(0, acknowledgers_inside(wait, sync.members))
     return (
-        f"PostgreSQL waits for {show(wait)}, which leaves {inside} acknowledgement(s) for sure inside"
-        f" {', '.join(sync.members)}; version {sync.version} of the lease counts on {sync.k}"
+        f"PostgreSQL waits for {show(wait)}, which guarantees {inside} acknowledgement(s) from"
+        f" {', '.join(sync.members)}; version {sync.version} of the lease requires {sync.k}"
     )
 
 
 def at_start(written: CommitQuorum | Unknown, counted_on: Iterable[SyncSet]) -> CommitQuorum | None:
-    """Whom a primary waits for from its first commit on, started in place where agent.conf says `written`.
+    """Return the quorum for a primary that starts in place with `written` in agent.conf.
 
-    `counted_on`: what the lease item says, or may say where a write of it is unsettled. What is written stays
-    where all of it permits that; else the item's own word. None: they contradict each other.
+    `counted_on`: the item's sync set, and that of any unanswered write. `written` is kept if all of them
+    permit it; otherwise the item's own quorum is used. None means that they contradict each other.
     """
     versions = tuple(counted_on)
     candidates = [*([written] if isinstance(written, CommitQuorum) else []), *map(of_item, versions), NOBODY]
@@ -96,9 +101,9 @@ def show(wait: CommitQuorum) -> str:
 
 
 def laxer(sync: SyncSet, now: CommitQuorum, wanted: CommitQuorum) -> SyncSet:
-    """The item that lets PostgreSQL go from `now` to `wanted`, and that no earlier commit contradicts.
+    """Return a sync set that lets PostgreSQL change from `now` to `wanted` and covers all earlier commits.
 
-    It keeps every member of S and does not raise k: what was held by k members of S still is.
+    It keeps every member of S and does not raise k.
     """
     k = min(sync.k, now.k, wanted.k)
     if k == 0:
@@ -109,13 +114,13 @@ def laxer(sync: SyncSet, now: CommitQuorum, wanted: CommitQuorum) -> SyncSet:
 
 @dataclass(frozen=True, slots=True)
 class SyncSeen:
-    """What a look at the primary showed, by a connection made for it."""
+    """The primary's synchronous replication state, read over a fresh connection."""
 
     shown: CommitQuorum
     written: CommitQuorum  # in the agent's own file
     flushed: Mapping[str, int]  # of each standby that streams
-    proved: bool = True  # this very server process was seen to let a commit wait
-    waiting: int = 0  # sessions whose commit waits at this moment
+    proved: bool = True  # a commit was seen to wait in this server process
+    waiting: int = 0  # sessions whose commit is waiting
     longest_wait_s: float = 0.0  # since the statement of one of them began
 
 
@@ -124,7 +129,7 @@ class SyncSeen:
 
 @dataclass(frozen=True, slots=True)
 class Barrier:
-    """An LSN from after the moment since which every acknowledgement obeys `wait`."""
+    """An LSN taken after `wait` began to apply to every acknowledgement."""
 
     wait: CommitQuorum
     lsn: int
@@ -132,22 +137,22 @@ class Barrier:
 
 @dataclass(frozen=True, slots=True)
 class SyncStanding:
-    """Everything the next step may look at."""
+    """All inputs of `next_step`."""
 
-    sync: SyncSet  # of the lease item as it last landed
-    unsettled: bool  # a write of the item was sent and its fate is not known
+    sync: SyncSet  # of the last accepted lease item
+    unsettled: bool  # a write of the item was sent and its outcome is unknown
     shown: CommitQuorum | Unknown  # by a fresh connection
-    written: CommitQuorum | Unknown  # in the agent's own file: what the next reload or start brings
+    written: CommitQuorum | Unknown  # in the agent's own file: applied by the next reload or start
     barrier: Barrier | None
     flushed: Mapping[str, int]  # of each standby that streams from this primary
     wanted: CommitQuorum
-    sealed: tuple[str, ...] = ()  # members that say they are sealed for this very version
+    sealed: tuple[str, ...] = ()  # members that report a seal for this version
     proved: bool = True  # see SyncSeen
 
 
 @dataclass(frozen=True, slots=True)
 class ResendWrite:
-    """Send the unsettled write again, unchanged; nothing else moves before (S4)."""
+    """Resend the unanswered write unchanged, before any other step (S4)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,21 +162,21 @@ class Recheck:
 
 @dataclass(frozen=True, slots=True)
 class SetPostgres:
-    """Make PostgreSQL wait for this, see it by a fresh connection, and take a barrier."""
+    """Set this quorum in PostgreSQL, verify it over a fresh connection, and take a barrier."""
 
     wait: CommitQuorum
 
 
 @dataclass(frozen=True, slots=True)
 class WriteItem:
-    """Write the item under its version and token, with this sync set."""
+    """Write this sync set to the item, conditional on the item's version and token."""
 
     sync: SyncSet
 
 
 @dataclass(frozen=True, slots=True)
 class AwaitBarrier:
-    """The new quorum has not flushed the barrier yet."""
+    """Wait for the new quorum to flush the barrier."""
 
     lsn: int
     behind: tuple[str, ...]
@@ -179,14 +184,14 @@ class AwaitBarrier:
 
 @dataclass(frozen=True, slots=True)
 class InPlace:
-    """The item and PostgreSQL both say what is wanted."""
+    """The item and PostgreSQL both have the wanted quorum."""
 
 
 Step = ResendWrite | Recheck | SetPostgres | WriteItem | AwaitBarrier | InPlace
 
 
 def next_step(at: SyncStanding) -> Step:
-    """The one next step towards `wanted`; the invariant holds whatever happens before the one after it."""
+    """Return the next step towards `wanted`. The invariant holds even if no further step follows."""
     if at.unsettled:
         return ResendWrite()
     if isinstance(at.shown, Unknown):
@@ -194,35 +199,34 @@ def next_step(at: SyncStanding) -> Step:
     if isinstance(at.written, Unknown):
         return Recheck(at.written.why)
     if at.written != at.shown:
-        # Begun and not seen to be done: it may come true at any moment, so it is finished first.
+        # An unconfirmed change may take effect at any time, so complete it first.
         return SetPostgres(at.written if permits(at.sync, at.written) else at.shown)
     if not permits(at.sync, at.shown):
-        return SetPostgres(of_item(at.sync))  # somebody else's doing: back to what the item counts on
+        return SetPostgres(of_item(at.sync))  # changed from outside: restore the item's quorum
     if at.shown.k > 0 and not at.proved:
-        # → restarted in place: it showed the list at once, its checkpointer had not read it, no commit waited
+        # After a restart the list shows at once, but no commit waits until the checkpointer has read it.
         return SetPostgres(at.shown)
     if at.shown != at.wanted:
         if permits(at.sync, at.wanted):
-            return SetPostgres(at.wanted)  # stricter, as far as the item goes: PostgreSQL first
-        return WriteItem(laxer(at.sync, at.shown, at.wanted))  # laxer: the store first
+            return SetPostgres(at.wanted)  # no laxer than the item: PostgreSQL first
+        return WriteItem(laxer(at.sync, at.shown, at.wanted))  # laxer: the item first
     if of_item(at.sync) != at.wanted:
         return _tighten(at, at.shown)
     return _unseal(at) if at.sealed else InPlace()
 
 
 def _unseal(at: SyncStanding) -> Step:
-    """Members are sealed and nobody claimed: a new version, and nothing else, ends a seal (F4)."""
+    """Write a new version, the only way to end seals that no claim followed (F4)."""
     return WriteItem(SyncSet(at.sync.members, at.sync.k, at.sync.version + 1))
 
 
 def _tighten(at: SyncStanding, shown: CommitQuorum) -> Step:
-    """PostgreSQL obeys already: the item follows when the new quorum has flushed what came before."""
+    """Bring the item in line with PostgreSQL once the new quorum has flushed all earlier commits."""
     if at.barrier is None or at.barrier.wait != shown:
         return SetPostgres(shown)
     behind = behind_barrier(at.barrier, at.flushed)
     if len(shown.members) - len(behind) < shown.k:
-        # Who is sealed takes no WAL until a later version stands. → both standbys sealed while one was on its
-        # way out of S: the barrier waited for them, they for a version, and every commit hung for good.
+        # Sealed members receive no WAL until a later version exists, so waiting for them would deadlock.
         return _unseal(at) if at.sealed else AwaitBarrier(at.barrier.lsn, behind)
     return WriteItem(SyncSet(shown.members, shown.k, at.sync.version + 1))
 
@@ -232,7 +236,7 @@ def behind_barrier(barrier: Barrier, flushed: Mapping[str, int]) -> tuple[str, .
 
 
 def is_clear_of(name: str, at: SyncStanding) -> bool:
-    """Whether nothing counts on `name` any more, so that its data directory may be touched (S5)."""
+    """True if nothing relies on `name` any more, so that its data directory may be modified (S5)."""
     if at.unsettled or isinstance(at.shown, Unknown) or isinstance(at.written, Unknown):
         return False
     return name not in {*at.sync.members, *at.shown.members, *at.written.members}

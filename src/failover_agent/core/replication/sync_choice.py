@@ -1,31 +1,28 @@
-"""Which standbys are to vouch for commits, and how many of them per commit.
+"""Chooses the members of the sync set, and how many of them must acknowledge each commit.
 
-**At most two members, so k is 1, whatever the number of nodes (MOST_MEMBERS).** PostgreSQL counts connections
-in `ANY k`, not names. → S = {B, C, D}, k = 2: B's host loses power, its walsender stands half-open, B is back
-and streams over a second one; both show what B has flushed, and a commit is let go that only A and B have.
-C and D seal, and it is lost. A slot admits one walsender, but a start begins without one. With k = 1 nobody
-counts twice. Further standbys are spares that enter when a member leaves. The arithmetic is that of any m:
+S has at most two members (MOST_MEMBERS), so k is 1; further standbys are spares. The reason is that `ANY k`
+counts connections, not names. Take S = {B, C, D} and k = 2. B loses power and reconnects while its old
+walsender is half-open. Both walsenders are counted, so a commit is acknowledged that only the primary and B
+have, and it is lost if C and D seal. A slot admits one walsender, but a standby starts without its slot.
 
-With m members in S and k acknowledgements per commit, commits stop when more than m - k members are away.
-A failover needs m - k + 1 seals, so it stops when more than k - 1 members are away together with the
-primary. A larger k buys failovers and pays with commits; neither is ever bought with loss.
+The arithmetic holds for any m members. Commits block when more than m - k members are down. A failover needs
+m - k + 1 seals, so it blocks when more than k - 1 members fail together with the primary. A larger k favours
+failovers over commits; no choice loses data.
 
-    k = (m + 1) // 2: the primary and its k acknowledgers are a majority of the m + 1 nodes.
+    k = (m + 1) // 2: the primary and k members are a majority of the m + 1 nodes.
 
-      m   k   commits survive   a failover survives, beside the primary
-      1   1        0                     0
-      2   1        1                     0
-      3   2        1                     1
-      4   2        2                     1
-      5   3        2                     2
+      m   k   member failures that commits survive   that a failover survives
+      1   1                    0                                0
+      2   1                    1                                0
+      3   2                    1                                1
+      4   2                    2                                1
+      5   3                    2                                2
 
-So from m = 2 on, one failure of any node, whichever it is, stops neither commits nor a failover; afterwards
-the silent member leaves S (S6) and one further failure is survived again. From m = 3 on the primary and one
-more may go at the same instant. m = 1 stops commits for the stated delay only.
+With m >= 2, no single node failure blocks commits or a failover. The failed member then leaves S (S6), and
+the cluster survives one more. With m = 1, commits block until the member has left.
 
-Losing a whole zone must not take the primary and more than k - 1 members of S with it: then the members in
-other zones would be too few to seal. So at most k - 1 members of S are in the primary's own zone, unless
-there are none elsewhere.
+A zone failure must leave enough members to seal. So at most k - 1 members are in the primary's zone, unless
+there are no standbys elsewhere.
 """
 
 from __future__ import annotations
@@ -41,7 +38,7 @@ MOST_MEMBERS = 2
 
 @dataclass(frozen=True, slots=True)
 class Standby:
-    """A member other than the primary, as its sync set is chosen from."""
+    """A candidate for the sync set."""
 
     name: str
     az: str
@@ -52,12 +49,12 @@ class Standby:
 @dataclass(frozen=True, slots=True)
 class Choice:
     wanted: CommitQuorum
-    enough: bool  # whether the mode lets clients in with no more than this
-    waiting_for: tuple[str, ...]  # who would make it enough
+    enough: bool  # the mode admits clients with this quorum
+    waiting_for: tuple[str, ...]  # the standbys that would make it enough
 
 
 def acknowledgements(members: int) -> int:
-    """k for a sync set of this size: a majority of all nodes, the primary counted in."""
+    """Return k for a sync set of this size: a majority of the nodes, counting the primary."""
     return (members + 1) // 2
 
 
@@ -69,10 +66,10 @@ def choose(
     leave_after_s: float,
     most: int = MOST_MEMBERS,
 ) -> Choice:
-    """What the primary in zone `az` should wait for; `present` is what it waits for now.
+    """Choose the quorum for a primary in zone `az`; `present` is its current one.
 
-    A member that falls silent stays for `leave_after_s`: a restart of a standby is no change of S. After
-    that it leaves even where k is still met (S6), else the next failover needs somebody who is not there.
+    An unreachable member stays for `leave_after_s`, so that a standby's restart does not change S. It then
+    leaves even if k is still met (S6), because the next failover would otherwise need its seal.
     """
     everybody = sorted(standbys, key=lambda s: s.name)
     if mode == "async":
@@ -89,12 +86,12 @@ def choose(
 
 
 def least_acknowledgements(standbys: int, most: int = MOST_MEMBERS) -> int:
-    """How many a commit waits for in mode strict, of so many configured standbys, whoever is away."""
+    """Return the minimum k in strict mode for this many configured standbys, reachable or not."""
     return acknowledgements(min(standbys, most))
 
 
 def _spread(az: str, usable: list[Standby], present: CommitQuorum, most: int) -> list[str]:
-    """As many as may be, with at most k - 1 in the primary's zone; who is in S stays before others."""
+    """Pick as many members as allowed, at most k - 1 in the primary's zone, current members first."""
     in_order = sorted(usable, key=lambda s: (s.name not in present.members, s.name))
     elsewhere = [s.name for s in in_order if s.az != az][:most]
     near = [s.name for s in in_order if s.az == az][:most]
@@ -107,7 +104,7 @@ def _spread(az: str, usable: list[Standby], present: CommitQuorum, most: int) ->
 
 
 def _strict(everybody: list[Standby], chosen: list[str], present: CommitQuorum, most: int) -> Choice:
-    """k never falls below `least_acknowledgements`, with two members one, whoever is away: commits wait."""
+    """Keep k at or above `least_acknowledgements`, even if commits then block."""
     least = least_acknowledgements(len(everybody), most)
     waiting_for = tuple(s.name for s in everybody if s.name not in chosen)
     if len(chosen) >= least:
