@@ -108,7 +108,7 @@ def _may_stand_in_my_way(s: Snapshot, other: Candidate, item: LeaseItem) -> bool
 def _why_not_by_seals(s: Snapshot, item: LeaseItem) -> str:
     if why := unfit(o.myself(s), item, math.inf) or why_not_claim(item, s.me.name, s.gathered.seals):
         return why
-    return _whose_turn(s, item) if i_may_seal(s) else _why_not_whole(s, item)
+    return _whose_turn(s, item) if i_may_seal(s) else _why_not_intact(s, item)
 
 
 def _whose_turn(s: Snapshot, item: LeaseItem) -> str:
@@ -137,7 +137,7 @@ def _rank(s: Snapshot, of: Sealed) -> tuple[object, ...]:
     return (candidate.stands_back, *ahead, False, *preference(candidate, o.last_holders_az(s))[:-1])
 
 
-def _why_not_whole(s: Snapshot, item: LeaseItem) -> str:
+def _why_not_intact(s: Snapshot, item: LeaseItem) -> str:
     """Check that the last holder still has the WAL that the lease records; its disk may have changed."""
     assert isinstance(s.server, Server), "checked by unfit"
     has = on_the_line(s.server, item)
