@@ -211,8 +211,8 @@ def test_a_python_without_the_packages_is_told_how_to_get_them() -> None:
     assert f"{sys.executable} -m pip install boto3" in problem["remedy"]
 
 
-def test_the_guide_lists_the_rights_that_are_asked_for() -> None:
-    guide = (PROGRAM.parents[3] / "docs/getting-started/first-aws-cluster.md").read_text()
+def test_the_reference_lists_the_permissions_that_preflight_checks() -> None:
+    guide = (Path(__file__).parents[3] / "docs/reference/iam-ports-costs.md").read_text()
     listed = (PROGRAM / "caller.py").read_text().partition("SIMULATOR")[0]
 
     for action in re.findall(r'"([A-Z]\w+)"', listed):
