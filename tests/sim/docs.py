@@ -1,4 +1,4 @@
-"""The table of planted bugs in docs/development/simulation.md, made from the mutants and the seeds that caught them."""
+"""Generate the table of planted bugs in docs/development/simulation.md from the mutants and their seeds."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ BEGIN, END = "<!-- planted: begin -->\n", "<!-- planted: end -->\n"
 
 def table() -> str:
     seeds = caught()
-    rows = ["| mutant | rule | what the agent does wrong | seed | caught by |\n", "|---|---|---|---|---|\n"]
+    rows = ["| mutant | rule | bug | seed | caught by |\n", "|---|---|---|---|---|\n"]
     for name in names():
         mutant, catch = load(name), seeds.get(name)
         found = (str(catch.seed), ", ".join(catch.checks)) if catch else ("none", "nothing yet")

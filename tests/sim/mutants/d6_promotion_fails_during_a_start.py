@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="D6",
-    wrong="an order to promote fails where PostgreSQL has yet to start",
+    wrong="a promote request fails if PostgreSQL has not started yet",
     function=PacemakerRequests.order,
     text='    if verb == "promote":\n',
     instead='    if verb == "promote":\n'

@@ -3,7 +3,7 @@ from tests.sim.pacemaker import SimPacemaker
 
 MUTANT = Mutant(
     rule="D7",
-    wrong="the resource agent fails an order to stop where the agent does not answer",
+    wrong="a stop request fails if the agent does not respond",
     function=SimPacemaker._resource_agent_stops,
     text="host.postgres.crash()",
     instead="return False",

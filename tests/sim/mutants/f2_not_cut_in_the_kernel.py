@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="F2",
-    wrong="a seal only empties primary_conninfo: the receiver streams on for a while",
+    wrong="a seal only clears primary_conninfo, so streaming continues for a while",
     function=Cutting.keep_cut,
     text="self.refused = self.dropped = name",
     instead="self.refused = name",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="F3",
-    wrong="a next life of the agent does not apply the seal again",
+    wrong="a restarted agent does not reapply its seal",
     function=Sealer.begin,
     text="_from_note(note) if note is not None else None",
     instead="None",

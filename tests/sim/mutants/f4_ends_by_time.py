@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="F4",
-    wrong="a seal ends a beat after the primary was missed",
+    wrong="a seal expires one renewal interval after the primary is suspected",
     function=Sealer.end_or_keep_seal,
     text="ends(self._seal, self._seen.item)",
     instead=(

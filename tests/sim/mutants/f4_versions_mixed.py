@@ -4,7 +4,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="F4",
-    wrong="seals of an earlier version of the sync set are counted",
+    wrong="seals for an earlier sync set version are counted",
     function=seals.counted,
     text="(a.seal.cluster, a.seal.epoch, a.seal.version) == (item.cluster, item.epoch, item.sync.version)",
     instead="(a.seal.cluster, a.seal.epoch) == (item.cluster, item.epoch)",

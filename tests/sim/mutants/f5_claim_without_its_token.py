@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="F5",
-    wrong="a claim names whatever version and token stand when it is sent",
+    wrong="a claim uses whichever token is current when it is sent",
     function=Keeper.claim,
     text="Version(old.epoch, old.token)",
     instead='Version(old.epoch, getattr(lease.store.read(), "token", old.token))',

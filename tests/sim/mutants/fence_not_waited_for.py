@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="fencing",
-    wrong="a node is promoted although the policy is to wait for a fence that nobody saw",
+    wrong="promotion does not wait for unconfirmed fencing, against the policy",
     function=fencing.waited_for,
     text='if fencing.when_unanswered == "wait" or',
     instead="if",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="G4",
-    wrong="the gate is bounded by a timer alone, which a paused host stops",
+    wrong="the gate has only a timer, which stops on a paused host",
     function=NftGate._put,
     text="self._clock.wall() + left_s",
     instead="self._clock.wall() + 3600",

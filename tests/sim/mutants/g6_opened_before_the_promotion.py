@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="G6",
-    wrong="the gate opens for clients before PostgreSQL is promoted",
+    wrong="the gate opens before PostgreSQL is promoted",
     function=Executor._take_over,
     text="context.keeper.prepare(action.epoch)",
     instead="self._open(action.epoch)",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="G7",
-    wrong="the sockets of the earlier role are left when the gate opens in another",
+    wrong="old sockets survive when the gate opens in another role",
     function=Gatekeeper.clear,
     text="self._gate.end_sessions()",
     instead="0",

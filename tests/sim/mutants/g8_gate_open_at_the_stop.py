@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="G8",
-    wrong="a primary that hands over stops PostgreSQL behind an open gate",
+    wrong="a primary stops PostgreSQL for a handover with the gate open",
     function=handover.hand_over,
     text="context.keeper.dismiss()",
     instead="pass",

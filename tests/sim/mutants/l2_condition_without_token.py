@@ -3,7 +3,7 @@ from tests.support import memory
 
 MUTANT = Mutant(
     rule="L2",
-    wrong="a write of the lease is taken whatever token stands there",
+    wrong="a lease write is accepted whatever the current token",
     function=memory._holds,
     text="(current.epoch, current.token) == (condition.epoch, condition.token)",
     instead="current.epoch == condition.epoch",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="L3",
-    wrong="validity counts from the last sending of the token, not from the first",
+    wrong="the lease counts from the last retry instead of the first attempt",
     function=LeaseState.send,
     text="pending = self.pending\n",
     instead="pending = self.pending and replace(self.pending, first_sent=self.clock.now())\n",

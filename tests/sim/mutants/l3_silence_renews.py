@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="L3",
-    wrong="a renewal without an answer is taken for one that landed",
+    wrong="an unanswered renewal counts as accepted",
     function=lease_desk.has_landed,
     text="isinstance(outcome, WriteAccepted)",
     instead="isinstance(outcome, WriteAccepted | Unknown)",

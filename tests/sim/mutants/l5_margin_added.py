@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="L5",
-    wrong="the margin is added to the lease where it must be taken off",
+    wrong="the margin is added to the lease instead of subtracted",
     function=suspicion.valid_until,
     text="- margin_s",
     instead="+ margin_s",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="N2",
-    wrong="a promotion is not noted before PostgreSQL is told",
+    wrong="the intent to promote is not recorded first",
     function=Executor._take_over,
     text="context.promotions.intend(action.epoch, timeline)",
     instead="pass",

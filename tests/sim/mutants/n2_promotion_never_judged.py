@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="N2",
-    wrong="a node whose own promotion was abandoned follows as if it were in line",
+    wrong="a node follows the primary despite its own abandoned promotion",
     function=Promotions.judge,
     text="own = self._own()",
     instead="own = None",

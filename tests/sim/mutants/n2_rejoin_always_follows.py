@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="N2",
-    wrong="a node whose WAL diverged follows without a rewind",
+    wrong="a node with diverged WAL follows without a rewind",
     function=other_facts.my_wal_has_diverged,
     text="return choose_way(",
     instead="return False and choose_way(",

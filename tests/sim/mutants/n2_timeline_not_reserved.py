@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="N2",
-    wrong="a node that others follow is promoted before the lease has reserved its timeline",
+    wrong="a node with followers is promoted before its timeline is reserved",
     function=TimelineNumbers.take,
     text="if lacking and",
     instead="if False and",

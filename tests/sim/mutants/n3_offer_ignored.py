@@ -4,7 +4,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="N3",
-    wrong="a lease that was offered to one node is taken by whoever asks first",
+    wrong="a lease offered to one node goes to the first claimant",
     function=suspicion.is_free,
     text='seen.item.offered_to in ("", me)',
     instead="True",

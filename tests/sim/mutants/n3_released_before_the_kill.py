@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="N3",
-    wrong="the lease is released while backends of a dead postmaster live",
+    wrong="the lease is released while a dead postmaster's backends still run",
     function=handover.recover_primary,
     text="context.ports.postgres.kill()",
     instead="pass",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="N4",
-    wrong="a primary gives its lease up whoever is there to take it",
+    wrong="a primary releases its lease although no node may claim it",
     function=peers._may_take_over,
     text="return named and",
     instead="return",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="N4",
-    wrong="the lease is offered to a standby that an unanswered write has taken out of the sync set",
+    wrong="the lease is offered to a standby that an unanswered write removed from the sync set",
     function=release.bars,
     text="_settle(lease)",
     instead="pass",

@@ -4,7 +4,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="P1",
-    wrong="a member promises while its own seal stands and its claim is under way, and acts on it",
+    wrong="a sealed member promises while its claim is pending, then acts on the claim",
     function=Keeper.promise,
     text="lease.mine is None and lease.pending is not None",
     instead="False",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="P1",
-    wrong="the holder counts on a promise for longer than it binds",
+    wrong="the holder relies on a promise after it has expired",
     function=promises.promised_until,
     text="asked_at + ttl_s - margin_s",
     instead="asked_at + 2 * ttl_s",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="P1",
-    wrong="a member whose agent was restarted votes and seals at once, whatever it promised",
+    wrong="a restarted agent votes and seals immediately, despite its promise",
     function=promises.is_fresh_start,
     text="return now < ",
     instead="return False and now < ",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="P1",
-    wrong="a promise was given and forbids nothing",
+    wrong="a promise forbids nothing",
     function=promises.binds,
     text="given is not None and now < given.until",
     instead="False",

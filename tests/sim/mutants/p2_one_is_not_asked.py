@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="P2",
-    wrong="the holder asks one node too few of those who may claim",
+    wrong="one permitted claimant is not asked for a promise",
     function=promises.to_ask,
     text="under_way.may_claim} - {me}))",
     instead="under_way.may_claim} - {me}))[1:]",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="P2",
-    wrong="the holder does not ask whom its write under way lets claim",
+    wrong="claimants added by a pending write are not asked for promises",
     function=promises.to_ask,
     text=", *under_way.may_claim}",
     instead="}",

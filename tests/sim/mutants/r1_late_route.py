@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="R1",
-    wrong="a deposed holder sends a route that it decided on while it held the lease",
+    wrong="a deposed holder sends a route change that it decided on earlier",
     function=Routes.point,
     text="if mine is None or mine.epoch != epoch",
     instead="if False",

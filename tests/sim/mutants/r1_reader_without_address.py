@@ -4,13 +4,13 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="R1",
-    wrong="readers are led to a standby that has not bound the address",
+    wrong="readers are routed to a standby that has not bound the virtual IP",
     function=endpoints.choose,
     text="if c.has_address and _can(",
     instead="if _can(",
     also=Mutant(
         rule="R1",
-        wrong="and nobody looks again before the call",
+        wrong="and that is not rechecked before the call",
         function=EndpointRouter._has_address,
         text="isinstance(heard, PeerReport) and",
         instead="isinstance(heard, PeerReport) or",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="S1",
-    wrong="of the sealed members the one with least WAL claims",
+    wrong="the sealed member with the least WAL claims",
     function=seals.eligible_by_seals,
     text="b.position <= a.position",
     instead="b.position >= a.position",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="S2",
-    wrong="a claim keeps the other members of the sync set, who need not have what the claimant has",
+    wrong="a claim keeps the other members in the sync set, although they may lag",
     function=lease_writes.claim,
     text="sync=SyncSet(version=old.sync.version + 1)",
     instead=(

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="S2",
-    wrong="the gate opens before anybody vouches for what is acknowledged",
+    wrong="the gate opens before the sync set is established",
     function=Executor._may_open,
     text='return is_open or progress.in_place or mine.item.mode == "async"',
     instead="return True",

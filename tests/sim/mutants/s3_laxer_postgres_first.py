@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="S3",
-    wrong="PostgreSQL waits for less while the item still counts on more",
+    wrong="PostgreSQL waits for less while the lease still assumes more",
     function=quorum.next_step,
     text="return WriteItem(laxer(at.sync, at.shown, at.wanted))",
     instead="return SetPostgres(at.wanted)",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="S3",
-    wrong="the item counts on members that have not flushed what was acknowledged before",
+    wrong="the lease relies on members that have not flushed earlier commits",
     function=quorum._tighten,
     text="behind = behind_barrier(at.barrier, at.flushed)",
     instead="behind = ()",

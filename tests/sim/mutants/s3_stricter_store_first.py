@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="S3",
-    wrong="the item counts on more before PostgreSQL waits for it",
+    wrong="the lease assumes more before PostgreSQL waits for it",
     function=quorum.next_step,
     text="return SetPostgres(at.wanted)",
     instead=(

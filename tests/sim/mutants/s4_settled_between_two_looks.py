@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="S4",
-    wrong="the lease counts as the round found it, and whether a write of it is unsettled as it is later",
+    wrong="the lease item and its pending write are read at different times",
     function=Synchroniser._round,
     text="self._keeper.known()",
     instead="seen.mine, self._keeper.unsettled()",

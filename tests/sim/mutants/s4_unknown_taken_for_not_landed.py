@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="S4",
-    wrong="a write of (S, k) without an answer is taken for one that did not land",
+    wrong="an unanswered write of the sync set counts as rejected",
     function=Keeper.unsettled,
     text="self._lease.pending is not None",
     instead="False",

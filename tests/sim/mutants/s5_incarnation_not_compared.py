@@ -4,7 +4,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="S5",
-    wrong="a seal speaks for another data directory than the one in the sync set",
+    wrong="a seal from another incarnation is counted",
     function=seals.counted,
     text="a.seal.incarnation == known.get(a.name, a.seal.incarnation)",
     instead="known is not None",

@@ -3,7 +3,7 @@ from tests.sim.postgres import SimPostgres
 
 MUTANT = Mutant(
     rule="S7",
-    wrong="a standby keeps the list of its life as a primary, and is promoted with it",
+    wrong="a former primary keeps its synchronous_standby_names and is promoted with it",
     function=SimPostgres.start_standby,
     text="self.written = NOBODY",
     instead="pass",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="S9",
-    wrong="the node with least WAL is chosen",
+    wrong="the node with the least WAL is elected",
     function=election._rank,
     text="-on_the_line(c.server, lease)",
     instead="on_the_line(c.server, lease)",

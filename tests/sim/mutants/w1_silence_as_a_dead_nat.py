@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="W1",
-    wrong="a NAT instance of which nobody behind it says anything is taken for dead",
+    wrong="a NAT instance counts as dead if no node behind it reports",
     function=nat._of_table,
     text="is_dead(seen, nat) is True",
     instead="is_dead(seen, nat) is not False",

@@ -3,7 +3,7 @@ from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="W3",
-    wrong="a node repairs a table that another one is repairing",
+    wrong="two nodes repair the same route table at once",
     function=nat._is_somebodys_turn,
     text="seen.now < noted_at + TURN_S",
     instead="False",
