@@ -3,10 +3,10 @@
 # after the other, then the primary hands over. Refuses a cluster that is not whole. Begun anew, it goes on with what is left.
 #   ansible-playbook playbooks/backup.yml -i inventory/NAME
 - name: Learn what the region says
-  ansible.builtin.import_playbook: learn.yml
+  ansible.builtin.import_playbook: internal/discover.yml
 
 - name: Refuse a cluster that is not whole
-  ansible.builtin.import_playbook: whole.yml
+  ansible.builtin.import_playbook: internal/require_healthy.yml
 
 - name: Refuse an outage that nobody accepted
   hosts: db:&up
@@ -38,33 +38,17 @@
         name: backup
         tasks_from: due
 
-    - name: Put them into groups
+    - name: Group the nodes that need a restart
       ansible.builtin.group_by:
-        key: >-
-          backup_{{ 'current' if backup__due.stdout != 't'
-          else 'primary' if (backup__status.stdout | from_json).holder == inventory_hostname else 'standby' }}
+        key: backup_{{ 'due' if backup__due.stdout == 't' else 'current' }}
       changed_when: false
 
-- name: Restart the standbys, one after the other
-  hosts: backup_standby
-  any_errors_fatal: true
-  become: true
-  gather_facts: false
-  serial: 1
-  tasks: &restart
-    - name: Restart PostgreSQL
-      ansible.builtin.include_role:
-        name: backup
-        tasks_from: restart
-      when: not ansible_check_mode
-
-- name: Restart the primary, after another has taken its place
-  hosts: backup_primary
-  any_errors_fatal: true
-  become: true
-  gather_facts: false
-  serial: 1
-  tasks: *restart
+- name: Restart PostgreSQL
+  ansible.builtin.import_playbook: internal/rolling.yml
+  vars:
+    rolling_hosts: backup_due
+    rolling_role: backup
+    rolling_tasks: restart
 
 - name: Verify that clients can write, and that WAL arrives in the bucket
   ansible.builtin.import_playbook: prove.yml

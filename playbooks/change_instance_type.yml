@@ -4,10 +4,10 @@
 # the first machine that is not well again. Begun anew, it goes on with those that are left.
 #   ansible-playbook playbooks/change_instance_type.yml -i inventory/NAME
 - name: Learn what the region says
-  ansible.builtin.import_playbook: learn.yml
+  ansible.builtin.import_playbook: internal/discover.yml
 
 - name: Refuse a cluster that is not whole
-  ansible.builtin.import_playbook: whole.yml
+  ansible.builtin.import_playbook: internal/require_healthy.yml
 
 - name: Sort the machines by what has to be done
   hosts: up
@@ -24,33 +24,17 @@
 
     - name: Put them into groups
       ansible.builtin.group_by:
-        key: >-
-          type_{{ 'same' if not type_differs else 'other' if primacy_role != 'db'
-          else 'primary' if (whole_status.stdout | from_json).holder == inventory_hostname else 'standby' }}
+        key: type_{{ 'same' if not type_differs else 'db' if primacy_role == 'db' else 'other' }}
       changed_when: false
   vars:
     type_differs: "{{ ec2_instance_type != primacy_instance_types[primacy_role] | default(ec2_instance_type) }}"
 
-- name: Change the standbys, one after the other
-  hosts: type_standby
-  any_errors_fatal: true
-  become: true
-  gather_facts: false
-  serial: 1
-  tasks: &node
-    - name: Change the node's type
-      ansible.builtin.include_role:
-        name: provision
-        tasks_from: change_node_type
-      when: not ansible_check_mode
-
-- name: Change the primary, after another has taken its place
-  hosts: type_primary
-  any_errors_fatal: true
-  become: true
-  gather_facts: false
-  serial: 1
-  tasks: *node
+- name: Change the database nodes
+  ansible.builtin.import_playbook: internal/rolling.yml
+  vars:
+    rolling_hosts: type_db
+    rolling_role: scaling
+    rolling_tasks: change_node_type
 
 - name: Change NAT instances and application hosts, one after the other
   hosts: type_other
@@ -61,6 +45,6 @@
   tasks:
     - name: Change the machine's type
       ansible.builtin.include_role:
-        name: provision
+        name: scaling
         tasks_from: change_type
       when: not ansible_check_mode

@@ -12,11 +12,11 @@
         check_stack_may_differ: true
 
 - name: Learn what the region says
-  ansible.builtin.import_playbook: learn.yml
+  ansible.builtin.import_playbook: internal/discover.yml
 
 # Also because a node that comes back later would have a Pacemaker that believes in what was before.
 - name: Refuse a cluster that is not whole
-  ansible.builtin.import_playbook: whole.yml
+  ansible.builtin.import_playbook: internal/require_healthy.yml
 
 - name: Hand the decision back to the agents, where they shall have it
   hosts: db:&up

@@ -1,6 +1,6 @@
 ---
 - name: Learn what the region says
-  ansible.builtin.import_playbook: learn.yml
+  ansible.builtin.import_playbook: internal/discover.yml
 
 - name: Make the nodes' certificates
   hosts: localhost
@@ -110,7 +110,7 @@
       when: restore_cluster | default('') != '' and inventory_hostname == postgresql_adopt_host and not ansible_check_mode
 
 - name: Set up the agents
-  ansible.builtin.import_playbook: agents.yml
+  ansible.builtin.import_playbook: internal/agents.yml
 
 - name: Give two nodes under Pacemaker a third vote
   hosts: ~^quorum$:&up

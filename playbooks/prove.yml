@@ -13,26 +13,23 @@
       vars:
         failover_agent__awaited: "{{ ansible_play_hosts_all }}"
 
-    - name: Is there one primary, does every other node follow, does the writer lead to the primary?
-      ansible.builtin.command: failoverctl status --json
+    - name: Wait for one primary, streaming standbys and the writer's route
+      ansible.builtin.import_role:
+        name: failover_agent
+        tasks_from: wait_healthy
+      vars:
+        failover_agent__wait: {timeout_s: 45, nodes: "{{ ansible_play_hosts_all }}", routed: true}
       run_once: true
-      register: prove_status
-      changed_when: false
-      check_mode: false
-      until: >-
-        prove_status.rc == 0
-        and (prove_status.stdout | from_json).members | selectattr('state', 'equalto', 'running') | length == 1
-        and (prove_status.stdout | from_json).members | selectattr('name', 'in', ansible_play_hosts_all)
-        | rejectattr('state', 'in', ['running', 'streaming', 'delayed']) | length == 0
-        and (prove_status.stdout | from_json).members | map(attribute='name') | sort == groups['db'] | sort
-        and (prove_status.stdout | from_json).endpoints | selectattr('name', 'equalto', 'writer')
-        | map(attribute='target') | first == (prove_status.stdout | from_json).holder
-      retries: 30
-      delay: 1
 
     - name: Remember who is primary now
       ansible.builtin.set_fact:
-        prove_cluster: "{{ prove_status.stdout | from_json }}"
+        prove_cluster: "{{ failover_agent__wait_result.stdout | from_json }}"
+
+    - name: Verify that the agents know the nodes of the inventory
+      ansible.builtin.assert:
+        that: prove_cluster.members | map(attribute='name') | sort == groups['db'] | sort
+        quiet: true
+      run_once: true
 
     - name: Put it into a group of its own for the next play
       ansible.builtin.group_by:

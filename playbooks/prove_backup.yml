@@ -3,7 +3,7 @@
 # with what the cluster had then. Then the machine is ended, also after a failure. The cluster goes on meanwhile.
 #   ansible-playbook playbooks/prove_backup.yml -i inventory/NAME [-e "prove_backup_to='2026-12-24 16:05:00'"]
 - name: Look at the inventory
-  ansible.builtin.import_playbook: check_inventory.yml
+  ansible.builtin.import_playbook: internal/check_inventory.yml
 
 - name: Name a moment
   hosts: db:&up

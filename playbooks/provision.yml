@@ -1,6 +1,6 @@
 ---
 - name: Look at the inventory
-  ansible.builtin.import_playbook: check_inventory.yml
+  ansible.builtin.import_playbook: internal/check_inventory.yml
 
 - name: Make the network, the machines and the store
   hosts: localhost

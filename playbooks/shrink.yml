@@ -4,7 +4,7 @@
 #   ansible-playbook playbooks/shrink.yml -i inventory/NAME
 #   … -e shrink_confirm=db4
 - name: Learn what the region says
-  ansible.builtin.import_playbook: learn.yml
+  ansible.builtin.import_playbook: internal/discover.yml
 
 - name: Sort the nodes into those that stay and those that are too many
   hosts: db
@@ -25,7 +25,7 @@
   tasks:
     - name: Look, refuse and ask
       ansible.builtin.include_role:
-        name: provision
+        name: scaling
         tasks_from: may_shrink
       when: primacy_surplus | length > 0
 
@@ -39,8 +39,8 @@
   tasks:
     - name: Let it stand back
       ansible.builtin.include_role:
-        name: provision
-        tasks_from: stand_back
+        name: scaling
+        tasks_from: nofailover
       when: not ansible_check_mode
 
 - name: Take the nodes out of the cluster, one after the other
@@ -52,7 +52,7 @@
   tasks:
     - name: Take the node out
       ansible.builtin.include_role:
-        name: provision
+        name: scaling
         tasks_from: leave_cluster
       when: not ansible_check_mode
 
@@ -63,7 +63,7 @@
   tasks:
     - name: Terminate the machine
       ansible.builtin.include_role:
-        name: provision
+        name: scaling
         tasks_from: terminate_node
 
 - name: Read the inventory again

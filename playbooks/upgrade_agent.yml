@@ -3,13 +3,13 @@
 # holder last, no failover. Refuses a cluster that is not whole, and stops at the first node that is not well again.
 #   ansible-playbook playbooks/upgrade_agent.yml -i inventory/NAME
 - name: Learn what the region says
-  ansible.builtin.import_playbook: learn.yml
+  ansible.builtin.import_playbook: internal/discover.yml
 
 - name: Refuse a cluster that is not whole
-  ansible.builtin.import_playbook: whole.yml
+  ansible.builtin.import_playbook: internal/require_healthy.yml
 
 - name: Upgrade the agents
-  ansible.builtin.import_playbook: agents.yml
+  ansible.builtin.import_playbook: internal/agents.yml
 
 - name: Say which version runs where
   hosts: db:&up

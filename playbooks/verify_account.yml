@@ -23,9 +23,10 @@
     # It removes what it made, also when it fails or is stopped; what a killed run left, the next one removes first.
     - name: Try it
       ansible.builtin.command:
+        chdir: "{{ playbook_dir }}/../src"
         argv:
           - "{{ ansible_playbook_python }}"
-          - "{{ playbook_dir }}/files/verify_account"
+          - -mprimacy.verify_account
           - "{{ primacy_region }}"
           - "{{ primacy_azs | first }}"
           - "{{ provision_image_owner | default('136693071363') }}"

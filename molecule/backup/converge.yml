@@ -1,6 +1,6 @@
 ---
 - name: Learn what the region says
-  ansible.builtin.import_playbook: ../../playbooks/learn.yml
+  ansible.builtin.import_playbook: ../../playbooks/internal/discover.yml
 
 - name: Back the node up
   hosts: db

@@ -1,6 +1,6 @@
 ---
 - name: Learn what the region says
-  ansible.builtin.import_playbook: ../../playbooks/learn.yml
+  ansible.builtin.import_playbook: ../../playbooks/internal/discover.yml
 
 - name: Make the agent, which makes the cluster
   hosts: db

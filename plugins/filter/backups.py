@@ -2,17 +2,9 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
-from pathlib import Path
 
-# The source of this release, whatever else is installed: it comes with playbooks and roles.
-SOURCE = str(Path(__file__).resolve().parents[2] / "src")
-sys.path.insert(0, SOURCE)
-try:
-    from failover_agent.backup.window import parse_window
-finally:
-    sys.path.remove(SOURCE)
+from ansible_collections.primacy.primacy.src.failover_agent.backup.window import parse_window
 
 
 def window_complaint(window: object) -> str:

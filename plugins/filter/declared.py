@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
-
-# The source comes with playbooks and roles, whatever else is installed.
-SOURCE = str(Path(__file__).resolve().parents[2] / "src")
-sys.path.insert(0, SOURCE)
-try:
-    from primacy.inventory import Refused, conf, databases, hba, roles, sizes
-finally:
-    sys.path.remove(SOURCE)
+from ansible_collections.primacy.primacy.src.primacy.inventory import (
+    Refused,
+    conf,
+    databases,
+    hba,
+    roles,
+    sizes,
+)
 
 
 def _named(judge: Callable[..., Any]) -> Callable[..., Any]:

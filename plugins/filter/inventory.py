@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
@@ -12,13 +11,6 @@ from ansible.errors import AnsibleError
 from ansible.utils.display import Display
 
 ROOT = Path(__file__).resolve().parents[2]
-# The source comes with playbooks and roles, whatever else is installed.
-SOURCE = str(ROOT / "src")
-sys.path.insert(0, SOURCE)
-try:
-    from primacy.inventory import variables as inventory
-finally:
-    sys.path.remove(SOURCE)
 
 # Whose variables are judged; those of the others are known by name.
 JUDGED = ("primacy", "postgresql", "failover_agent", "pgpool", "pgbouncer")
@@ -33,11 +25,11 @@ def inventory_problems(hostvars: Mapping[str, Any], hosts: Iterable[str]) -> lis
     for host in hosts:
         variables = hostvars[host]
         names = [str(name) for name in variables]
-        for name, near in inventory.misspelt(set(names) - compared, known).items():
+        for name, near in variables.misspelt(set(names) - compared, known).items():
             Display().warning(f"Nothing reads the variable {name}. HINT: did you mean {near}?")
         compared.update(names)
         values = {name: value for name in names if name in judged for value in _value(variables, name)}
-        found |= dict.fromkeys(inventory.problems(values, judged, tuple(own)))
+        found |= dict.fromkeys(variables.problems(values, judged, tuple(own)))
     return list(found)
 
 

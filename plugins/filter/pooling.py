@@ -2,21 +2,12 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 from functools import wraps
-from pathlib import Path
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
-
-# The source comes with playbooks and roles, whatever else is installed.
-SOURCE = str(Path(__file__).resolve().parents[2] / "src")
-sys.path.insert(0, SOURCE)
-try:
-    from primacy.inventory import Refused, pooling
-finally:
-    sys.path.remove(SOURCE)
+from ansible_collections.primacy.primacy.src.primacy.inventory import Refused, pooling
 
 
 def told(lines: Callable[..., list[str]]) -> Callable[..., list[str]]:

@@ -2,7 +2,8 @@
 # Before the cluster exists: on the host named by adopt_host takes its data over, on every other refuses data.
 - name: Learn what PostgreSQL there is
   ansible.builtin.command:
-    argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', 'inspect_server.py') }}", "{{ adopt__wish | to_json }}"]
+    argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/inspect_server.py') }}",
+           "{{ adopt__wish | to_json }}"]
   register: adopt__inspected
   changed_when: false
   check_mode: false

@@ -6,9 +6,3 @@
   register: backup__due
   changed_when: false
   check_mode: false
-
-- name: Who is primary now?
-  ansible.builtin.command: failoverctl status --json
-  register: backup__status
-  changed_when: false
-  check_mode: false

@@ -2,7 +2,6 @@
 backup__s3_host: "{{ backup_s3_endpoint or 's3.' ~ backup_region ~ '.amazonaws.com' }}"
 backup__psql: [runuser, -u, postgres, --, psql, -XAtq, -h, /run/postgresql, -p, "{{ backup_postgres_port }}", -c]
 backup__pending: select pending_restart from pg_settings where name = 'archive_mode'
-backup__holder: "{{ (backup__status.stdout | from_json).holder }}"
 backup__settings:
   stanza: "{{ backup_cluster }}"
   retention_days: "{{ backup_retention_days | int }}"

@@ -3,7 +3,7 @@
 # the virtual addresses, so that a client may ask for verify-full whichever way it came.
 - name: Make the keys and certificates that are missing, end soon or name other addresses
   ansible.builtin.command:
-    argv: ["{{ ansible_playbook_python }}", "{{ role_path }}/files/certify_nodes.py"]
+    argv: ["{{ ansible_playbook_python }}", "{{ role_path }}/../../src/primacy/controller/certify_nodes.py"]
     stdin: "{{ cluster_secrets_wish | to_json }}"
   register: cluster_secrets_certified
   changed_when: cluster_secrets_certified.stdout | from_json | length > 0

@@ -1,7 +1,8 @@
 ---
 - name: Wait while a node clones, rewinds or catches up (failoverctl status shows its progress)
   ansible.builtin.command:
-    argv: "{{ ['python3', '-c', lookup('ansible.builtin.file', 'await_copies.py')] + failover_agent__awaited }}"
+    argv: "{{ ['python3', '-c', lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/await_copies.py')]
+      + failover_agent__awaited }}"
     expand_argument_vars: false
   register: failover_agent__copies
   changed_when: false

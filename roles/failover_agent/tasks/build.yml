@@ -4,7 +4,7 @@
   ansible.builtin.command:
     argv:
       - "{{ ansible_playbook_python }}"
-      - "{{ role_path }}/files/build_wheel.py"
+      - "{{ role_path }}/../../src/primacy/controller/build_wheel.py"
       - "{{ failover_agent_source }}"
       - "{{ failover_agent_wheel_cache }}"
   delegate_to: localhost

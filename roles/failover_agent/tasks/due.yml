@@ -6,10 +6,3 @@
   register: failover_agent__due
   changed_when: false
   check_mode: false
-
-- name: What does it say of itself and the others?
-  ansible.builtin.command: failoverctl status --json
-  register: failover_agent__before
-  changed_when: false
-  failed_when: false
-  check_mode: false

@@ -2,7 +2,13 @@
 # PostgreSQL runs in a unit of its own, the gate lives in the kernel, the lease in the store: none of them notices, and the
 # next life of the agent goes on with the lease of this one (L2). Fails where the node is not as well after it
 # as it was before, so that no further agent is restarted.
-- name: Ask whether a restart is due
+- name: Read the cluster's status before the restart
+  ansible.builtin.command: failoverctl status --json
+  register: failover_agent__before
+  changed_when: false
+  failed_when: false
+
+- name: Check whether a restart is still due
   ansible.builtin.include_tasks: due.yml
 
 - name: Restart the agent

@@ -101,3 +101,4 @@ failover_agent__secrets:
 # The system that the token lets this node begin a cluster with; empty: none.
 failover_agent__adopts: >-
   {{ failover_agent_bootstrap_token.split(' ')[1] if failover_agent_bootstrap_token is match('adopt ') else '' }}
+failover_agent__wait_result: "{{ failover_agent__waited_old if failover_agent__waited.rc == 2 else failover_agent__waited }}"

@@ -11,7 +11,8 @@
 
 - name: Bring our part of the configuration to what is wanted
   ansible.builtin.command:
-    argv: "{{ ['python3', '-c', lookup('ansible.builtin.file', 'load_cib.py')] + (['--dry'] if ansible_check_mode else []) }}"
+    argv: "{{ ['python3', '-c', lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/load_cib.py')]
+      + (['--dry'] if ansible_check_mode else []) }}"
     stdin: "{{ lookup('ansible.builtin.template', 'cib.xml.j2') }}"
   register: pacemaker__loaded
   changed_when: pacemaker__loaded.stdout != ''

@@ -2,15 +2,11 @@
 # Hands the decision from the agents to Pacemaker, and does nothing where Pacemaker has it. Meanwhile nobody is replaced: the
 # primary serves on, and Pacemaker looks without touching anything until it has seen who is primary. Begun anew, it goes on.
 - name: Wait until there is a primary
-  ansible.builtin.command: failoverctl status --json
-  register: pacemaker__status
-  changed_when: false
-  check_mode: false
-  until: >-
-    pacemaker__status.rc == 0 and (pacemaker__status.stdout | from_json).holder != ''
-    and (pacemaker__status.stdout | from_json).members | selectattr('state', 'equalto', 'running') | length == 1
-  retries: 120
-  delay: 1
+  ansible.builtin.import_role:
+    name: failover_agent
+    tasks_from: wait_healthy
+  vars:
+    failover_agent__wait: {timeout_s: 180, nodes: []}
   run_once: true
 
 - name: Was such a change begun?
@@ -27,7 +23,7 @@
   run_once: true
   when: pacemaker__begun.stdout == 'true' or pacemaker__seen.stack | default('agents') != 'pacemaker'
   vars:
-    pacemaker__seen: "{{ pacemaker__status.stdout | from_json }}"
+    pacemaker__seen: "{{ failover_agent__wait_result.stdout | from_json }}"
 
 - name: Remember on the controller who decides
   ansible.builtin.copy:

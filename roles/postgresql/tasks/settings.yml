@@ -1,7 +1,7 @@
 ---
 - name: Have a server of its own try the new settings
   ansible.builtin.command:
-    argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', 'try_server.py') }}"]
+    argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/try_server.py') }}"]
     stdin: "{{ postgresql__wish | to_json }}"
   register: postgresql__tried
   changed_when: false

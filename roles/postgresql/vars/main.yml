@@ -50,4 +50,5 @@ postgresql__files:
   pg_ident.conf: "{{ lookup('ansible.builtin.template', 'pg_ident.conf.j2') }}"
 postgresql__all_roles: "{{ postgresql_roles | default([], true) + postgresql_pool_watch_roles }}"
 postgresql__locales: "{{ postgresql_databases | primacy.primacy.databases_locales }}"
-postgresql__locales_program: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', 'make_locales.py') }}"]
+postgresql__locales_program:
+  [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/make_locales.py') }}"]

@@ -2,7 +2,8 @@
 # One process for all of it: each module of amazon.aws takes a second to load the SDK.
 - name: Ask the account whether it can run this
   ansible.builtin.command:
-    argv: ["{{ ansible_playbook_python }}", "{{ role_path }}/files/account"]
+    chdir: "{{ role_path }}/../../src"
+    argv: ["{{ ansible_playbook_python }}", -m, primacy.preflight]
     stdin: "{{ preflight_wish | to_json }}"
   register: preflight_told
   changed_when: false

@@ -1,11 +1,21 @@
 ---
-- name: Can the agent keep one writer with these timings?
+- name: Check the timings as the agent does
+  ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
+    argv: ["{{ ansible_playbook_python }}", -m, primacy.preflight.timings, "{{ preflight_profile }}", "{{ preflight_timings | to_json }}"]
+  register: preflight__timings
+  changed_when: false
+  check_mode: false
+  delegate_to: localhost
+  become: false
+
+- name: Refuse timings that could allow two writers
   ansible.builtin.assert:
-    that: preflight_timings | primacy.primacy.timings_complaints(preflight_profile) | length == 0
+    that: preflight__timings.stdout == ''
     quiet: true
     fail_msg: >-
       TimingsImpossible: the profile '{{ preflight_profile }}' with failover_agent_timings {{ preflight_timings }}:
-      {{ preflight_timings | primacy.primacy.timings_complaints(preflight_profile) | join('; ') }}.
+      {{ preflight__timings.stdout }}.
       HINT: take a whole profile, or make the sum fit.
 
 - name: Is the version of PostgreSQL one that this project installs?

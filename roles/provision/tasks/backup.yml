@@ -7,9 +7,10 @@
 # By a program, because amazon.aws has no module for a bucket's lifecycle.
 - name: Make the bucket of the backups
   ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
     argv:
       - "{{ ansible_playbook_python }}"
-      - "{{ role_path }}/files/backup_bucket.py"
+      - -mprimacy.controller.backup_bucket
       - "{{ provision_region }}"
       - "{{ provision_backup_bucket_name }}"
       - "{{ provision_cluster }}"

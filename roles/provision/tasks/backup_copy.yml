@@ -21,9 +21,10 @@
 
 - name: Set up or end the replication, and copy what it does not cover
   ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
     argv:
       - "{{ ansible_playbook_python }}"
-      - "{{ role_path }}/files/backup_copy.py"
+      - -mprimacy.controller.backup_copy
       - "{{ provision_region }}"
       - "{{ provision_backup_bucket_name }}"
       - "{{ (provision_backup_copy if provision_backup_copy_region else {}) | to_json }}"

@@ -20,8 +20,9 @@
 
 - name: Add the tables that our endpoint lacks
   ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
     argv: >-
-      {{ [ansible_playbook_python, role_path ~ '/files/add_tables.py', provision_region, provision_own_endpoints[item]]
+      {{ [ansible_playbook_python, '-mprimacy.controller.add_tables', provision_region, provision_own_endpoints[item]]
       + provision_tables_without[item] }}
   loop: [dynamodb, s3]
   changed_when: true

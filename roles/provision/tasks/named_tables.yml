@@ -1,5 +1,5 @@
 ---
-# Also for playbooks/learn.yml. A subnet without a table of its own uses the VPC's main one.
+# Also for playbooks/internal/discover.yml. A subnet without a table of its own uses the VPC's main one.
 - name: Which route tables has the VPC that is named?
   amazon.aws.ec2_vpc_route_table_info:
     region: "{{ provision_region }}"

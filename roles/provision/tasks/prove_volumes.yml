@@ -1,8 +1,9 @@
 ---
 - name: Ask EC2 about the machines' volumes
   ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
     argv: >-
-      {{ [ansible_playbook_python, role_path ~ '/files/read_volumes.py', provision_region]
+      {{ [ansible_playbook_python, '-mprimacy.controller.read_volumes', provision_region]
       + provision_standing.instances | map(attribute='instance_id') }}
   register: provision_volumes
   changed_when: false

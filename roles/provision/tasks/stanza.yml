@@ -6,9 +6,10 @@
 
 - name: Look for backups under this cluster's name
   ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
     argv:
       - "{{ ansible_playbook_python }}"
-      - "{{ role_path }}/../restore/files/plan.py"
+      - -mprimacy.controller.plan_restore
       - existing_system
       - "{{ {'region': provision_region, 'bucket': provision_backup_bucket_name, 'cluster': provision_cluster} | to_json }}"
   register: provision_stanza

@@ -1,7 +1,7 @@
 ---
 - name: Take gate and agent away and give the server a plain unit
   ansible.builtin.script:
-    cmd: "plain.py {{ remove__wish | to_json | quote }}"
+    cmd: "{{ (role_path ~ '/../../src/primacy/hosts/plain_server.py') | quote }} {{ remove__wish | to_json | quote }}"
     executable: /usr/bin/python3
   register: remove__plain
   changed_when: (remove__plain.stdout | from_json).changed | length > 0

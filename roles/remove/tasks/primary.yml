@@ -23,9 +23,10 @@
 
 - name: Take the lease out of the store
   ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
     argv:
       - "{{ ansible_playbook_python }}"
-      - "{{ role_path }}/files/retire_lease.py"
+      - -mprimacy.controller.retire_lease
       - "{{ remove_region }}"
       - "{{ remove_store_table }}"
       - "{{ remove_cluster }}"

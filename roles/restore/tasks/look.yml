@@ -16,7 +16,8 @@
 
 - name: Plan the restore
   ansible.builtin.command:
-    argv: ["{{ ansible_playbook_python }}", "{{ role_path }}/files/plan.py", preview, "{{ restore__question | to_json }}"]
+    chdir: "{{ role_path }}/../../src"
+    argv: ["{{ ansible_playbook_python }}", -m, primacy.controller.plan_restore, preview, "{{ restore__question | to_json }}"]
     expand_argument_vars: false
   register: restore__told
   changed_when: false

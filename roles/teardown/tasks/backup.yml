@@ -9,9 +9,10 @@
   block:
     - name: Complete the copy in a second region, and end its replication
       ansible.builtin.command:
+        chdir: "{{ role_path }}/../../src"
         argv:
           - "{{ ansible_playbook_python }}"
-          - "{{ role_path }}/../provision/files/backup_copy.py"
+          - -mprimacy.controller.backup_copy
           - "{{ teardown_region }}"
           - "{{ teardown_bucket_name }}"
           - "{{ {} | to_json }}"

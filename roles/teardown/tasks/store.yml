@@ -1,9 +1,10 @@
 ---
 - name: Forget the cluster in the lease store
   ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
     argv:
       - "{{ ansible_playbook_python }}"
-      - "{{ role_path }}/files/forget_cluster.py"
+      - -mprimacy.controller.forget_cluster
       - "{{ teardown_region }}"
       - "{{ teardown_store_table }}"
       - "{{ teardown_cluster }}"

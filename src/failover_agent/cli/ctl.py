@@ -21,6 +21,7 @@ from failover_agent.cli.backup import backup
 from failover_agent.cli.output import confirm, json_option, print_json, report_errors
 from failover_agent.cli.restore import restore
 from failover_agent.cli.version import own_version
+from failover_agent.cli.wait import wait
 from failover_agent.core.model import Mode, Stack
 from failover_agent.errors import LossNotAccepted
 
@@ -336,6 +337,7 @@ def explain(path: Path, name: tuple[str, ...], as_json: bool) -> None:
 
 main.add_command(backup)
 main.add_command(restore)
+main.add_command(wait)
 
 
 def _control(path: Path) -> ControlClient:

@@ -1,6 +1,6 @@
-"""What people declare in the inventory: judged, and written as PostgreSQL reads it.
+"""Validates inventory variables, and renders them as PostgreSQL reads them.
 
-For the plugins of the playbooks, so from the standard library alone.
+Filter plugins import it as a part of the collection, so it uses relative imports and no other package.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from primacy.inventory import Refused, sizes
+from . import Refused, sizes
 
 # Of PostgreSQL's own settings, those whose text may look like a size.
 _TEXTS = ("default_tablespace", "role", "search_path", "session_authorization", "temp_tablespaces")

@@ -7,8 +7,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from primacy.inventory import Refused
-from primacy.inventory.names import name
+from . import Refused
+from .names import name
 
 KEYS = ("name", "owner", "encoding", "locale", "locale_provider", "lc_collate", "lc_ctype", "template")
 PROVIDERS = {"libc": 13, "icu": 15, "builtin": 17}  # and the first version that can say so for a database

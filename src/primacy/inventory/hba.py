@@ -8,8 +8,8 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from primacy.inventory import Refused, roles
-from primacy.inventory.names import OWN
+from . import Refused, roles
+from .names import OWN
 
 Entry = Mapping[str, Any]  # as YAML gave it
 

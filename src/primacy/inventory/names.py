@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from primacy.inventory import Refused
+from . import Refused
 
 LONGEST = 63  # bytes; PostgreSQL cuts off the rest
 OWN = ("postgres", "replicator", "rewinder")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 
-from primacy.inventory import Refused, conf
+from . import Refused, conf
 
 Settings = Mapping[str, object] | None
 

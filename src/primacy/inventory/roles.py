@@ -7,8 +7,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from primacy.inventory import Refused
-from primacy.inventory.names import name, role_name
+from . import Refused
+from .names import name, role_name
 
 # Taken away where they are not declared.
 EXACT = ("SUPERUSER", "CREATEDB", "CREATEROLE", "REPLICATION", "BYPASSRLS")

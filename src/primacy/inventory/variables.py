@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from primacy.inventory import Refused, conf, databases, hba, pooling, roles
+from . import Refused, conf, databases, hba, pooling, roles
 
 Specs = Mapping[str, Mapping[str, Any]]  # of the roles' meta/argument_specs.yml, by variable
 

@@ -19,10 +19,11 @@ from typing import Any
 import pytest
 import yaml
 
+from primacy.hosts import plain_server
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.contract.role_files import render
 from tests.support.certificates import Authority
-from tests.unit.roles.programs import ROLES, load
+from tests.unit.roles.programs import ROLES
 
 VERSIONS = range(13, 19)
 # Settings younger than the oldest version, and values: "name = value".
@@ -83,7 +84,7 @@ def left_alone(data_dir: Path, version: int) -> str:
     """What playbooks/remove.yml writes in the place of the agent's file, on a primary."""
     (data_dir / "PG_VERSION").write_text(f"{version}\n")
     wish = {"role": "primary", "standbys": "stream", "archive": {}, "data_dir": str(data_dir)}
-    text: str = load("remove", "plain").Steps(wish)._settings()
+    text: str = plain_server.Steps(wish)._settings()
     return text
 
 

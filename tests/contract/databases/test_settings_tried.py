@@ -16,10 +16,10 @@ import pytest
 from tests.contract.postgres_nodes import newest_bin_dir
 from tests.contract.role_files import GIVEN, TEMPLATES, render
 from tests.support.certificates import Authority
-from tests.unit.roles.programs import ROLES
+from tests.unit.roles.programs import HOST_PROGRAMS, ROLES
 
 NOWHERE = "/nowhere/postgresql"
-PROGRAM = ROLES / "postgresql/files/try_server.py"
+PROGRAM = HOST_PROGRAMS / "try_server.py"
 VERSION = int(newest_bin_dir().parts[4])
 TYPED = {
     "postgresql_hba_entries": [

@@ -13,7 +13,7 @@ from rehearsal.cluster import ROOT, Cluster
 
 pytestmark = pytest.mark.lab
 
-ASKED_FOR = ROOT / "roles/preflight/files/account/caller.py"
+ASKED_FOR = ROOT / "src/primacy/preflight/caller.py"
 READS = ("Describe", "Get", "List", "Simulate")
 
 

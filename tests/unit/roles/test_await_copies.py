@@ -1,9 +1,9 @@
 """Playbooks wait for as long as a node's copy advances, and no longer."""
 
 import pytest
-from tests.unit.roles.programs import load
 
-program = load("failover_agent", "await_copies")
+from primacy.hosts import await_copies as program
+
 HOUR_S = 3600
 
 

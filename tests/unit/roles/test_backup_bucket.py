@@ -12,7 +12,7 @@ import pytest
 from botocore.exceptions import ClientError
 from tests.unit.ec2_lab.s3_lab import S3Lab, fresh_s3
 from tests.unit.ec2_lab.test_api_rights import Node, allow, deny
-from tests.unit.roles.region import ROOT, Region
+from tests.unit.roles.region import Region
 from tests.unit.roles.test_preflight_account import Controller
 
 pytestmark = pytest.mark.playbook
@@ -58,8 +58,7 @@ def test_a_second_run_changes_nothing_and_a_policy_of_a_person_stays(s3: S3Lab, 
     own["Statement"][0]["Sid"] = "Changed"
     client.put_bucket_policy(Bucket=BUCKET, Policy=json.dumps(own))
 
-    program = str(ROOT / "roles/provision/files/backup_bucket.py")
-    argv = (sys.executable, program, "eu-central-1", BUCKET, "primacy", "")
+    argv = (sys.executable, "-m", "primacy.controller.backup_bucket", "eu-central-1", BUCKET, "primacy", "")
     said = subprocess.run(argv, env=region.environment(), capture_output=True, check=True, timeout=60).stdout
 
     assert json.loads(said) == {"changed": []}

@@ -2,15 +2,14 @@
 
 import contextlib
 import sys
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 from botocore.exceptions import ClientError
 from tests.unit.ec2_lab.s3_lab import fresh_s3
 from tests.unit.ec2_lab.test_api_rights import Node, allow
-from tests.unit.roles.programs import load
 
+from primacy.controller import backup_copy as program
 from rehearsal.waiting import wait_for
 
 INFO = "primacy/backup/shop/backup.info"
@@ -24,8 +23,6 @@ def s3(tmp_path_factory):
 
 @pytest.fixture
 def replicate(s3, monkeypatch):
-    monkeypatch.syspath_prepend(Path(__file__).parents[3] / "roles/provision/files")
-    program = load("provision", "backup_copy")
     controller = s3.controller()
     monkeypatch.setattr(
         program, "boto3", SimpleNamespace(client=lambda _, region_name: s3.controller(region_name))

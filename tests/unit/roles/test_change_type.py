@@ -19,7 +19,7 @@ pytestmark = pytest.mark.playbook
 
 def change(region: Region, instance: str, wanted: str) -> None:
     region.play(
-        "provision",
+        "scaling",
         "change_type",
         primacy_instance={"id": instance},
         primacy_role="db",

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import importlib.util
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import boto3
 import pytest
 from moto import mock_aws
 
-SCRIPT = Path(__file__).parents[3] / "roles/teardown/files/forget_cluster.py"
+from primacy.controller import forget_cluster
+
 TABLE = "leases"
 
 
@@ -38,12 +37,7 @@ def client(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
 
 
 def forget(client: Any, cluster: str) -> dict[str, object]:
-    spec = importlib.util.spec_from_file_location("forget_cluster", SCRIPT)
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    found: dict[str, object] = module.forget(client, TABLE, cluster)
+    found: dict[str, object] = forget_cluster.forget(client, TABLE, cluster)
     return found
 
 

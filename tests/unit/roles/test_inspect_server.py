@@ -5,9 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from tests.unit.roles.programs import load
 
-program = load("adopt", "inspect_server")
+from primacy.hosts import inspect_server as program
 
 WISH = {
     "path": "/data",

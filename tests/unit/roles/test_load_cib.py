@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import xml.etree.ElementTree as ET
 
-from tests.unit.roles.programs import load
+from primacy.hosts import load_cib as cib
 
-cib = load("pacemaker", "load_cib")
 THEIRS = """
 <configuration>
   <crm_config>

@@ -9,9 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.unit.roles.programs import ROLES, load
+from tests.unit.roles.programs import ROLES
 
-plain = load("remove", "plain")
+from primacy.hosts import plain_server as plain
+
 OURS = (ROLES / "postgresql/templates/primacy-postgresql.service.j2").read_text()
 OUR_BACKUP = (ROLES / "backup/templates/failover-backup.service.j2").read_text()
 DAY_S = 86400

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import importlib.util
 import json
 import os
 import subprocess
 import sys
 from pathlib import Path
-from types import ModuleType
 from typing import Any
 
 import pytest
+
+from primacy.preflight import timings
 
 pytestmark = pytest.mark.playbook
 
@@ -199,16 +199,6 @@ def test_each_mistake_is_refused_by_its_name_and_the_whole_passes(tmp_path: Path
         assert "HINT:" in answer
 
 
-@pytest.fixture(scope="module")
-def timings() -> ModuleType:
-    spec = importlib.util.spec_from_file_location("timings", ROOT / "plugins/filter/timings.py")
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
-
-
 @pytest.mark.parametrize(
     ("overrides", "profile", "named"),
     [
@@ -221,7 +211,7 @@ def timings() -> ModuleType:
     ],
 )
 def test_timings_are_judged_as_the_agent_judges_them(
-    timings: ModuleType, overrides: dict[str, object], profile: str, named: str
+    overrides: dict[str, object], profile: str, named: str
 ) -> None:
     complaints = timings.timings_complaints(overrides, profile)
 

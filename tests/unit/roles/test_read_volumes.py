@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib.util
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -10,7 +9,7 @@ from typing import Any
 import pytest
 from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 
-SCRIPT = Path(__file__).resolve().parents[3] / "roles/provision/files/read_volumes.py"
+from primacy.controller import read_volumes
 
 
 @pytest.fixture
@@ -20,12 +19,7 @@ def lab(tmp_path: Path) -> Iterator[Lab]:
 
 
 def read(lab: Lab, *instances: str) -> list[dict[str, Any]]:
-    spec = importlib.util.spec_from_file_location("read_volumes", SCRIPT)
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    found: list[dict[str, Any]] = module.read(lab.client("ec2"), list(instances))
+    found: list[dict[str, Any]] = read_volumes.read(lab.client("ec2"), list(instances))
     return found
 
 

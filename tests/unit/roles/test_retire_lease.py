@@ -8,12 +8,11 @@ from typing import Any
 
 import pytest
 from tests.unit.ec2_lab.api_lab import fresh_lab
-from tests.unit.roles.programs import load
 
 from failover_agent.adapters.aws.lease_item import to_attributes
 from failover_agent.core.model import Holder, LeaseItem
+from primacy.controller import retire_lease as program
 
-program = load("remove", "retire_lease")
 TABLE = "leases"
 ITEM = LeaseItem("ours", "7431", Holder("db1", "i-1", "n1"), 7, "t1", 6.0, 3, 500)
 

@@ -22,7 +22,7 @@ PLAY = f"""
       loop: "{{{{ nodes }}}}"
       changed_when: false
     - ansible.builtin.debug: {{msg: "surplus: {{{{ primacy_surplus | join(' ') }}}}."}}
-    - ansible.builtin.include_tasks: {ROOT}/roles/provision/tasks/confirm_shrink.yml
+    - ansible.builtin.include_tasks: {ROOT}/roles/scaling/tasks/confirm_shrink.yml
 """
 
 

@@ -18,7 +18,7 @@ from ec2_lab.api import rules
 pytestmark = pytest.mark.playbook
 
 PLAYBOOK = ROOT / "playbooks/verify_account.yml"
-PROGRAM = ROOT / "playbooks/files/verify_account"
+PROGRAM = ("-m", "primacy.verify_account")
 WHERE = {"primacy_region": "eu-central-1", "primacy_azs": ["eu-central-1a"]}
 YES = {**WHERE, "verify_account_confirm": "yes"}
 
@@ -70,7 +70,7 @@ def test_a_behaviour_that_differs_is_named_with_what_it_means(
 
 def test_what_a_failed_or_killed_run_made_is_removed(region: Region) -> None:
     def run(image: str) -> subprocess.Popen[str]:
-        asked = [sys.executable, str(PROGRAM), "eu-central-1", "eu-central-1a", "136693071363", image]
+        asked = [sys.executable, *PROGRAM, "eu-central-1", "eu-central-1a", "136693071363", image]
         return subprocess.Popen(asked, env=region.environment(), text=True, stderr=subprocess.PIPE)
 
     # Its machine never runs, so it waits until it is killed.

@@ -1,0 +1,15 @@
+---
+# Imported first by the playbooks that work node by node.
+- name: Refuse a cluster that is not healthy
+  hosts: db:&up
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks:
+    # An agent on a busy host may not have heard from every node yet.
+    - name: Require one primary and streaming standbys
+      ansible.builtin.include_role:
+        name: failover_agent
+        tasks_from: wait_healthy
+      vars:
+        failover_agent__wait: {timeout_s: 15}

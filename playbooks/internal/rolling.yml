@@ -1,0 +1,19 @@
+---
+# Runs a step on the group rolling_hosts, one node at a time, and stops at the first failure. roles/rolling names the variables.
+- name: Work on the standbys, one at a time
+  hosts: "{{ rolling_hosts | default('rolling') }}"
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  serial: 1
+  roles:
+    - {role: rolling, when: not ansible_check_mode}
+
+- name: Work on the primary
+  hosts: "{{ rolling_hosts | default('rolling') }}_last"
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  serial: 1
+  roles:
+    - {role: rolling, rolling_last: true}

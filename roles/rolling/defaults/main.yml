@@ -1,0 +1,3 @@
+---
+rolling_last: false
+rolling_stops_postgresql: true

@@ -1,0 +1,11 @@
+---
+# A step of roles/rolling.
+# The agent first: it would start PostgreSQL again.
+- name: Stop the agent, then PostgreSQL
+  ansible.builtin.systemd_service:
+    name: "{{ item }}"
+    state: stopped
+  loop: [failover-agent.service, primacy-postgresql.service]
+
+- name: Change the machine's type
+  ansible.builtin.include_tasks: change_type.yml

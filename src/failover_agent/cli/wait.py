@@ -1,0 +1,51 @@
+"""`failoverctl wait`: waits for a healthy cluster, for playbooks and scripts."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from failover_agent import config
+from failover_agent.adapters.http.control_client import ControlClient
+from failover_agent.cli import healthy as health
+from failover_agent.cli.output import json_option, print_json, report_errors
+from failover_agent.errors import AgentError, ClusterNotWhole
+
+
+@click.command()
+@click.option("--healthy", is_flag=True, help="Also wait until every other node is streaming.")
+@click.option("--node", "nodes", multiple=True, metavar="NAME", help="Also wait for this node; repeatable.")
+@click.option("--routed", is_flag=True, help="Also wait until the writer endpoint is routed to the primary.")
+@click.option(
+    "--timeout", type=click.FloatRange(0), default=300, metavar="SECONDS", help="Default 300; 0 checks once."
+)
+@json_option
+@click.pass_obj
+@report_errors
+def wait(
+    path: Path, healthy: bool, nodes: tuple[str, ...], routed: bool, timeout: float, as_json: bool
+) -> None:
+    """Wait until the cluster has one running primary. The exit status is 1 if the time runs out."""
+    if healthy and nodes:
+        raise click.UsageError("--healthy waits for every node. Use either --healthy or --node.")
+    control = ControlClient(config.load(path).run_dir / "control.sock")
+
+    def read() -> health.Status | None:
+        try:
+            return control.cluster()
+        except AgentError:  # the agent may be restarting
+            return None
+
+    status, found = health.wait(read, None if healthy else nodes, routed, timeout)
+    if found or not status:
+        raise ClusterNotWhole.about(
+            f"the cluster after {timeout:g} s",
+            value=", ".join(found),
+            expected="one primary and streaming standbys",
+            hint=ClusterNotWhole.remedy,
+        )
+    if as_json:
+        print_json(status)
+    else:
+        click.echo(f"{status['holder']} is the primary")

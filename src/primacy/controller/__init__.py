@@ -1,0 +1,1 @@
+"""Programs that roles run on the controller, mostly against AWS."""

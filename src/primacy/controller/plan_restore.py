@@ -1,0 +1,20 @@
+"""Runs `failover_agent.restore.preview` on the controller. Changes nothing.
+
+Usage: plan_restore FUNCTION JSON, with the function's arguments.
+Prints JSON: `answer`, or why it is `refused`.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+
+from failover_agent.errors import AgentError
+from failover_agent.restore import preview
+
+if __name__ == "__main__":
+    try:
+        told = {"answer": getattr(preview, sys.argv[1])(**json.loads(sys.argv[2])), "refused": ""}
+    except AgentError as error:
+        told = {"answer": "", "refused": f"{error.args[0]}. HINT: {error.hint}"}
+    json.dump(told, sys.stdout)

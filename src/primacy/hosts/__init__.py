@@ -1,0 +1,1 @@
+"""Programs that roles send to hosts. Each is one file and needs only the standard library."""

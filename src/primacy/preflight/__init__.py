@@ -1,0 +1,1 @@
+"""Checks the controller and its AWS account before anything is created."""

@@ -1,0 +1,45 @@
+"""Whether this controller and its AWS account can build the cluster that is asked for. Changes nothing.
+
+Usage: python account, with the question as JSON on standard input (see `looks.look`). Prints "problems",
+which must be mended first, and "unknown", which AWS did not tell. No answer is never taken for a no.
+"""
+
+from __future__ import annotations
+
+import importlib.util
+import json
+import sys
+
+# What playbooks, inventory and modules import on the controller.
+PACKAGES = ("boto3", "botocore", "cryptography")
+
+
+def missing_packages() -> list[dict[str, str]]:
+    missing = [name for name in PACKAGES if importlib.util.find_spec(name) is None]
+    if not missing:
+        return []
+    return [
+        {
+            "error": "PackageMissing",
+            "object": f"Python packages of {sys.executable}, which runs ansible-playbook",
+            "value": f"without {', '.join(missing)}",
+            "expected": ", ".join(PACKAGES),
+            "remedy": f"{sys.executable} -m pip install {' '.join(missing)}; in a checkout run ./run"
+            " setup and then"
+            " .venv/bin/ansible-playbook.",
+        }
+    ]
+
+
+def main() -> None:
+    wish = json.load(sys.stdin)
+    answer: dict[str, object] = {"problems": missing_packages(), "unknown": []}
+    if not answer["problems"]:
+        from primacy.preflight.checks import look
+
+        answer = look(wish)
+    json.dump(answer, sys.stdout)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,66 @@
+"""All looks beside each other, in one process: each task of Ansible would load boto3 anew."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, cast
+
+import boto3
+from botocore.config import Config
+from botocore.exceptions import BotoCoreError, ClientError
+
+from primacy.preflight import backups, caller, controller, instances, network
+from primacy.preflight.findings import Finding, Problem, Unknown
+
+CALL_TIMEOUT_S = 8
+SERVICES = ("ec2", "iam", "service-quotas", "sts")
+
+
+def look(wish: dict[str, Any]) -> dict[str, object]:
+    """`wish` is what roles/preflight/tasks/account.yml asks for."""
+    config = Config(
+        connect_timeout=CALL_TIMEOUT_S,
+        read_timeout=CALL_TIMEOUT_S,
+        retries={"total_max_attempts": 2, "mode": "standard"},
+    )
+    session = boto3.session.Session(region_name=wish["region"])
+    clients = {
+        name: session.client(cast(Any, name), config=config) for name in SERVICES
+    }  # one by one: this is not thread-safe
+    told = _asked("the caller", lambda: controller.identity(clients["sts"]))
+    told += _asked("the AWS CLI", lambda: controller.cli(wish["ssh_arguments"]))
+    if any(isinstance(one, Problem) and one.error == "CredentialsMissing" for one in told):
+        return _shown(told)
+    bucket = None
+    if wish.get("backup"):
+        account = clients["sts"].get_caller_identity()["Account"]
+        bucket = backups.Bucket(session.client("s3", config=config), wish, account)
+    there = instances.Instances(clients["ec2"], wish)
+    looks: dict[str, Callable[[], list[Finding]]] = {
+        "the VPC": network.Named(clients["ec2"], wish, there.interfaces()).look,
+        "the image": there.image,
+        "the instance types": there.offerings,
+        "the vCPU quota": lambda: there.quota(clients["service-quotas"]),
+        "the caller's rights": lambda: caller.rights(clients, wish, bucket, new=there.is_new()),
+    }
+    if bucket:
+        looks["the bucket of the backups"] = bucket.look
+    with ThreadPoolExecutor(len(looks)) as threads:
+        for found in threads.map(lambda item: _asked(*item), looks.items()):
+            told += found
+    return _shown(told)
+
+
+def _asked(about: str, look: Callable[[], list[Finding]]) -> list[Finding]:
+    try:
+        return look()
+    except (ClientError, BotoCoreError) as error:
+        return [Unknown(about, str(error))]
+
+
+def _shown(told: list[Finding]) -> dict[str, object]:
+    return {
+        "problems": [one.fields() for one in told if isinstance(one, Problem)],
+        "unknown": [one.fields() for one in told if isinstance(one, Unknown)],
+    }

@@ -1,0 +1,145 @@
+"""The machines that are still to be made: image, instance types in their zones, vCPUs."""
+
+from __future__ import annotations
+
+import functools
+from typing import Any
+
+from botocore.exceptions import ClientError
+
+from primacy.preflight.findings import Finding, Problem
+
+# "Running On-Demand Standard (A, C, D, H, I, M, R, T, Z) instances", in vCPUs.
+QUOTA, STANDARD = "L-1216C47A", tuple("acdhimrtz")
+NO_MEMBER = ("shutting-down", "terminated")
+COUNTED = ("pending", "running")
+
+
+class Instances:
+    """The region as it is, against the wish. Each answer is asked for once."""
+
+    def __init__(self, ec2: Any, wish: dict[str, Any]) -> None:
+        self._ec2 = ec2
+        self._wish = wish
+        self._found = self._instances()
+        self._ours = [
+            found
+            for found in self._found
+            if _tags(found).get("primacy:cluster") == wish["cluster"]
+            and found["State"]["Name"] not in NO_MEMBER
+        ]
+        names = {_tags(found).get("Name") for found in self._ours}
+        self._missing = [machine for machine in wish["machines"] if machine["name"] not in names]
+
+    def is_new(self) -> bool:
+        """Nothing of the cluster is there yet."""
+        return len(self._missing) == len(self._wish["machines"])
+
+    def interfaces(self) -> set[str]:
+        """Those of the cluster's machines."""
+        return {i["NetworkInterfaceId"] for found in self._ours for i in found["NetworkInterfaces"]}
+
+    def image(self) -> list[Finding]:
+        return [] if not self._missing or self._images() else [self._no_image()]
+
+    def offerings(self) -> list[Finding]:
+        """A zone does not have every type, and an image does not run on every processor."""
+        wanted = sorted({(self._type_of(machine), machine["az"]) for machine in self._missing})
+        if not wanted:
+            return []
+        types = sorted({name for name, _ in wanted})
+        by_type = [{"Name": "instance-type", "Values": types}]
+        pages = self._ec2.get_paginator("describe_instance_type_offerings").paginate(
+            LocationType="availability-zone", Filters=by_type
+        )
+        offered = {
+            (o["InstanceType"], o["Location"]) for page in pages for o in page["InstanceTypeOfferings"]
+        }
+        return [self._not_offered(name, az, offered) for name, az in wanted if (name, az) not in offered]
+
+    def quota(self, quotas: Any) -> list[Finding]:
+        """Against what is still to be started; what runs of other things in the account counts, too."""
+        cpus = [self._cpus(self._type_of(m)) for m in self._missing if _is_standard(self._type_of(m))]
+        if not cpus:
+            return []
+        limit = quotas.get_service_quota(ServiceCode="ec2", QuotaCode=QUOTA)["Quota"]["Value"]
+        running = [
+            f["InstanceType"]
+            for f in self._found
+            if f["State"]["Name"] in COUNTED and "InstanceLifecycle" not in f
+        ]
+        used = sum(self._cpus(name) for name in running if _is_standard(name))
+        if used + sum(cpus) <= limit:
+            return []
+        return [
+            Problem(
+                "VcpuQuotaTooSmall",
+                f"quota {QUOTA} (vCPUs of running standard instances) in {self._wish['region']}",
+                f"{limit:g}, of which {used} are in use",
+                f"{used + sum(cpus)}: {len(cpus)} machines are to be started, with {sum(cpus)} vCPUs",
+                f"aws service-quotas request-service-quota-increase --region {self._wish['region']}"
+                " --service-code ec2"
+                f" --quota-code {QUOTA} --desired-value {used + sum(cpus)}; or smaller"
+                " primacy_instance_types.",
+            )
+        ]
+
+    def _type_of(self, machine: dict[str, str]) -> str:
+        return str(self._wish["types"][machine["role"]])
+
+    def _instances(self) -> list[dict[str, Any]]:
+        pages = self._ec2.get_paginator("describe_instances").paginate(PaginationConfig={"PageSize": 500})
+        return [i for page in pages for r in page["Reservations"] for i in r["Instances"]]
+
+    def _images(self) -> list[dict[str, Any]]:
+        wanted = self._wish["image"]
+        filters = [{"Name": "name", "Values": [wanted["name"]]}, {"Name": "state", "Values": ["available"]}]
+        found: list[dict[str, Any]] = self._ec2.describe_images(Owners=[wanted["owner"]], Filters=filters)[
+            "Images"
+        ]
+        return found
+
+    def _no_image(self) -> Problem:
+        wanted = self._wish["image"]
+        return Problem(
+            "ImageMissing",
+            f"image {wanted['name']} of account {wanted['owner']} in {self._wish['region']}",
+            "none is available",
+            "at least one",
+            "Debian publishes its images in every region that is enabled by default; for another one name"
+            " provision_image_owner and provision_image_name of a copy of your own.",
+        )
+
+    def _not_offered(self, name: str, az: str, offered: set[tuple[str, str]]) -> Problem:
+        where = sorted(zone for found, zone in offered if found == name)
+        return Problem(
+            "InstanceTypeMissing",
+            f"instance type {name} in {az}",
+            "not offered there",
+            f"one that {az} has; {name} is in {', '.join(where) or 'no zone of this region'}",
+            "Change primacy_instance_types, or primacy_azs before the cluster is made.",
+        )
+
+    def _cpus(self, name: str) -> int:
+        return _vcpus(self._ec2, name)
+
+
+@functools.cache
+def _vcpus(ec2: Any, name: str) -> int:
+    """0 for a type that is not there: `offerings` says so."""
+    try:
+        found = ec2.describe_instance_types(InstanceTypes=[name])["InstanceTypes"]
+    except ClientError as error:
+        if error.response["Error"]["Code"] != "InvalidInstanceType":
+            raise
+        return 0
+    return int(found[0]["VCpuInfo"]["DefaultVCpus"]) if found else 0
+
+
+def _is_standard(name: str) -> bool:
+    family = name.partition(".")[0]
+    return family.startswith(STANDARD) and not family.startswith(("inf", "hpc", "dl", "mac"))
+
+
+def _tags(found: dict[str, Any]) -> dict[str, str]:
+    return {tag["Key"]: tag["Value"] for tag in found.get("Tags", ())}

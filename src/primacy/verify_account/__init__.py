@@ -1,0 +1,1 @@
+"""Tests on a real AWS account what Primacy assumes about EC2."""

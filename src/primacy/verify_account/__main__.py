@@ -1,0 +1,33 @@
+"""Try on a real account what Primacy assumes of it, in a VPC of its own that is removed again.
+
+Usage: verify_account REGION ZONE IMAGE_OWNER IMAGE_NAME
+Prints [{"behaviour", "as_assumed", "found", "means"}…]. What a killed run left is removed first.
+"""
+
+from __future__ import annotations
+
+import json
+import signal
+import sys
+
+import boto3
+
+from primacy.verify_account.behaviours import look
+from primacy.verify_account.stage import Stage
+
+
+def main() -> None:
+    region, zone, owner, image = sys.argv[1:]
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # as an exception: what was made is removed
+    stage = Stage(boto3.client("ec2", region_name=region))
+    stage.clear()
+    try:
+        stage.build(zone, owner, image)
+        found = look(stage)
+    finally:
+        stage.clear()
+    json.dump(found, sys.stdout)
+
+
+if __name__ == "__main__":
+    main()

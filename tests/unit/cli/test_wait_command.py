@@ -1,0 +1,61 @@
+"""`failoverctl wait` ends when the cluster is healthy, and otherwise names what is not."""
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from failover_agent.cli import healthy
+
+
+def status(holder="db1", routed_to="db1", **states):
+    members = {"db1": "running", "db2": "streaming", "db3": "delayed"} | states
+    return {
+        "holder": holder,
+        "members": [{"name": name, "state": state} for name, state in members.items()],
+        "endpoints": [{"name": "writer", "target": routed_to}, {"name": "reader", "target": "db2"}],
+    }
+
+
+@pytest.mark.parametrize(
+    ("seen", "nodes", "routed", "is_healthy"),
+    [
+        (status(), None, True, True),
+        (status(db2="clone 40 %"), None, False, False),
+        (status(db2="clone 40 %"), ["db1", "db3"], False, True),
+        (status(db2="stopped", db3="silent"), [], False, True),
+        (status(db1="streaming"), [], False, False),
+        (status(db2="running"), [], False, False),
+        (status(holder=""), [], False, False),
+        (status(), ["db4"], False, False),
+        (status(routed_to="db2"), None, False, True),
+        (status(routed_to="db2"), None, True, False),
+    ],
+)
+def test_a_healthy_cluster_has_one_primary_and_the_awaited_nodes_stream(seen, nodes, routed, is_healthy):
+    assert (healthy.wait(lambda: seen, nodes, routed, timeout_s=0)[1] == []) is is_healthy
+
+
+def test_it_outlasts_an_agent_that_restarts_and_a_standby_that_rejoins():
+    answers = iter([None, status(db2="rewind"), status()])
+
+    assert healthy.wait(lambda: next(answers), None, False, timeout_s=600) == (status(), [])
+
+
+@pytest.mark.parametrize(("seen", "exit_status"), [(status(), 0), (status(db2="stopped"), 1)])
+def test_the_file_alone_waits_on_a_node_of_an_earlier_release(tmp_path, seen, exit_status):
+    (tmp_path / "failoverctl").write_text(f"#!/bin/sh\necho '{json.dumps(seen)}'\n")
+    (tmp_path / "failoverctl").chmod(0o755)
+    request = json.dumps({"nodes": None, "routed": False, "timeout_s": 0})
+
+    done = subprocess.run(
+        (sys.executable, "-S", "-c", Path(healthy.__file__).read_text(), request),
+        env={"PATH": f"{tmp_path}:{os.defpath}"},
+        capture_output=True,
+    )
+
+    assert done.returncode == exit_status
+    assert json.loads(done.stdout) == ({"value": "db2 stopped"} if exit_status else seen)
