@@ -15,8 +15,8 @@ def table() -> str:
     rows = ["| mutant | rule | bug | seed | caught by |\n", "|---|---|---|---|---|\n"]
     for name in names():
         mutant, catch = load(name), seeds.get(name)
-        found = (str(catch.seed), ", ".join(catch.checks)) if catch else ("none", "nothing yet")
-        rows.append(f"| `{name}` | {mutant.rule} | {mutant.wrong} | {found[0]} | {found[1]} |\n")
+        seed, checks = (catch.seed, [f"`{c}`" for c in catch.checks]) if catch else ("none", ["nothing yet"])
+        rows.append(f"| `{name}` | {mutant.rule} | {mutant.wrong} | {seed} | {', '.join(checks)} |\n")
     return "".join(rows)
 
 
