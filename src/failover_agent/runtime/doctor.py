@@ -1,8 +1,4 @@
-"""Runs the doctor's checks beside each other, none longer than the whole may take.
-
-A check looks and says what it found and what is wrong with it. It never changes anything; a check that
-hangs is named and left behind.
-"""
+"""Run the doctor's read-only checks in parallel; one that misses the deadline is reported and abandoned."""
 
 from __future__ import annotations
 
@@ -24,7 +20,7 @@ class Finding:
 @dataclass(frozen=True, slots=True)
 class Check:
     name: str
-    look: Callable[[], Finding]  # an AgentError that it raises is a finding, too
+    look: Callable[[], Finding]  # an AgentError that it raises also counts as a finding
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +34,7 @@ class Result:
 
 
 def examine(checks: Sequence[Check], workers: Workers, clock: Clock, deadline_s: float) -> tuple[Result, ...]:
-    """Every check's result, in their order."""
+    """Run the checks and return their results in the same order."""
     until = clock.now() + deadline_s
     boxes = [_Box(check) for check in checks]
     for box in boxes:
@@ -61,7 +57,7 @@ class _Box:
             self.finding = self.check.look()
         except AgentError as error:
             self.finding = Finding("", (error,))
-        except Exception as error:  # a mistake in one check must not hide what the others found
+        except Exception as error:  # a bug in one check must not hide the results of the others
             self.finding = Finding("", (_mistake(self.check.name, error),))
         self.done.set()
 
@@ -70,23 +66,23 @@ def _mistake(name: str, error: Exception) -> AgentError:
     return AgentError.about(
         f"check {name}",
         value=f"{type(error).__name__}: {error}",
-        expected="to end",
-        hint="Run failoverctl doctor as root on a database node; if it was, report this.",
+        expected="the check to complete",
+        hint="Run `failoverctl doctor` as root on a database node. If you did, report this as a bug.",
     )
 
 
 def _too_long(name: str, deadline_s: float) -> Finding:
     error = CheckTookTooLong.about(
         f"check {name}",
-        value=f"no end after {deadline_s:g} s",
-        expected="an answer",
-        hint="What it asks hangs. Look for a disk that hangs, or a network that drops packets.",
+        value=f"timed out after {deadline_s:g} s",
+        expected="a result",
+        hint="Something that the check queries is not responding. Look for a hung disk or packet loss.",
     )
     return Finding("", (error,))
 
 
 def problems(results: Sequence[Result]) -> tuple[AgentError, ...]:
-    """Each thing once, though several checks may have met it."""
+    """Return each problem once, even if several checks found it."""
     told: dict[tuple[str, str], AgentError] = {}
     for result in results:
         for error in result.finding.errors:

@@ -1,4 +1,4 @@
-"""Takes the history of this node once per round, and says aloud what people should know (N4)."""
+"""Update this node's health history once per round, and log alarms as they start and end (N4)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from failover_agent.runtime.lease.keeper import Keeper
 
 
 class NoProbes:
-    """Implements `ports.Probes` where nothing is probed: nothing is ever taken for stuck, hung or full."""
+    """Null `ports.Probes`: never reports anything as stuck, hung or full."""
 
     def start(self) -> None: ...
 
@@ -39,7 +39,7 @@ class HealthMonitor:
         self.health = Health()
 
     def round(self, server: Server | Unknown, before: Server | None) -> Health:
-        """`before` is the last look that found an answer; a silent primary is still watched as one."""
+        """Update the health. `before`, the last known state, keeps an unresponsive primary monitored."""
         known = server if isinstance(server, Server) else before
         was_primary = known is not None and known.state is ServerState.PRIMARY
         self._probes.watch_primary(was_primary)
@@ -52,7 +52,7 @@ class HealthMonitor:
         return self.health
 
     def forget(self) -> None:
-        """Every silence begins anew: who slept has not watched (N7), and who left has nothing to watch."""
+        """Restart all timeouts, because the agent was suspended and observed nothing (N7)."""
         self._heartbeat = None
 
     def _say(self, found: dict[str, str]) -> None:

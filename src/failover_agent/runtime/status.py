@@ -1,4 +1,4 @@
-"""The cluster as one node knows it, in the words of `failoverctl status --json`."""
+"""Build the output of `failoverctl status --json` from this node's view of the cluster."""
 
 from __future__ import annotations
 
@@ -22,19 +22,18 @@ from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.endpoints import PrimaryRouter
 from failover_agent.runtime.observe import Observer
 
-# What `state` says of a member, where no long job runs there and says so itself.
+# Values of a member's `state`. While a background job runs, its name can appear instead.
 MEMBER_STATES = {
     "running": "The primary: it holds the lease and serves clients.",
     "streaming": "A standby that receives WAL from the primary.",
-    "delayed": "A standby that is told to replay late. It replays what it has before it receives more.",
-    "not streaming": "A standby that runs and receives nothing.",
-    "not serving": "PostgreSQL is a primary and the gate is closed: a takeover is under way, or the node"
-    " has just lost the lease.",
+    "delayed": "A delayed standby that is replaying the WAL it already has before it streams more.",
+    "not streaming": "A standby that is running but not receiving WAL.",
+    "not serving": "A primary whose gate is closed: it is taking over, or has just lost the lease.",
     "stopped": "PostgreSQL is stopped.",
-    "starting": "PostgreSQL starts.",
+    "starting": "PostgreSQL is starting.",
     "absent": "There is no data directory.",
-    "silent": "The agent there does not answer the node that you asked; `why` is in `--json`.",
-    "no answer from PostgreSQL": "PostgreSQL does not tell its state; `why` is in `--json`.",
+    "silent": "The node that you queried cannot reach this member's agent. See `why` in `--json`.",
+    "no answer from PostgreSQL": "The agent cannot determine PostgreSQL's state. See `why` in `--json`.",
 }
 
 
@@ -83,7 +82,7 @@ def cluster_status(
 
 
 def _lease(context: AgentContext, item: LeaseItem | None) -> dict[str, object] | None:
-    """The item as this node last read or wrote it, and how this node keeps it if it is its own."""
+    """Describe the lease item as last read or written and, if this node holds it, how it is renewed."""
     if item is None:
         return None
     return {
@@ -98,10 +97,7 @@ def _lease(context: AgentContext, item: LeaseItem | None) -> dict[str, object] |
 
 
 def _sync(item: LeaseItem | None, reports: dict[str, NodeReport | Unknown]) -> dict[str, object] | None:
-    """Who vouches for commits, as the lease says, and how far the holder has come with it.
-
-    `in_place` is None where the holder does not tell; None for the whole in mode async.
-    """
+    """Describe the sync set; None in async mode. `in_place` is None if the holder has not reported it."""
     if item is None or item.mode == "async":
         return None
     told = [r.sync for r in reports.values() if isinstance(r, NodeReport) and r.sync is not None]
@@ -120,7 +116,7 @@ def _sync(item: LeaseItem | None, reports: dict[str, NodeReport | Unknown]) -> d
 
 
 def _archive(reports: dict[str, NodeReport | Unknown], holder: str) -> dict[str, object] | None:
-    """As the primary tells it; None where it does not archive, or does not tell."""
+    """Return the primary's archiver status, or None if it does not archive or has not reported."""
     primary = reports.get(holder)
     archiving = primary.archiving if isinstance(primary, NodeReport) else None
     if archiving is None:
@@ -194,7 +190,7 @@ def state_of(report: NodeReport, server: Server, primary: Server | None) -> str:
 def _endpoints(
     context: AgentContext, router: PrimaryRouter, reports: dict[str, NodeReport | Unknown]
 ) -> list[dict[str, object]]:
-    """The primary's as this node sees the tables, the others' as the holder of the lease tells."""
+    """List the endpoints: the primary's routes as seen from here, the others as the holder reports."""
     heard = [r for r in reports.values() if isinstance(r, NodeReport)]
     names = {r.interface_id: r.name for r in heard if r.interface_id}
     holder = max((r for r in heard if r.holds_lease), key=lambda r: r.epoch, default=None)
@@ -204,7 +200,7 @@ def _endpoints(
     for endpoint in context.settings.endpoints:
         zones = led.get(endpoint.vip, ())
         if endpoint.leads_to == "primary":
-            seen = router.seen.get(endpoint.vip, Unknown("not looked at yet"))
+            seen = router.seen.get(endpoint.vip, Unknown("not read yet"))
             tables = {} if isinstance(seen, Unknown) else dict(sorted(seen.items()))
             zones = tuple(ZoneRoute(t, azs.get(t, ""), names.get(i, i), "") for t, i in tables.items())
         targets = {zone.node for zone in zones}

@@ -1,1 +1,1 @@
-"""What people order by `failoverctl`: one module per order, found by its `COMMAND`."""
+"""Operator commands sent by `failoverctl`: one module per command, each exporting `COMMAND`."""

@@ -1,6 +1,6 @@
-"""What every order of a person has in common, and the one way to the node that must act.
+"""Base class of operator commands, which forwards each request to the node that must execute it.
 
-A new order is a module beside this one, with a `COMMAND`, and what `failoverctl` says to it.
+To add a command, add a module here that exports `COMMAND`, and a subcommand to `failoverctl`.
 """
 
 from __future__ import annotations
@@ -16,59 +16,59 @@ from failover_agent.errors import AgentError, PeerRefused, PeerSilent
 from failover_agent.runtime.commands.pending import Ticket
 from failover_agent.runtime.context import AgentContext
 
-LOOK_FIRST = "It may still be carried out: look at `failoverctl status` before you run the command again."
+LOOK_FIRST = "The command may still take effect. Check `failoverctl status` before you run it again."
 
 
 @dataclass(frozen=True, slots=True)
 class CommandContext:
-    """An order, as it came to this node."""
+    """An operator request, with this node's view of the cluster when it arrived."""
 
     context: AgentContext
     order: OperatorRequest
-    seen: Snapshot | None  # what the last decision was made on; None: this agent has just begun
-    holder: str  # of the lease, as it was last read
+    seen: Snapshot | None  # input of the last decision; None: the agent has just started
+    holder: str  # the lease holder, as last read
 
 
 class Command(ABC):
-    """One kind of order. Unless it says otherwise, the holder of the lease carries it out."""
+    """One kind of operator command. By default the lease holder executes it."""
 
     kind: str
-    only_here = False  # True: it is never taken from another node
-    within_s = 20.0  # an answer comes by then
-    again = False  # True: sent twice it changes nothing more
-    nobody: type[AgentError] = PeerRefused  # raised where no node can act now
-    silent: type[AgentError] = PeerSilent  # raised where the one that must act does not answer
+    only_here = False  # True: never accepted from another node
+    within_s = 20.0  # time limit for the response
+    again = False  # True: idempotent, so it can be resent
+    nobody: type[AgentError] = PeerRefused  # raised if no node can execute it at present
+    silent: type[AgentError] = PeerSilent  # raised if the executing node does not respond
 
     @abstractmethod
     def does(self, order: OperatorRequest) -> str:
-        """After "cannot": what the person wants done."""
+        """Return the action as a verb phrase that follows "cannot" in an error message."""
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: B027  # not all need it
-        """Raises Impossible, or ValueError, before anybody is asked."""
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: B027  # optional hook
+        """Validate the request before any node is contacted. Raises Impossible or ValueError."""
 
     def acts_here(self, asked: CommandContext) -> bool:
         return bool(asked.context.keeper.mine())
 
     def acts_elsewhere(self, asked: CommandContext) -> str:
-        """The node that must act where this one does not; empty: none can."""
+        """Return the node to forward the request to, or "" if no node can execute it."""
         return asked.holder
 
     @abstractmethod
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        """On the node that must act; returns when it is done. Raises AgentError."""
+        """Execute the command on this node and block until it is done. Raises AgentError."""
 
     def in_round(self, context: AgentContext, seen: Snapshot) -> None:  # noqa: B027  # likewise
-        """The part that belongs between two decisions of this node, where there is one."""
+        """Run the part of the command, if any, that must happen between two decisions of the loop."""
 
-    def why_nobody(self, asked: CommandContext) -> str:  # noqa: ARG002  # some kinds know more
-        return "no primary holds the lease now"
+    def why_nobody(self, asked: CommandContext) -> str:  # noqa: ARG002  # used by subclasses
+        return "no primary currently holds the lease"
 
     def when_silent(self, asked: CommandContext) -> str:  # noqa: ARG002  # likewise
-        """What to type next."""
+        """Return the hint to show if the executing node does not respond."""
         return LOOK_FIRST
 
     def give(self, asked: CommandContext) -> dict[str, object]:
-        """Carry it out here, or have the node do it that must; its answer, or why not."""
+        """Execute the command here or forward it; return the result or the refusal."""
         try:
             return self.carry_out(asked) if self.acts_here(asked) else self._pass_on(asked)
         except AgentError as error:
@@ -80,7 +80,7 @@ class Command(ABC):
             raise self.refused(
                 asked.order,
                 self.why_nobody(asked),
-                expected="a node that can carry it out",
+                expected="a node that can execute the command",
                 hint="Wait until `failoverctl status` shows a primary, then run the command again.",
                 error=self.nobody,
             )
@@ -89,8 +89,8 @@ class Command(ABC):
             why = answer.why if isinstance(answer, Unknown) else answer.get("why", "no reason given")
             raise self.refused(
                 asked.order,
-                f"{node} must do it and does not answer ({why})",
-                expected=f"an answer of {node}",
+                f"{node} must execute the command but does not answer ({why})",
+                expected=f"a response from {node}",
                 hint=self.when_silent(asked),
                 error=self.silent,
             )
@@ -109,15 +109,15 @@ class Command(ABC):
         return error(f"cannot {does}: {why}", hint=hint, object=does, value=why, expected=expected)
 
     def wait_for_round(self, asked: CommandContext, within_s: float, late: AgentError) -> Ticket:
-        """Leave it to the loop (`in_round`, or a rule) and wait. Raises AgentError where it was refused."""
+        """Queue the request for the loop (`in_round` or a rule) and wait. Raises AgentError if refused."""
         context, order = asked.context, asked.order
         ticket = context.pending.place(order)
         if ticket is None:
             raise self.refused(
                 order,
-                "another order of this kind is under way",
+                "another command of this kind is in progress",
                 expected="one at a time",
-                hint="Wait until it has ended; `failoverctl status` shows it.",
+                hint="Wait until `failoverctl status` shows that it has finished.",
             )
         context.wake()
         if not context.ports.clock.wait(ticket.done, within_s):
@@ -129,14 +129,12 @@ class Command(ABC):
 
 
 def member(order: OperatorRequest, word: str, members: Collection[str]) -> str:
-    """The node that `word` names. Raises Impossible where it is no member."""
+    """Return the node named by argument `word`. Raises Impossible if it is not a cluster member."""
     name = order.text(word)
     if name not in members:
-        raise impossible(
-            f"node {name!r}", "no member of this cluster", f"one of {', '.join(sorted(members))}"
-        )
+        raise impossible(f"node {name!r}", "no member has that name", f"one of {', '.join(sorted(members))}")
     return name
 
 
 def impossible(object: str, value: str, expected: str) -> Impossible:
-    return Impossible(PeerRefused.about(object, value=value, expected=expected, hint=f"Say {expected}."))
+    return Impossible(PeerRefused.about(object, value=value, expected=expected, hint=f"Specify {expected}."))

@@ -1,4 +1,4 @@
-"""Takes a person's word that a node runs no more: by the node that is asked, which waits for it."""
+"""Accept an operator's confirmation that a node is down. Runs on the node that waits for the fence."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ class ConfirmFenced(Unfence):
     kind = "confirm-fenced"
 
     def does(self, order: OperatorRequest) -> str:
-        return f"take {order.text('name')} for fenced"
+        return f"mark {order.text('name')} as fenced"
 
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
         context, name = asked.context, asked.order.text("name")
-        # While Pacemaker waits for the fence, it lets nobody take the lease.
+        # While Pacemaker waits for the fence, it lets no node take the lease.
         by_pacemaker = context.pacemaker.decides() and not context.fencer.waits_for(context.keeper.mine())
         answer = (context.pacemaker_fence if by_pacemaker else context.fencer).confirm(name)
         context.wake()

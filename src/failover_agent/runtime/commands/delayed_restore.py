@@ -1,6 +1,6 @@
-"""Has a standby that replays late go back to an earlier moment for the primary (B1), or say how far it is.
+"""Start point-in-time recovery on a delayed standby, or report its replay position (B1).
 
-The primary asks again and again until it is ready; the rules of this node go on with it meanwhile.
+The primary repeats the request until the standby is ready; the standby's own rules drive the recovery.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ class DelayedRestore(Command):
     nobody = RestoreRefused
 
     def does(self, order: OperatorRequest) -> str:
-        return f"go back to {order.text('until') or 'an earlier moment'}"
+        return f"restore to {order.text('until') or 'the target time'}"
 
     def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         member(order, "by", members)
@@ -37,7 +37,7 @@ class DelayedRestore(Command):
         return asked.order.text("by")
 
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        """Returns at once, with how far it is."""
+        """Return the current progress without waiting."""
         context, order = asked.context, asked.order
         if order.words.get("look") is True:
             replayed = context.ports.in_place_restore.replayed()
@@ -49,7 +49,7 @@ class DelayedRestore(Command):
             known = self._begin(asked, wanted)
         context.restores.heard()
         if known.step in ("refused", "given up"):
-            raise self._no(order, known.why or "it follows the primary again")
+            raise self._no(order, known.why or "the standby is following the primary again")
         return {"ok": True, "step": known.step}
 
     def _begin(self, asked: CommandContext, wanted: Restoring) -> Restoring:
@@ -59,9 +59,9 @@ class DelayedRestore(Command):
         replayed = context.ports.in_place_restore.replayed()
         by_time = replayed.until >= datetime.fromisoformat(wanted.until).timestamp()
         if replayed.lsn > wanted.end_lsn if wanted.end_lsn else by_time:
-            raise self._no(asked.order, f"{context.me} has replayed beyond that moment already")
+            raise self._no(asked.order, f"{context.me} has already replayed past the target time")
         begun = context.restores.take(wanted.but(step="files", whole_before=replayed.whole_before))
-        context.restores.heard()  # before the first round that looks at it
+        context.restores.heard()  # before the first round checks for a timeout
         context.wake()
         return begun
 
@@ -69,26 +69,26 @@ class DelayedRestore(Command):
         error = self.refused(
             order,
             why,
-            expected="a standby that has yet to replay that moment",
-            hint="Run the command again: it takes a backup then.",
+            expected="a standby that has not yet replayed past the target time",
+            hint="Run the command again; it will restore from a backup instead.",
             error=RestoreRefused,
         )
-        assert isinstance(error, RestoreRefused), "asked for as one"
+        assert isinstance(error, RestoreRefused), "requested by the error argument"
         return error
 
 
 def _wanted(order: OperatorRequest) -> Restoring:
-    """Raises Impossible."""
+    """Parse the restore request. Raises Impossible."""
     try:
         wanted = from_plain(order.words)
         datetime.fromisoformat(wanted.until)
     except (TypeError, ValueError) as error:
-        raise impossible("the way back", str(error), "what the primary's agent says") from error
+        raise impossible("restore request", str(error), "a request from the primary's agent") from error
     return wanted
 
 
 def _behind_the_primary(context: AgentContext) -> int:
-    """Also what this node has yet to receive."""
+    """Return the replay lag in bytes, including WAL that this node has not received yet."""
     servers = (h.report.server for h in context.fresh_heard() if h.report.holds_lease)
     end = max((s.received_lsn for s in servers if isinstance(s, Server)), default=0)
     mine = context.ports.postgres.observe()
@@ -98,13 +98,13 @@ def _behind_the_primary(context: AgentContext) -> int:
 def _why_not(context: AgentContext) -> str:
     server, order = context.ports.postgres.observe(), context.restores.order
     if not context.settings.replay_delay_min:
-        return f"{context.me} does not replay late"
+        return f"{context.me} is not a delayed standby"
     if not isinstance(server, Server) or server.state is not ServerState.STANDBY:
-        return f"{context.me} is no running standby"
+        return f"{context.me} is not a running standby"
     if order is not None and not order.is_over:
-        return f"{context.me} is being put back to {order.until} already"
+        return f"{context.me} is already being restored to {order.until}"
     if job := context.jobs.doing():
-        return f"a long job runs on {context.me}: {job}"
+        return f"a background job is running on {context.me}: {job}"
     return ""
 
 

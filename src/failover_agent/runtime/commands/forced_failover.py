@@ -1,4 +1,4 @@
-"""Carries out a person's order to take over with a loss (S9): look, note it for good, then claim."""
+"""Force a failover that may lose commits (S9): compute the loss, record it, then claim the lease."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from failover_agent.errors import PeerRefused, StoreUnreachable
 from failover_agent.runtime.commands.command import Command, CommandContext, member
 from failover_agent.runtime.context import AgentContext
 
-NOTE = "loss#"  # of the epoch that is given up, in the store
-SERVES_S = 60.0  # the claim, the promotion and what is left to replay
+NOTE = "loss#"  # key prefix in the lease store, followed by the abandoned epoch
+SERVES_S = 60.0  # for the claim, the remaining replay and the promotion
 LOOK_S = 0.05
-_HINT = "`failoverctl status` shows who serves; nothing was changed."
+_HINT = "Nothing was changed. `failoverctl status` shows which node is the primary."
 
 
 class Failover(Command):
@@ -24,7 +24,7 @@ class Failover(Command):
     within_s = 100.0
 
     def does(self, order: OperatorRequest) -> str:
-        return f"let {order.text('to')} take over"
+        return f"fail over to {order.text('to')}"
 
     def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         member(order, "to", members)
@@ -40,9 +40,9 @@ class Failover(Command):
 
 
 def failover(context: AgentContext, seen: Snapshot | None, accept_loss: bool) -> dict[str, object]:
-    """On the node that shall take over. Without `accept_loss`: only what may be lost."""
+    """Fail over to this node. Without `accept_loss`, only report what could be lost."""
     if seen is None:
-        raise _refused(context, f"{context.me} has just begun", hint="Run the command again in a moment.")
+        raise _refused(context, "the agent has just started", hint="Run the command again in a few seconds.")
     if why := refusal(seen):
         raise _refused(context, why, hint=_HINT)
     lost = loss(seen)
@@ -65,16 +65,16 @@ def failover(context: AgentContext, seen: Snapshot | None, accept_loss: bool) ->
 
 
 def _note(context: AgentContext, lost: Loss) -> None:
-    """Before the claim: what a person decided is known even if this node dies of it."""
+    """Record the accepted loss before the claim, so that the record survives a crash of this node."""
     answer = context.ports.store.note(
         f"{NOTE}{lost.epoch}",
         {"node": context.me, "at": str(round(context.ports.clock.wall())), **lost.told()},
     )
     if isinstance(answer, Unknown):
         raise StoreUnreachable.about(
-            "note of the accepted loss in the store",
-            value=f"not seen to be written ({answer.why})",
-            expected="written before anything is lost",
+            "record of the accepted loss in DynamoDB",
+            value=f"the write was not confirmed ({answer.why})",
+            expected="a confirmed write before any data is lost",
             hint="Nothing was changed. Run the command again once DynamoDB answers.",
         )
     context.journal.event("loss-accepted", **lost.told())
@@ -90,8 +90,8 @@ def _wait_until_serving(context: AgentContext, after: int) -> int:
         clock.wait(threading.Event(), LOOK_S)
     raise PeerRefused.about(
         f"failover to {context.me}",
-        value=f"it does not serve after {SERVES_S:g} s",
-        expected="to serve, with the loss that was accepted",
+        value=f"the node is not serving clients after {SERVES_S:g} s",
+        expected="a promotion with the accepted loss",
         hint=f"See `failoverctl status` and the agent's journal on {context.me}.",
     )
 
@@ -100,7 +100,7 @@ def _refused(context: AgentContext, why: str, hint: str) -> PeerRefused:
     return PeerRefused.about(
         f"failover to {context.me}",
         value=why,
-        expected="a standby here and a lease that has ended",
+        expected="a standby on this node and an expired or released lease",
         hint=hint,
     )
 

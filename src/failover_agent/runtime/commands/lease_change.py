@@ -1,7 +1,7 @@
-"""Orders that are one write of the lease: by its holder, or by whoever is asked where nobody holds it.
+"""Base class of commands that consist of one write of the lease item.
 
-Others write only what would be a trap without a holder, under the condition that the item stands as they
-saw it end.
+Normally the holder writes. If there is none, the node that received the command may undo a setting that would
+block failover, on condition that the item is unchanged since that node saw the lease end.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import AgentError
 from failover_agent.runtime.commands.command import Command, CommandContext
 
-ORDER_S = 15.0  # the store may be away for a moment
+ORDER_S = 15.0  # allows for a brief DynamoDB outage
 
 
 class LeaseChange(Command):
@@ -22,11 +22,11 @@ class LeaseChange(Command):
 
     @abstractmethod
     def needs_a_holder(self, order: OperatorRequest) -> bool:
-        """Whether only the holder of the lease may write this."""
+        """True if only the lease holder may make this change."""
 
     @abstractmethod
     def late(self, order: OperatorRequest, why: str) -> AgentError:
-        """It was not seen to be written."""
+        """Return the error for a write that was not confirmed."""
 
     def acts_here(self, asked: CommandContext) -> bool:
         if asked.context.keeper.mine():
@@ -34,25 +34,25 @@ class LeaseChange(Command):
         return not self.needs_a_holder(asked.order) and not self.why_nobody(asked)
 
     def why_nobody(self, asked: CommandContext) -> str:
-        """What such a write needs of this node where it does not hold the lease."""
+        """Return why this node cannot make the change without holding the lease, or "" if it can."""
         if asked.seen is None:
-            return f"{asked.context.me} has just begun"
+            return f"the agent on {asked.context.me} has just started"
         return why_not_write_here(asked.seen) or (
-            "nobody holds the lease" if self.needs_a_holder(asked.order) else ""
+            "no node holds the lease" if self.needs_a_holder(asked.order) else ""
         )
 
     def not_seen(self, order: OperatorRequest) -> AgentError:
-        return self.late(order, f"the lease was not seen to say so within {ORDER_S:g} s")
+        return self.late(order, f"the lease update was not confirmed within {ORDER_S:g} s")
 
     def ended_item(self, asked: CommandContext) -> LeaseItem:
-        """The item of a lease that nobody holds any more."""
-        assert asked.seen is not None, "asked only where a lease was seen to have ended"
-        assert isinstance(asked.seen.lease, LeaseSeen), "asked only where a lease was seen to have ended"
+        """Return the item of a lease that has expired or was released."""
+        assert asked.seen is not None, "called only after the lease has ended"
+        assert isinstance(asked.seen.lease, LeaseSeen), "called only after the lease has ended"
         return asked.seen.lease.item
 
     def write_for_nobody(self, asked: CommandContext, old: LeaseItem, new: LeaseItem) -> None:
-        """Raises AgentError where it was not seen to land."""
+        """Update a lease that has no holder. Raises AgentError if the write is not confirmed."""
         outcome = asked.context.keeper.write_for_nobody(old, new)
         if not isinstance(outcome, WriteAccepted):
-            why = outcome.why if isinstance(outcome, Unknown) else "it has changed meanwhile"
-            raise self.late(asked.order, f"the lease, which nobody holds, was not written: {why}")
+            why = outcome.why if isinstance(outcome, Unknown) else "it was changed concurrently"
+            raise self.late(asked.order, f"the lease has no holder and could not be updated: {why}")

@@ -1,8 +1,8 @@
-"""Switches at run time what commits are promised: a person's order, carried out by the lease's holder (S3).
+"""Switch the replication mode at run time. Executed by the lease holder (S3).
 
-The lease item names the mode; what a node's configuration names counts only where a cluster begins. One
-write under the item's version changes it, and the rounds of the synchroniser do the rest: towards async the
-store comes first by this very write, from async on PostgreSQL waits before anybody is counted on.
+The lease item holds the mode; the configured mode applies only at bootstrap. One conditional write changes
+it, and the synchroniser does the rest. To async, this write comes before the change in PostgreSQL. From
+async, PostgreSQL must wait for a standby before the lease counts on it.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from failover_agent.runtime.commands.command import LOOK_FIRST, Command, Command
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.lease.state import SyncSetChange
 
-ORDER_S = 15.0  # the store may be away for a moment; nothing waits for standbys here
+ORDER_S = 15.0  # allows for a brief DynamoDB outage; the command does not wait for standbys
 
 
 class SwitchMode(Command):
@@ -34,17 +34,17 @@ class SwitchMode(Command):
     def does(self, order: OperatorRequest) -> str:
         return f"switch to mode {order.text('mode')}"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # as all have it
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
         if order.text("mode") not in get_args(Mode):
             known = ", ".join(get_args(Mode))
-            raise impossible(f"mode {order.text('mode')!r}", "there is none", f"one of {known}")
+            raise impossible(f"mode {order.text('mode')!r}", "unknown mode", f"one of {known}")
 
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        """Returns what was there before."""
+        """Switch the mode; the result includes the previous one."""
         mode, context = _mode(asked.order), asked.context
         late = ModeRefused.about(
-            "mode of the lease",
-            value=f"not seen to be {mode} within {ORDER_S:g} s",
+            "replication mode in the lease",
+            value=f"the change to {mode} was not confirmed within {ORDER_S:g} s",
             expected=mode,
             hint=LOOK_FIRST,
         )
@@ -52,7 +52,7 @@ class SwitchMode(Command):
         return {"ok": True, "mode": mode, "before": before, "changed": before != mode, "holder": context.me}
 
     def in_round(self, context: AgentContext, seen: Snapshot) -> None:
-        """In the holder's: one write under the version of the item, tried again until it is settled."""
+        """Write the new mode conditionally, retrying each round until the outcome is known."""
         ticket = context.pending.open(self.kind)
         if ticket is None:
             return
@@ -61,9 +61,9 @@ class SwitchMode(Command):
             context.pending.close(ticket, error=self._not_by(ticket.order, context.me, "lost the lease"))
         elif mine.item.mode == mode:
             context.pending.close(ticket)
-        elif not (mine.was_primary or i_am_primary(seen)):  # one whose gate waits for standbys switches
-            # → async, and the new holder still replayed: told to switch to quorum it wrote that it alone
-            # may claim, and was lost; the node before it, with every acknowledged commit, was shut out.
+        elif not (mine.was_primary or i_am_primary(seen)):  # a primary waiting for standbys may switch
+            # A holder that is still replaying would make itself the only claimant. If it then failed,
+            # the previous primary, which has every acknowledged commit, could not take over.
             why = "is still being promoted"
             context.pending.close(ticket, error=self._not_by(ticket.order, context.me, why))
         elif refused := _why_not(seen, mode, context.settings.most_members):
@@ -75,7 +75,7 @@ class SwitchMode(Command):
                 crash_point("switched-before-sync")
                 context.journal.event("mode", mode=mode, before=ticket.before, version=sync.version)
                 context.pending.close(ticket)
-                context.wake()  # the sync set follows at once; the keeper settles a write without an answer
+                context.wake()  # the sync set follows at once; the keeper resolves an unanswered write
 
     def _not_by(self, order: OperatorRequest, me: str, why: str) -> AgentError:
         return self.refused(
@@ -92,7 +92,7 @@ def _mode(order: OperatorRequest) -> Mode:
 
 
 def _why_not(seen: Snapshot, mode: Mode, most_members: int) -> ModeRefused | None:
-    """Strict promises that commits wait; with too few standbys they would go on unheld instead."""
+    """Refuse strict mode with too few standbys: commits would not wait as that mode guarantees."""
     if mode != "strict":
         return None
     there = seen.server.replicas if isinstance(seen.server, Server) else ()
@@ -102,8 +102,8 @@ def _why_not(seen: Snapshot, mode: Mode, most_members: int) -> ModeRefused | Non
         return None
     return ModeRefused.about(
         "mode strict",
-        value=f"{len(seen.others) - len(missing)} standby(s) stream; away: {', '.join(missing)}",
-        expected=f"at least {least}, as each commit waits for so many",
+        value=f"{len(seen.others) - len(missing)} standby(s) streaming; unavailable: {', '.join(missing)}",
+        expected=f"at least {least}, the number that each commit waits for",
         hint="Bring a standby back and run the command again. Nothing was changed.",
     )
 

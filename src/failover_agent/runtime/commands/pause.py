@@ -1,10 +1,8 @@
-"""Pauses failover, and resumes it: a person's order, carried out by the lease's holder like one for the mode.
+"""Pause or resume automatic failover by one write of the lease item.
 
-Both are one write of the lease. It is sent between two decisions of the holder, and from its sending on the
-holder hands over to nobody by itself: nothing that was decided before the pause gives the lease away after.
-
-Where nobody holds the lease any more a pause would be a trap, for nobody else may take it: then whichever
-node is asked ends it, under the condition that the item still stands as that node saw it end.
+The holder sends the write between two decisions and from then on starts no automatic handover, so no earlier
+decision can release the lease after the pause. A paused lease without a holder would block every other node,
+so then any node can resume, if the item is unchanged since that node saw the lease end.
 """
 
 from __future__ import annotations
@@ -21,7 +19,7 @@ from failover_agent.runtime.commands.lease_change import ORDER_S, LeaseChange
 from failover_agent.runtime.commands.pending import Ticket
 from failover_agent.runtime.context import AgentContext
 
-_AGAIN = "Look at `failoverctl status`, then run the command again: it is safe to repeat."
+_AGAIN = "Check `failoverctl status`, then run the command again; it is safe to repeat."
 
 
 class Pause(LeaseChange):
@@ -32,7 +30,7 @@ class Pause(LeaseChange):
     def does(self, order: OperatorRequest) -> str:
         return "pause failover" if _pauses(order) else "resume failover"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # as all have it
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
         said = order.words.get("pause")
         if not isinstance(said, bool):
             raise impossible("pause", repr(said), "true, or false to resume")
@@ -47,10 +45,9 @@ class Pause(LeaseChange):
         return f"Once its lease has expired (at most {ttl_s:g} s), run `failoverctl resume` again here."
 
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        """Returns what was there before. Pacemaker, where it decides, has its hands off all the while.
+        """Pause or resume, and set Pacemaker's maintenance mode to match if Pacemaker is in charge.
 
-        The lease comes first.
-        → a pause failed and left Pacemaker in maintenance mode. No pause was shown, and nobody took over.
+        The lease is written first, so that a failed pause cannot leave Pacemaker in maintenance mode unseen.
         """
         context = asked.context
         answer = self._write(asked) if context.keeper.mine() else self._for_nobody(asked)
@@ -66,8 +63,8 @@ class Pause(LeaseChange):
         before = since if ticket.before is None else ticket.before
         return _told(_pauses(ticket.order), since, before) | {"holder": holder}
 
-    def in_round(self, context: AgentContext, seen: Snapshot) -> None:  # noqa: ARG002  # as all have it
-        """In the holder's: one write, tried again until it is settled."""
+    def in_round(self, context: AgentContext, seen: Snapshot) -> None:  # noqa: ARG002  # inherited
+        """Write the change as the holder, retrying each round until the outcome is known."""
         ticket = context.pending.open(self.kind)
         if ticket is None:
             return
@@ -93,7 +90,7 @@ class Pause(LeaseChange):
         return _told(False, "", old.paused) | {"holder": ""}
 
     def late(self, order: OperatorRequest, why: str) -> AgentError:
-        return self.refused(order, why, expected="a lease that says so", hint=_AGAIN, error=PauseRefused)
+        return self.refused(order, why, expected="an updated lease", hint=_AGAIN, error=PauseRefused)
 
 
 def _pauses(order: OperatorRequest) -> bool:

@@ -1,4 +1,4 @@
-"""Orders that wait for the loop: placed by a server's thread, carried out between or by its decisions."""
+"""Queue of operator requests: a server thread adds them, and the decision loop executes them."""
 
 from __future__ import annotations
 
@@ -12,27 +12,27 @@ from failover_agent.errors import AgentError
 
 @dataclass(slots=True)
 class Ticket:
-    """What the one who ordered waits on: `done` is set when it was carried out, or refused."""
+    """Handle that the requester waits on. `done` is set once the request is executed or refused."""
 
     order: OperatorRequest
     number: int
     done: threading.Event = field(default_factory=threading.Event)
-    before: str | None = None  # what the lease said when a write that changes it was sent
+    before: str | None = None  # the value in the lease when the change was sent
     result: object = None
     error: AgentError | None = None
 
 
 class Pending:
-    """One order of a kind at a time."""
+    """Pending requests, at most one of each kind."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._open: dict[str, Ticket] = {}
         self._number = 0
-        self.accepted_loss = 0  # the epoch a person gave up, while the order is carried out
+        self.accepted_loss = 0  # during a forced failover: the epoch that the operator abandoned
 
     def place(self, order: OperatorRequest) -> Ticket | None:
-        """None where one of its kind is under way."""
+        """Queue a request. Return None if one of the same kind is in progress."""
         with self._lock:
             if order.kind in self._open:
                 return None
@@ -44,7 +44,7 @@ class Pending:
         return self._open.get(kind)
 
     def close(self, ticket: Ticket, result: object = None, error: AgentError | None = None) -> None:
-        """Answer the one who ordered; an order that was withdrawn meanwhile has nobody to tell."""
+        """Deliver the result to the requester, unless it has already withdrawn the request."""
         self.withdraw(ticket)
         ticket.result, ticket.error = result, error
         ticket.done.set()
@@ -55,12 +55,12 @@ class Pending:
                 del self._open[ticket.order.kind]
 
     def switchover(self) -> SwitchoverRequest | None:
-        """As the rules see it."""
+        """Return the pending switchover in the form that the rules use."""
         ticket = self.open("switchover")
         return SwitchoverRequest(ticket.number, ticket.order.text("to")) if ticket else None
 
     def answer_switchover(self, number: int, result: object = None, error: AgentError | None = None) -> None:
-        """What came of the one that the rules saw, if somebody still waits for it."""
+        """Deliver the result of switchover `number`, if its requester is still waiting."""
         ticket = self.open("switchover")
         if ticket is not None and ticket.number == number:
             self.close(ticket, result, error)

@@ -1,4 +1,4 @@
-"""Every kind of order that this agent knows: what lies in this folder with a `COMMAND`."""
+"""Registry of operator commands: every module in this package that exports `COMMAND`."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ COMMANDS = {command.kind: command for command in _found()}
 
 
 def command_for(order: OperatorRequest, members: Collection[str]) -> Command:
-    """Raises Impossible, or ValueError, where no node could carry it out."""
+    """Look up and validate a command. Raises Impossible or ValueError if no node could execute it."""
     command = COMMANDS.get(order.kind)
     if command is None:
-        raise impossible(f"order {order.kind!r}", "there is none", f"one of {', '.join(sorted(COMMANDS))}")
+        raise impossible(f"command {order.kind!r}", "unknown", f"one of {', '.join(sorted(COMMANDS))}")
     command.check(order, members)
     return command

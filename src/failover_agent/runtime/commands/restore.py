@@ -1,4 +1,4 @@
-"""Begins to put the cluster back to an earlier moment, on the primary (B1). The rules go on with it."""
+"""Start in-place point-in-time recovery on the primary (B1). The rules drive the remaining steps."""
 
 from __future__ import annotations
 
@@ -25,27 +25,27 @@ class Restore(Command):
     nobody = RestoreRefused
 
     def does(self, order: OperatorRequest) -> str:
-        return f"put the cluster back to {order.text('until')}"
+        return f"restore the cluster to {order.text('until')}"
 
     def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         by_whom = member(order, "by", members) if order.text("by") else ""
         for word in WORDS if by_whom else (*WORDS, "backup"):
             if not order.text(word):
-                raise impossible(word, "not said", "what `failoverctl restore` says")
+                raise impossible(word, "missing", "the value that `failoverctl restore` sends")
         for word, kind in PLAN.items():
             if (word in order.words or word == "timeline") and not isinstance(order.words.get(word), kind):
                 raise impossible(
                     word, repr(order.words.get(word)), "a number" if kind is int else kind.__name__
                 )
 
-    def acts_elsewhere(self, asked: CommandContext) -> str:  # noqa: ARG002  # likewise
+    def acts_elsewhere(self, asked: CommandContext) -> str:  # noqa: ARG002  # never forwarded
         return ""
 
     def why_nobody(self, asked: CommandContext) -> str:
         return f"this node does not hold the lease; {asked.holder or 'no node'} does"
 
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        """Returns when it has begun, and failover is paused."""
+        """Return once the restore has started and failover is paused."""
         context, mine = asked.context, asked.context.keeper.mine()
         said = {word: asked.order.words[word] for word in PLAN if word in asked.order.words}
         new = from_plain({"backup": "", **said}).but(
@@ -62,8 +62,8 @@ class Restore(Command):
             raise self.refused(
                 asked.order,
                 why,
-                expected="a primary that serves, and agents that decide",
-                hint="Nothing was changed. `failoverctl status` shows what goes on.",
+                expected="a running primary, with failover managed by the agents",
+                hint="Nothing was changed. `failoverctl status` shows the cluster's state.",
                 error=RestoreRefused,
             )
         mine = context.keeper.mine()
@@ -78,13 +78,13 @@ class Restore(Command):
 def _why_not(context: AgentContext) -> str:
     mine, order = context.keeper.mine(), context.restores.order
     if order is not None and not order.is_over:
-        return f"it is being put back to {order.until} already"
+        return f"a restore to {order.until} is already in progress"
     if mine is None or context.keeper.serving_epoch() != mine.epoch:
-        return "this node does not serve clients"
+        return "this node is not serving clients"
     if mine.item.stack == "pacemaker":
-        return "Pacemaker decides which node is primary; `change_stack.yml` lets the agents decide"
+        return "Pacemaker manages failover; `change_stack.yml` returns control to the agents"
     if job := context.jobs.doing():
-        return f"a long job runs here: {job}"
+        return f"a background job is running on this node: {job}"
     return ""
 
 

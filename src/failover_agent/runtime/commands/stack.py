@@ -1,8 +1,7 @@
-"""Switches at run time who decides which node may take the lease: the agents, or Pacemaker (D5).
+"""Switch control of failover between the agents and Pacemaker while PostgreSQL keeps running (D5).
 
-One write of the lease, by its holder: before it the one decides, after it the other, and PostgreSQL goes on.
-Where nobody holds the lease any more, whichever node is asked may give the decision back to the agents: a
-Pacemaker that lost its quorum for good would promote nobody.
+The switch is one write of the lease item by its holder. If there is no holder, any node may return control to
+the agents, because a Pacemaker that has permanently lost quorum would never promote a node.
 """
 
 from __future__ import annotations
@@ -29,28 +28,28 @@ class SwitchStack(LeaseChange):
     silent = StackRefused
 
     def does(self, order: OperatorRequest) -> str:
-        return f"let {_names(_stack(order))} decide"
+        return f"hand control of failover to {_names(_stack(order))}"
 
-    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # as all have it
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
         if order.text("stack") not in get_args(Stack):
             known = " or ".join(get_args(Stack))
-            raise impossible(f"stack {order.text('stack')!r}", "there is none", known)
+            raise impossible(f"stack {order.text('stack')!r}", "unknown stack", known)
 
     def needs_a_holder(self, order: OperatorRequest) -> bool:
         return _stack(order) == "pacemaker"
 
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        """Returns what was there before."""
+        """Switch the stack; the result includes the previous one."""
         stack, context = _stack(asked.order), asked.context
         if not context.keeper.mine():
             return self._for_nobody(asked)
         if stack == "pacemaker":
-            context.ports.pacemaker.offer(HOLDS)  # it must be there before anything relies on it
+            context.ports.pacemaker.offer(HOLDS)  # the score must be set before anything relies on it
         before = self.wait_for_round(asked, ORDER_S, self.not_seen(asked.order)).before or stack
         return _told(stack, before, context.me)
 
     def in_round(self, context: AgentContext, seen: Snapshot) -> None:
-        """In the holder's: one write, tried again until it is settled."""
+        """Write the change as the holder, retrying each round until the outcome is known."""
         ticket = context.pending.open(self.kind)
         if ticket is None:
             return
@@ -81,7 +80,7 @@ class SwitchStack(LeaseChange):
         return _told("agents", old.stack, "")
 
     def late(self, order: OperatorRequest, why: str) -> AgentError:
-        return self.refused(order, why, expected="a lease that says so", hint=LOOK_FIRST, error=StackRefused)
+        return self.refused(order, why, expected="an updated lease", hint=LOOK_FIRST, error=StackRefused)
 
 
 def _stack(order: OperatorRequest) -> Stack:
@@ -97,15 +96,15 @@ def _told(stack: Stack, before: Stack | str, holder: str) -> dict[str, object]:
 
 
 def _who_is_too_old(seen: Snapshot, stack: Stack) -> StackRefused | None:
-    """An agent that is away may be too old as well: it then claims nothing when it comes back."""
+    """Refuse if a reachable agent is too old. An unreachable one that is too old will never claim."""
     old = sorted(r.name for r in seen.fresh() if r.knows_schema < schema_version("async", stack=stack))
     if not old:
         return None
     return StackRefused.about(
-        "the decision of Pacemaker",
-        value=f"the agents of {', '.join(old)} do not know it",
+        "failover managed by Pacemaker",
+        value=f"the agents on {', '.join(old)} do not support it",
         expected="newer agents",
-        hint="Run `upgrade_agent.yml`, then the command again. Nothing was changed.",
+        hint="Run `upgrade_agent.yml`, then run the command again. Nothing was changed.",
     )
 
 

@@ -1,4 +1,4 @@
-"""Hands the primary's place over on a person's order: the rules do it, this waits for the target."""
+"""Planned switchover: the rules perform the handover, and this command waits for the new primary."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from failover_agent.runtime.actions.handover import HandedOver
 from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext, member
 from failover_agent.runtime.context import AgentContext
 
-ORDER_S = 60.0  # given up when it has not begun and ended here within this
-TARGET_SERVES_S = 30.0  # and its target must serve within this
-FIRST_ASK_S = 0.15  # no target serves sooner, and each question takes time from its promotion
-ASK_S = 0.05  # between two questions to the target
+ORDER_S = 60.0  # for the old primary to start and finish the handover
+TARGET_SERVES_S = 30.0  # for the target to start serving after that
+FIRST_ASK_S = 0.15  # no target is ready sooner, and each poll slows its promotion
+ASK_S = 0.05  # between two polls of the target
 
 
 class Switchover(Command):
@@ -23,26 +23,26 @@ class Switchover(Command):
     within_s = 100.0
 
     def does(self, order: OperatorRequest) -> str:
-        return f"hand over to {order.text('to') or 'the best standby'}"
+        return f"switch over to {order.text('to') or 'the best standby'}"
 
     def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         if order.text("to"):
             member(order, "to", members)
 
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        """Returns when the target serves."""
+        """Return once the target is serving clients."""
         context = asked.context
         _checkpoint_first(context)
         lost = logical_slots_at_risk(asked.seen) if asked.seen is not None else {}
         late = self.refused(
             asked.order,
-            f"it has not ended after {ORDER_S:g} s",
+            f"the handover has not ended after {ORDER_S:g} s",
             expected="the lease to be handed over",
             hint=LOOK_FIRST,
         )
         with context.pacemaker.hands_free():
             done = self.wait_for_round(asked, ORDER_S, late).result
-            assert isinstance(done, HandedOver), "an order without error has a result"
+            assert isinstance(done, HandedOver), "a request without error has a result"
             served_at = _when_it_serves(context, done)
         return {
             "ok": True,
@@ -54,7 +54,7 @@ class Switchover(Command):
 
 
 def _checkpoint_first(context: AgentContext) -> None:
-    """While clients are served, and on the caller's thread: the shutdown has less to write then."""
+    """Checkpoint on the caller's thread while clients are still served, to shorten the shutdown."""
     clock = context.ports.clock
     began = clock.now()
     context.ports.postgres.checkpoint()
@@ -78,9 +78,9 @@ def _when_it_serves(context: AgentContext, done: HandedOver) -> float:
         clock.wait(threading.Event(), ASK_S)
     raise PeerSilent.about(
         f"switchover to {done.target}",
-        value=f"it has the lease's offer and is not heard to serve after {TARGET_SERVES_S:g} s",
-        expected="to serve",
-        hint=f"Look at the agent's journal on {done.target}.",
+        value=f"the node was offered the lease but has not reported serving after {TARGET_SERVES_S:g} s",
+        expected="a running primary",
+        hint=f"Check the agent's journal on {done.target}.",
     )
 
 

@@ -1,4 +1,4 @@
-"""Lets a fenced node back: done by the node that is asked, whoever holds the lease."""
+"""Unfence a node. Executed by the node that receives the command, whether or not it holds the lease."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ class Unfence(Command):
     only_here = True
 
     def does(self, order: OperatorRequest) -> str:
-        return f"let {order.text('name')} back"
+        return f"unfence {order.text('name')}"
 
     def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         member(order, "name", members)
 
-    def acts_here(self, asked: CommandContext) -> bool:  # noqa: ARG002  # whoever is asked
+    def acts_here(self, asked: CommandContext) -> bool:  # noqa: ARG002  # any node
         return True
 
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
