@@ -1,1 +1,1 @@
-"""Stops or isolates the old primary's machine through EC2, and lets it back."""
+"""Fencing: stop or isolate the old primary's instance through EC2, and undo that later."""

@@ -1,10 +1,10 @@
-"""Fences who held the lease and did not give it away, before PostgreSQL here is promoted (docs/concepts/fencing.md).
+"""Fence former holders that did not release the lease, before promotion (docs/concepts/fencing.md).
 
-One pass per round of the decision loop, beside it: look, note, ask, look again. Whether PostgreSQL may be
-promoted is decided by `core.failover.fencing`, over what this shows.
+Each round starts one background pass: check, record, request, check again. `core.failover.fencing` decides
+from the result whether PostgreSQL may be promoted.
 
-Remaining window: a request that was sent while the lease was ours may be carried out after we lost it, or
-when nobody waits for it any more. It then stops a node that could have stayed up; it lets nobody write.
+Known race: EC2 may execute a request after this node has lost the lease or stopped waiting. That stops a node
+unnecessarily, but never lets one write.
 """
 
 from __future__ import annotations
@@ -24,24 +24,24 @@ from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import Keeper
 from failover_agent.runtime.threads import Workers
 
-ASK_AGAIN_S = 10.0  # between two requests for one fence whose effect does not show
+ASK_AGAIN_S = 10.0  # before repeating a fence request that has had no visible effect
 A_PERSON = "a person's word"
 PACEMAKER = "Pacemaker's word"
 
 
 class NoFencing:
-    """Implements `ports.Fence` where no method is set: knows nothing, does nothing."""
+    """Null `ports.Fence`, used when no fencing method is configured."""
 
     def is_fenced(self, instance_id: str) -> bool | Unknown:
-        return Unknown(f"no method fences {instance_id}")
+        return Unknown(f"no method is configured to fence {instance_id}")
 
     def before(self, instance_id: str) -> Mapping[str, str] | Unknown:
-        return Unknown(f"no method fences {instance_id}")
+        return Unknown(f"no method is configured to fence {instance_id}")
 
     def fence(self, instance_id: str) -> Unknown | None:
         raise _no_method(instance_id)
 
-    def undo(self, instance_id: str, before: Mapping[str, str]) -> Unknown | None:  # noqa: ARG002  # the port's
+    def undo(self, instance_id: str, before: Mapping[str, str]) -> Unknown | None:  # noqa: ARG002  # unused
         raise _no_method(instance_id)
 
 
@@ -69,7 +69,7 @@ class Fencer:
         is_acknowledged: Callable[[str], bool],
         closed: Callable[[], None],
     ) -> None:
-        """`is_acknowledged`: whether Pacemaker takes a node for off. `closed` hears of a fence's end."""
+        """`is_acknowledged` tells if Pacemaker considers a node down; `closed` runs after each fence."""
         self._is_acknowledged = is_acknowledged
         self._closed = closed
         self._me = me
@@ -86,7 +86,7 @@ class Fencer:
         self.fences = Fences()
 
     def begin(self, epoch: int) -> None:
-        """One pass over everybody who is open, beside the round; nothing while one is under way."""
+        """Start a background pass over the nodes still to be fenced, unless one is running."""
         with self._lock:
             if self._at_work:
                 return
@@ -127,14 +127,14 @@ class Fencer:
             self._journal.resolved(where)
             self._close(epoch, holder, PACEMAKER)
         elif isinstance(seen, Unknown):
-            # Who may not look will not see it fenced either, however long it is waited for.
+            # Without the IAM permission to check, waiting longer will never confirm the fence.
             self._leave_open(instance_id, seen.why, refused=isinstance(seen.cause, RightMissing))
             self._journal.problem(where, seen)
         elif instance_id not in self.fences.refused:
-            self._leave_open(instance_id, "asked for, not seen to be done yet")
+            self._leave_open(instance_id, "requested but not yet confirmed")
 
     def _ask(self, epoch: int, holder: Holder) -> Unknown | None:
-        """Note what undoes it, then ask, if the lease is ours right before. Raises AgentError."""
+        """Record how to undo the fence, recheck the lease, then request the fence. Raises AgentError."""
         instance_id, now = holder.instance_id, self._clock.now()
         if now < self._asked_at.get(instance_id, float("-inf")) + ASK_AGAIN_S:
             return None
@@ -143,18 +143,18 @@ class Fencer:
             return before
         unsure = self._keep(epoch, holder, before)
         if before and unsure is not None:
-            return unsure  # what nobody could undo is not done
+            return unsure  # never fence without a record of how to undo it
         crash_point("noted-before-fence")
         mine = self._keeper.mine()
         wanted = mine is not None and waited_for(self._fencing, mine.item, self.fences, self._clock.now())
         if not wanted or not self._keeper.holds(epoch):
-            return Unknown("not the holder any more, or nobody waits for it")
+            return Unknown("this node has lost the lease, or no longer waits for the fence")
         self._journal.event("fence", node=holder.name, instance=instance_id, method=self._fencing.method)
         self._asked_at[instance_id] = now
         return self._fence.fence(instance_id)
 
     def _keep(self, epoch: int, holder: Holder, before: Mapping[str, str]) -> Unknown | None:
-        """Over what an earlier try found: when half of it is done, what was there before shows no more."""
+        """Save the undo data. An earlier attempt's data wins: a partial fence hides the original state."""
         old = self._notes.of(holder.name, holder.instance_id)
         if isinstance(old, Unknown):
             return old
@@ -186,11 +186,11 @@ class Fencer:
         self._closed()
         old = self._notes.of(holder.name, holder.instance_id)
         kept = old.before if isinstance(old, FenceNote) else ()
-        if not isinstance(old, Unknown):  # what undoes it must not be written over unread
+        if not isinstance(old, Unknown):  # never overwrite undo data that could not be read
             self._notes.write(self._note(epoch, holder, FENCED, how, kept))
 
     def ensure(self, mine: HeldLease) -> None:
-        """The last look before a promotion. Raises FencePending."""
+        """Make the final check before a promotion. Raises FencePending."""
         if waits := self.waits_for(mine):
             raise self._pending(waits)
         for holder in still_open(mine.item, self.fences) if self._fencing.on else ():
@@ -204,15 +204,15 @@ class Fencer:
         return waited_for(self._fencing, mine.item, self.fences, self._clock.now())
 
     def confirm(self, name: str) -> dict[str, object]:
-        """A person says that this node runs no more, or reaches nobody. Raises FenceRefused."""
+        """Accept an operator's confirmation that node `name` is down or isolated. Raises FenceRefused."""
         mine = self._keeper.mine()
         waits = still_open(mine.item, self.fences) if mine is not None else ()
         found = [holder for holder in waits if holder.name == name]
         if mine is None or not found:
             raise FenceRefused.about(
                 f"fence of {name}",
-                value=f"{self._me} waits for {', '.join(h.name for h in waits) or 'nobody'}",
-                expected="the node that holds the lease, and a node that it waits for",
+                value=f"{self._me} is waiting to fence {', '.join(h.name for h in waits) or 'no node'}",
+                expected="the lease holder, and a node that it is waiting to fence",
                 hint="`failoverctl status` names both. Run the command on the node that holds the lease.",
             )
         self._know(mine.epoch)
@@ -228,8 +228,8 @@ class Fencer:
         told = "; ".join(f"{h.name} ({h.instance_id}): {self.fences.why_open(h.instance_id)}" for h in waits)
         return FencePending.about(
             "promotion of this node",
-            value=f"waits for the fence of {told}",
-            expected="the cloud to show it fenced",
-            hint="If you know that it is off:"
+            value=f"waiting for the fence of {told}",
+            expected="EC2 to confirm the fence",
+            hint="If you are certain that the instance is down, run"
             f" `failoverctl confirm-fenced {' or '.join(h.name for h in waits)}` on this node.",
         )

@@ -1,7 +1,4 @@
-"""Side notes `fenced#NAME` in the store: what was done to a node's machine, and what undoes it.
-
-Written before a fence is asked for, so that whoever lets the node back finds what to put back.
-"""
+"""Fence records (`fenced#NAME` in DynamoDB), written before each fence so that any node can undo it."""
 
 from __future__ import annotations
 
@@ -25,7 +22,7 @@ class FenceNote:
     method: str = ""  # or "a person's word"
     by: str = ""
     epoch: int = 0
-    at: int = 0  # seconds since 1970, of whoever wrote it
+    at: int = 0  # Unix time on the node that wrote it
     before: tuple[tuple[str, str], ...] = ()
 
 
@@ -46,14 +43,14 @@ class FenceNotes:
         }
         answer = self._store.note(f"{PREFIX}{note.name}", value)
         if isinstance(answer, Unknown):
-            self._journal.problem("noting a fence", answer)
+            self._journal.problem("recording a fence", answer)
         else:
-            self._journal.resolved("noting a fence")
+            self._journal.resolved("recording a fence")
         return answer
 
     def read(self) -> dict[str, FenceNote] | Unknown:
-        """By node."""
-        where = "reading who is fenced"
+        """Return the fence records by node name."""
+        where = "reading the fence records"
         found = self._store.notes(PREFIX)
         if isinstance(found, Unknown):
             self._journal.problem(where, found)
@@ -69,7 +66,7 @@ class FenceNotes:
         return notes
 
     def of(self, name: str, instance_id: str) -> FenceNote | Unknown | None:
-        """The note about this machine; another's of the same name is none."""
+        """Return the record for this instance, ignoring one for another instance with the same name."""
         notes = self.read()
         if isinstance(notes, Unknown):
             return notes

@@ -1,9 +1,9 @@
-"""Who is fenced, and how a fenced node comes back: by a person's order, by the policy, or by itself.
+"""Track fenced nodes and unfence them: on request, by policy, or when they are found running again.
 
-A machine that was stopped needs to prove nothing: it boots with its gate shut (G1), and PostgreSQL starts
-only with the agent's leave, as a standby (N1). One that is cut off and runs can prove nothing: nobody hears
-it. So only a stopped one is let back without a person (`undo: automatic`), once there is a new primary. That
-need not serve yet: in mode strict it may be the fenced node that its clients wait for.
+A stopped instance is safe to start: it boots with its gate closed (G1), and only the agent starts PostgreSQL,
+as a standby (N1). The state of an isolated instance cannot be checked. So `undo: automatic` applies only to
+stopped instances, once there is a new primary. That primary need not be serving yet: in strict mode its
+clients may be waiting for the fenced node.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import Keeper
 
 LOOK_S = 10.0
-LATE_S = 900.0  # a request whose effect was never seen may still be carried out within this
+LATE_S = 900.0  # a request with no visible effect may still be executed within this time
 
 
 class Unfencer:
@@ -37,8 +37,9 @@ class Unfencer:
         clock: Clock,
         journal: Journal,
     ) -> None:
-        """`machines`: the members' instance ids. `promoted`: the epoch whose beginning by this node stands in
-        the history; 0: none. `stranded`: whether nobody can be promoted as things stand (`core.failover.pacemaker`).
+        """`machines` are the members' instance IDs; `promoted` returns this node's recorded epoch, or 0.
+
+        `stranded` is true if no node can currently be promoted (`core.failover.pacemaker`).
         """
         self._fencing = fencing
         self._fence = fence
@@ -53,7 +54,7 @@ class Unfencer:
         self.fenced: dict[str, FenceNote] = {}  # by node, as last read
 
     def round(self) -> None:
-        """Every few seconds: who is fenced; and where we were promoted, who came back, or may."""
+        """Refresh the list of fenced nodes every few seconds and, on a new primary, end their fences."""
         now = self._clock.now()
         if not self._fencing.on or now < self._look_at:
             return
@@ -61,20 +62,20 @@ class Unfencer:
         found = self._notes.read()
         if isinstance(found, Unknown):
             return
-        # A fenced machine that was replaced, or whose node has left, does not come back.
+        # A fenced instance that was replaced, or whose node was removed, does not come back.
         notes = {name: note for name, note in found.items() if note.instance_id in self._machines}
         self.fenced = {name: note for name, note in notes.items() if note.state == FENCED}
         epoch = self._promoted()
         for note in notes.values() if epoch else ():
             if note.state != LET_BACK and self._keeper.holds(epoch):
                 self._end_fence(note)
-        # → two nodes: Pacemaker had db1 stopped, the only one that had everything, and db2 waited for it.
+        # Pacemaker may have stopped the only node that has every commit, which the other then waits for.
         for note in tuple(self.fenced.values()) if self._stranded() else ():
             self._end_fence(note)
 
     def _end_fence(self, note: FenceNote) -> None:
-        """What the cloud shows of it by now: back already, fenced late, or still fenced."""
-        where = f"letting {note.name} back"
+        """Update the record from EC2's state: running again, fenced late, or still fenced."""
+        where = f"unfencing {note.name}"
         try:
             fenced = self._fence.is_fenced(note.instance_id)
             may_unfence = fenced is True and self._fencing.undo == "automatic"
@@ -95,14 +96,14 @@ class Unfencer:
             self._let_back(note, "somebody" if note.state == FENCED else "time")
 
     def unfence(self, member: Member) -> dict[str, object]:
-        """A person lets a node back. Raises AgentError."""
+        """Unfence a node at an operator's request. Raises AgentError."""
         notes = self._notes.read()
         if isinstance(notes, Unknown):
-            raise _unsure(member, f"the store does not say what was done ({notes.why})")
+            raise _unsure(member, f"the fence record cannot be read from DynamoDB ({notes.why})")
         note = notes.get(member.name) or FenceNote(member.name, member.instance_id, LET_BACK)
         done = self._fence.undo(note.instance_id, dict(note.before))
         if isinstance(done, Unknown):
-            raise _unsure(member, f"the cloud did not answer ({done.why})")
+            raise _unsure(member, f"EC2 did not answer ({done.why})")
         self._let_back(note, "a person")
         return {"ok": True, "node": member.name, "instance": note.instance_id}
 
@@ -116,8 +117,8 @@ class Unfencer:
             NodeFenced.about(
                 f"node {note.name} ({note.instance_id})",
                 value=f"fenced ({note.method}) by {note.by} in epoch {note.epoch}",
-                expected="back in the cluster",
-                hint=f"Find out why it was lost, then `failoverctl unfence {note.name}`.",
+                expected="an active cluster member",
+                hint=f"Find out why it failed, then run `failoverctl unfence {note.name}`.",
             )
             for note in tuple(self.fenced.values())
         )
@@ -125,8 +126,8 @@ class Unfencer:
 
 def _unsure(member: Member, why: str) -> FenceRefused:
     return FenceRefused.about(
-        f"return of {member.name}",
+        f"unfencing of {member.name}",
         value=why,
         expected="an answer",
-        hint="It may have been done. Run the command again, on another node if this one cannot reach AWS.",
+        hint="It may have succeeded. Run the command again, on another node if this one cannot reach AWS.",
     )

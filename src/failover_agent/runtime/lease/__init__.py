@@ -1,1 +1,1 @@
-"""The lease from this node's side: taking, renewing and releasing it, the gate that follows it, promises."""
+"""This node's side of the lease: claiming, renewing and releasing it, the gate, and promises."""

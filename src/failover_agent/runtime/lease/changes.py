@@ -1,8 +1,7 @@
-"""What is changed in the lease item besides renewing it: by its holder, or where nobody holds it any more.
+"""Writes of the lease item other than plain renewals, by the holder or while there is none.
 
-Every `write_…` of a holder is under epoch and token (F5). True: it is seen to have landed. False: it was made
-for an item that is no longer there, or refused and the lease lost, or unsettled, which the rounds go on to
-settle.
+A holder's writes are conditional on epoch and token (F5) and return True if confirmed. False means that the
+item has changed, the write was refused and the lease lost, or the outcome is unknown and the keeper retries.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from failover_agent.runtime.lease.state import LeaseState, SyncSetChange
 
 
 def write_sync(lease: LeaseState, epoch: int, promise: SyncSetChange) -> bool:
-    """The next version of (S, k)."""
+    """Write the next version of the sync set (S, k)."""
     with lease.writing:
         old = _settled(lease, epoch)
         if old is None or promise.sync.version != old.sync.version + 1:
@@ -25,10 +24,7 @@ def write_sync(lease: LeaseState, epoch: int, promise: SyncSetChange) -> bool:
 
 
 def write_pause(lease: LeaseState, epoch: int, since: str) -> bool:
-    """Since when failover is paused; empty: no more.
-
-    False also where an earlier sending has landed since the caller looked: a second would move the time.
-    """
+    """Write when failover was paused; "" resumes. False if already applied, to keep the first time."""
     with lease.writing:
         old = _settled(lease, epoch)
         if old is None or bool(old.paused) == bool(since):
@@ -39,7 +35,7 @@ def write_pause(lease: LeaseState, epoch: int, since: str) -> bool:
 
 
 def write_stack(lease: LeaseState, epoch: int, stack: Stack) -> bool:
-    """Who decides from now on."""
+    """Write whether the agents or Pacemaker control failover."""
     with lease.writing:
         if _settled(lease, epoch) is None:
             return False
@@ -49,7 +45,7 @@ def write_stack(lease: LeaseState, epoch: int, stack: Stack) -> bool:
 
 
 def reserve_timeline(lease: LeaseState, epoch: int, number: int) -> bool:
-    """The one that this node is about to begin (N2)."""
+    """Reserve the timeline ID that this node is about to start (N2)."""
     with lease.writing:
         if _settled(lease, epoch) is None:
             return False
@@ -59,18 +55,17 @@ def reserve_timeline(lease: LeaseState, epoch: int, number: int) -> bool:
 
 
 def _settled(lease: LeaseState, epoch: int) -> LeaseItem | None:
-    """The item of a lease that is valid, in that epoch, while no write of it is unsettled."""
+    """Return the lease item if the lease is valid in `epoch` and no write is pending."""
     mine = lease.valid()
     return mine.item if mine is not None and mine.epoch == epoch and lease.pending is None else None
 
 
 def for_nobody(lease: LeaseState, promises: Promises, old: LeaseItem, new: LeaseItem) -> WriteOutcome:
-    """Change an item that no holder renews any more; it gives this node no right.
+    """Update an item that has no holder. This does not give this node the lease.
 
-    A token of its own (L1): whoever watched the old one watches this one for as long again, and what an
-    earlier holder sent by the old one is refused.
+    The write has a new token (L1), so observers restart their timers and a former holder's late write fails.
     """
     with lease.writing:
         if lease.mine is not None or lease.pending is not None or promises.bound():
-            return Unknown("this node claims the lease, or promised its holder to leave it alone")
+            return Unknown("this node is claiming the lease, or has promised the holder not to")
         return lease.store.write(new.but(token=lease.fresh_token()), only_if=Version(old.epoch, old.token))

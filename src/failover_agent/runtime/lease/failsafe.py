@@ -1,11 +1,10 @@
-"""The holder's side of promises: while the store is away, everybody who may claim is asked not to (P1 to P3).
+"""The holder's side of promises: in a DynamoDB outage, ask all possible claimants not to claim (P1 to P3).
 
-Every question has a thread of its own, and its answer moves the deadline by itself: no renewal waits for a
-member, and no member for a renewal. A promise renews nothing; the write that is under way goes on being sent.
+Each request has its own thread and its reply moves the deadline, so renewals and members never wait for each
+other. A promise is not a renewal: the pending write is still retried.
 
-The same question is asked once where nothing is wrong: before the holder's agent ends on purpose (`bridge`).
-The lease then ends when the store says it does. What is promised is only that members, which hear no
-heartbeat meanwhile, do not claim before, so that the gate may stay open as long (F6).
+The agent also asks once before a planned exit (`bridge`). That does not extend the lease. Members only
+promise not to claim early when the heartbeats stop, so the gate can stay open until the lease expires (F6).
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.state import LeaseState
 from failover_agent.runtime.threads import Workers
 
-AGAIN_S = 0.2  # between two questions to one member
+AGAIN_S = 0.2  # between two requests to the same member
 WHERE = "asking for promises"
 
 
@@ -34,13 +33,13 @@ class Failsafe:
         self._timings = timings
         self._journal = journal
         self._lock = threading.Lock()
-        self._epoch = 0  # that the questions below were about
-        self._promised: dict[str, float] = {}  # until when we may count on whose promise
+        self._epoch = 0  # the epoch that the promises below belong to
+        self._promised: dict[str, float] = {}  # member → until when its promise can be relied on
         self._last: dict[str, float] = {}  # when each member was last asked
         self._under_way: set[str] = set()
 
     def round(self, lease: LeaseState) -> None:
-        """Ask whoever is to be asked now; does not wait for answers. Of the keeper's thread."""
+        """Send the requests that are due, without waiting for replies. Runs on the keeper's thread."""
         mine, now = lease.valid(), self._clock.now()
         if mine is None or not lease.store_is_away():
             return
@@ -50,25 +49,25 @@ class Failsafe:
         names = self._of_whom(lease)
         reports = self._peers.reports()
         if silent := [n for n in names if not isinstance(reports.get(n), PeerReport)]:
-            # One who is silent makes the others' promises worthless: they would be bound for nothing.
-            self._journal.problem(WHERE, f"no answer from {', '.join(silent)}; without, the lease ends")
+            # One unreachable member makes the other promises useless, so do not bind the others.
+            self._journal.problem(WHERE, f"no answer from {', '.join(silent)}, so the lease will expire")
             return
         promise = self._question(lease, mine.item)
         for name in self._due(names, mine.epoch, now):
             self._workers.start(f"promise-{name}", partial(self._ask, lease, name, promise))
 
     def bridge(self, lease: LeaseState) -> None:
-        """Before this life ends on purpose, right after a renewal: have members wait for the next one.
+        """Ask the members to wait for the agent's next run. Call after a renewal, before a planned exit.
 
-        Returns when all have answered, at the latest after one request timeout. Whoever does not promise is
-        not counted; without k of the members the gate shuts as early as F6 says, and a failover may follow.
+        Waits for all replies, at most one request timeout. Without promises from k members, the gate closes
+        as early as F6 requires, and a failover may follow.
         """
         mine = lease.valid()
         if mine is None or lease.pending is not None or lease.gate.serving_epoch != mine.epoch:
             return
         promise, waits_for = self._question(lease, mine.item), set(self._of_whom(lease))
         if not promise.early or not waits_for:
-            return  # nobody can claim before the lease ends
+            return  # no node can claim before the lease expires
         answered = threading.Event()
 
         def ask(name: str) -> None:
@@ -89,7 +88,7 @@ class Failsafe:
         self._tell(lease)
 
     def _tell(self, lease: LeaseState) -> None:
-        """The next life goes by what was promised to this one."""
+        """Save the promises for the next run, and log them."""
         lease.remember()
         mine = lease.valid()
         if mine is not None:
@@ -141,7 +140,7 @@ class Failsafe:
                 return
             self._promised[name] = promised_until(sent, promise.ttl_s, self._timings.margin_s)
             promised = dict(self._promised)
-        names = self._of_whom(lease)  # again: who may claim may have grown since
+        names = self._of_whom(lease)  # recomputed: the set of possible claimants may have grown
         until = carried_until(promised, names)
         if until is not None and lease.carry(promise.epoch, until, names):
             self._journal.resolved(WHERE)

@@ -1,8 +1,8 @@
-"""The gate as the keeper drives it: open for one epoch and role, until a deadline, or shut (G4 to G7).
+"""Drive the gate: either closed, or open for one epoch and role until a deadline (G4 to G7).
 
-Invariant (G6, G7): the gate opens in an epoch and role only when, since it was last shut, every socket
-of PostgreSQL's port was destroyed. So no session of a reader lives on into a primary, and no orphan of
-an earlier role sends an old acknowledgement.
+Invariant (G6, G7): the gate opens for an epoch and role only if every socket on PostgreSQL's port has been
+destroyed since it last closed. So no read-only session survives a promotion, and no leftover process from an
+earlier role can send a stale acknowledgement.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ from failover_agent.runtime.journal import Journal
 
 
 class GateRole(Enum):
-    """What PostgreSQL is while the gate is open."""
+    """PostgreSQL's role while the gate is open."""
 
     PRIMARY = "primary"
     STANDBY = "standby"
 
 
 class Gatekeeper:
-    """Knows whom the gate serves and which deadline the kernel took last.
+    """Tracks the epoch and role that the gate is open for, and the last deadline set in the kernel.
 
-    `lock` also guards what the keeper believes about the lease, so that no opening can come
-    after a loss; it is held for the milliseconds of a call to the kernel, never for the store.
+    `lock` also guards the lease state, so the gate cannot open after the lease is lost. It is held for kernel
+    calls, which take milliseconds, and never for DynamoDB calls.
     """
 
     def __init__(self, gate: Gate, journal: Journal, last_resort: Callable[[], None]) -> None:
@@ -37,18 +37,18 @@ class Gatekeeper:
         self.reading_epoch = 0  # as standby, for readers; 0: not
         self._gate = gate
         self._journal = journal
-        self._last_resort = last_resort  # for a gate that can neither be shut nor put back
+        self._last_resort = last_resort  # for a gate that can be neither closed nor restored
         self._ends = 0.0
-        self._behind = False  # the kernel does not show what it last took from us
-        self._cleared: tuple[GateRole, int] | None = None  # for whom no other's socket is left
+        self._behind = False  # the kernel's table differs from what was last set
+        self._cleared: tuple[GateRole, int] | None = None  # role and epoch for which old sockets are gone
 
     def clear(self, epoch: int, role: GateRole = GateRole.PRIMARY) -> None:
-        """Shut, and end every session, unless that was done for this epoch and role. Raises GateFailed."""
+        """Close the gate and end all sessions, once per epoch and role. Raises GateFailed."""
         with self.lock:
             if self._cleared == (role, epoch):
                 return
             self.serving_epoch = self.reading_epoch = 0
-            self._gate.shut()  # first: what is destroyed must not come back
+            self._gate.shut()  # first, so that destroyed sessions cannot reconnect
             self._ends = 0.0
             ended = self._gate.end_sessions()
             self._cleared = (role, epoch)
@@ -56,22 +56,22 @@ class Gatekeeper:
                 self._journal.event("sessions-ended", count=ended, before=role.value, epoch=epoch)
 
     def epoch_as_primary(self) -> int:
-        """For which epoch this node serves, or is about to: cleared for it and not shut since; 0: none."""
+        """Return the epoch in which this node serves as primary or is cleared to do so, or 0."""
         cleared = self._cleared
         about_to = cleared[1] if cleared is not None and cleared[0] is GateRole.PRIMARY else 0
         return self.serving_epoch or about_to
 
     def resume(self, epoch: int, role: GateRole) -> None:
-        """An earlier life of this agent cleared for this very epoch and role: its sessions live on."""
+        """Keep the sessions of the previous run, which cleared the gate for the same epoch and role."""
         self._cleared = (role, epoch)
-        self._ends = math.inf  # that life knew until when it had opened
+        self._ends = math.inf  # the previous run's deadline is unknown
 
     def may_be_open_at(self, moment: float) -> bool:
         with self.lock:
             return self._ends > moment
 
     def serve(self, epoch: int, until: float) -> None:
-        """Open for `epoch` as primary. Raises GateFailed, and then it does not serve."""
+        """Open the gate as primary of `epoch`. Raises GateFailed, in which case the node does not serve."""
         with self.lock:
             if self.serving_epoch == epoch:
                 return
@@ -83,7 +83,7 @@ class Gatekeeper:
         """Open for readers of a standby that follows `epoch`, or move the deadline. Raises GateFailed."""
         with self.lock:
             if self.serving_epoch:
-                return  # ours as primary: the keeper's round drives it
+                return  # open as primary: the keeper's round drives it
             if self.reading_epoch == epoch and self._ends == until and not self._behind:
                 return
             self.clear(epoch, GateRole.STANDBY)
@@ -102,7 +102,7 @@ class Gatekeeper:
         return self.reading_epoch != 0 and not self._behind and now < self._ends
 
     def follow(self, epoch: int, until: float) -> None:
-        """Bring the deadline to `until` if we serve `epoch`; a failure is tried again at the next call."""
+        """Move the deadline to `until` if serving `epoch`. A failure is retried on the next call."""
         with self.lock:
             if self.serving_epoch != epoch or (self._ends == until and not self._behind):
                 return
@@ -113,10 +113,9 @@ class Gatekeeper:
                 self._journal.problem("renewing the gate", error)
 
     def shorten(self, epoch: int, until: float) -> None:
-        """The lease ends earlier than the gate may know: never open beyond `until` (L3).
+        """Ensure the gate closes by `until`, because the lease ends earlier than expected (L3).
 
-        A gate that an earlier life left open is not known here by its deadline: it is shut, and the
-        next `serve` opens it.
+        A gate left open by the previous run has an unknown deadline, so it is closed until the next `serve`.
         """
         with self.lock:
             if self.serving_epoch != epoch:
@@ -132,7 +131,7 @@ class Gatekeeper:
         self._behind = False
 
     def has_ended(self, now: float) -> bool:
-        """We serve, and the deadline the kernel knows is over: its renewals failed (G5)."""
+        """True if this node is serving but the kernel's deadline has passed without renewal (G5)."""
         return self.serving_epoch != 0 and now >= self._ends
 
     def shut(self) -> None:
@@ -142,31 +141,31 @@ class Gatekeeper:
             self._ends = 0.0
             try:
                 self._gate.shut()
-                self._journal.resolved("shutting the gate")
+                self._journal.resolved("closing the gate")
             except GateFailed as error:
-                self._journal.problem("shutting the gate", error)
+                self._journal.problem("closing the gate", error)
                 self._put_back_or_end(self._gate.restore)
 
     def dismiss(self) -> None:
-        """Shut, and let clients hear of it at once instead of waiting for an answer that cannot leave."""
+        """Close the gate and reset client connections, so that clients do not wait for a reply."""
         with self.lock:
             self.shut()
             try:
                 ended = self._gate.dismiss()
-                self._journal.resolved("dismissing clients")
-            except GateFailed as error:  # they find out by themselves, only later
-                self._journal.problem("dismissing clients", error)
+                self._journal.resolved("disconnecting clients")
+            except GateFailed as error:  # the clients will time out instead
+                self._journal.problem("disconnecting clients", error)
                 return
             if ended:
                 self._journal.event("clients-dismissed", count=ended)
 
     def restore(self) -> None:
-        """Somebody changed our table: put it back, shut; the next `follow` opens it if we serve."""
+        """Restore the nftables table, closed, after an outside change. `follow` reopens it if serving."""
         with self.lock:
-            self._journal.event("gate-disturbed", action="put back, shut")
+            self._journal.event("gate-disturbed", action="restored and closed")
             self._behind = True
             if not self.serving_epoch:
-                self._cleared = None  # whoever came in meanwhile is no session of the role to come
+                self._cleared = None  # sessions that got in meanwhile must not survive into the next role
             try:
                 self._gate.restore()
                 self._journal.resolved("restoring the gate")
@@ -175,12 +174,12 @@ class Gatekeeper:
                 self._put_back_or_end(self._gate.shut)
 
     def _put_back_or_end(self, other_way: Callable[[], None]) -> None:
-        """A table that a stranger removed has no deadline either: then there must be nobody behind it."""
+        """Try the fallback, else kill PostgreSQL: a deleted table has no deadline to close the port."""
         try:
             other_way()
         except GateFailed as error:
             why = str(error.args[0])
-            self._journal.event("gate-lost", action="PostgreSQL is killed where it may write", why=why)
+            self._journal.event("gate-lost", action="killing PostgreSQL if it can accept writes", why=why)
             self._last_resort()
 
     def intact(self) -> bool:

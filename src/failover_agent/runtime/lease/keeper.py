@@ -1,7 +1,6 @@
-"""Keeps the lease: claims it, renews it in rounds of its own, and lets the gate follow.
+"""Claim and renew the lease, and keep the gate's deadline in step with it.
 
-The keeper's round runs on a thread of its own, so that nothing the decision loop does can
-delay a renewal. What it holds, and the invariant, are the lease's (`lease_desk`).
+The keeper has its own thread, so the decision loop cannot delay a renewal. The invariant is in `state.py`.
 """
 
 from __future__ import annotations
@@ -58,10 +57,10 @@ class Keeper:
         first_mode: Mode = "async",
         failsafe: Failsafe | None = None,
     ) -> None:
-        self._kill = kill  # every process of PostgreSQL
-        self._first_mode: Mode = first_mode  # of a cluster that this node begins
+        self._kill = kill  # kills every PostgreSQL process
+        self._first_mode: Mode = first_mode  # used if this node bootstraps the cluster
         self._failsafe = failsafe
-        self.promises = Promises(identity.holder.name, clock, journal)  # that this node gave
+        self.promises = Promises(identity.holder.name, clock, journal)  # given by this node
         self._gate = Gatekeeper(gate, journal, self._end_who_may_write)
         self._lease = LeaseState(
             identity,
@@ -77,9 +76,9 @@ class Keeper:
         self._timings = timings
         self._clock = clock
         self._last_round = clock.now()
-        self.waker = threading.Event()  # set when the next round is due earlier than it was
+        self.waker = threading.Event()  # set to run the next round early
 
-    # What the loop asks
+    # Queries from the loop
 
     def mine(self) -> HeldLease | None:
         """The lease while it is valid, else None."""
@@ -90,7 +89,7 @@ class Keeper:
         return mine is not None and mine.epoch == epoch
 
     def carried_by(self) -> tuple[str, ...]:
-        """Whose promises carry this node's lease while the store is away."""
+        """Return the members whose promises extend the lease while DynamoDB is unavailable."""
         return self._lease.carried_by if self.mine() is not None else ()
 
     def claiming(self) -> bool:
@@ -104,32 +103,32 @@ class Keeper:
         return self._gate
 
     def know(self, server: Server) -> None:
-        """What the next renewal says about this node's PostgreSQL."""
+        """Set the PostgreSQL state that the next renewal publishes."""
         self._lease.facts = server
 
     def unanswered(self) -> bool:
         return self._lease.unanswered()
 
     def renewals(self) -> Renewals:
-        """How close the renewals came to the end of the lease."""
+        """Return statistics on how close renewals came to the lease's expiry."""
         return self._lease.renewals
 
     # The round
 
     def round(self) -> None:
-        """Renew when it is due, settle what is pending, and give up when time is over."""
+        """Renew if due, retry a pending write, and drop the lease once its deadline has passed."""
         lease = self._lease
         with lease.writing:
             now = self._clock.now()
             slept = now - self._last_round
             if lease.mine is not None or lease.pending is not None:
-                self._ask_for_promises()  # before as well: what follows may take as long as two requests
+                self._ask_for_promises()  # also first: the renewal can take as long as two requests
                 self._renew_if_due(now, slept)
                 self._ask_for_promises()
             self._last_round = self._clock.now()
 
     def pause_s(self) -> float:
-        """How long until the next round is due."""
+        """Return the time until the next round is due."""
         lease, now = self._lease, self._clock.now()
         if lease.mine is None and lease.pending is None:
             return self._timings.beat_s
@@ -158,7 +157,7 @@ class Keeper:
             self._failsafe.round(self._lease)
 
     def renew_now(self) -> None:
-        """Renew without waiting for the beat (a new identity to publish, or a last word before leaving)."""
+        """Renew immediately, to publish a new identity or just before the agent exits."""
         lease = self._lease
         with lease.writing:
             now = self._clock.now()
@@ -169,11 +168,10 @@ class Keeper:
             lease.send()
 
     def leave(self, for_good: bool) -> None:
-        """The last word of this life before it ends on purpose: the next one finds as much as there can be.
+        """Renew the lease before a planned exit, to give the next run as much time as possible.
 
-        The lease is renewed, and where members may claim before it ends they promise not to, unless this life
-        ends `for_good`: then nobody would come back to what they wait for. Takes three request timeouts at
-        most: own way, peers, promises.
+        Members that could claim early are asked to promise not to, unless the agent is stopping `for_good`.
+        Takes at most three request timeouts: direct write, relayed write, promises.
         """
         self.renew_now()
         self._lease.remember()
@@ -181,14 +179,14 @@ class Keeper:
             self._failsafe.bridge(self._lease)
 
     def heard_by(self, report: NodeReport, sent_at: float) -> None:
-        """Who reports heard from us, in something sent at `sent_at`, that we hold the lease (F6)."""
+        """Record that a member received this node's message, sent at `sent_at`, as lease holder (F6)."""
         self._lease.heard_by(report, sent_at)
 
     def on_renewal(self, tell: Callable[[], None]) -> None:
         self._lease.renewed = tell
 
     def heartbeat(self) -> Heartbeat | None:
-        """What members are told several times a second; None: there is nothing to say."""
+        """Return the heartbeat to send to the members, or None if this node does not hold the lease."""
         mine = self.mine()
         return Heartbeat(mine.epoch, mine.item.token) if mine is not None else None
 
@@ -207,29 +205,28 @@ class Keeper:
             lease.heard_by(answer, sent_at)
 
     def alone(self) -> HeldLease | None:
-        """The lease while nobody can have claimed it, by the fast path either (F6); else None.
+        """Return the lease if no other node can have claimed it, even by the fast path (F6); else None.
 
-        What is written elsewhere in its name, and cannot be refused there, asks for this one.
+        Check this before any external write that cannot be made conditional on the lease.
         """
         with self._gate.lock:  # first: waiting for it may take longer than the lease
             mine = self.mine()
             return mine if self._clock.now() < self._lease.unchallenged_until() else None
 
     def unsettled(self) -> bool:
-        """Whether a write was sent whose fate is not known; nothing about (S, k) moves meanwhile (S4)."""
+        """True if the outcome of a write is unknown. The sync set must not change meanwhile (S4)."""
         return self._lease.pending is not None
 
     def known(self) -> tuple[HeldLease | None, bool]:
-        """The lease while it is valid, and whether a write of it is unsettled: of one moment (S4).
+        """Return the valid lease and whether a write is pending, atomically (S4).
 
-        → looked at one after the other: between the two the write landed. None was unsettled then, the item
-        was the old one, and PostgreSQL was told to wait for what the new one does not count on.
+        If the write completed between two separate reads, PostgreSQL could be set to a stale sync set.
         """
         with self._gate.lock:
             return self.mine(), self.unsettled()
 
     def sync_sets_in_force(self) -> tuple[SyncSet, ...]:
-        """What the lease says of acknowledged commits, and what it may say if an unsettled write landed."""
+        """Return the lease's sync set, and that of a pending write, which may already be applied."""
         mine, pending = self._lease.held()
         items = [mine.item] if mine is not None else []
         items += [pending.item] if pending is not None else []
@@ -239,9 +236,7 @@ class Keeper:
         return changes.write_sync(self._lease, epoch, promise)
 
     def may_be_paused(self) -> bool:
-        """Whether the lease says so, or a write of it whose fate is not known: from its sending on nothing is
-        handed over. Both of one moment: the write may land while the loop looks.
-        """
+        """True if the lease or a pending write, read atomically, says paused: either forbids a handover."""
         return any(known is not None and known.item.paused for known in self._lease.held())
 
     def write_pause(self, epoch: int, since: str) -> bool:
@@ -256,10 +251,10 @@ class Keeper:
     def write_for_nobody(self, old: LeaseItem, new: LeaseItem) -> WriteOutcome:
         return changes.for_nobody(self._lease, self.promises, old, new)
 
-    # Claim, release, and what one life leaves to the next
+    # Claiming, releasing, and state that passes to the next run
 
     def claim(self, seen: LeaseSeen | None) -> None:
-        """Take the lease if it still stands as `seen`. An ambiguous claim stays pending for the rounds."""
+        """Claim the lease if it is unchanged since `seen`. An unanswered claim is retried by `round`."""
         lease = self._lease
         with lease.writing:
             if lease.mine is not None or lease.pending is not None:
@@ -280,37 +275,37 @@ class Keeper:
             condition = Absent() if old is None else Version(old.epoch, old.token)
             with self.promises.lock:
                 if self.promises.bound():
-                    return  # P1: also where the decision was taken a moment before the promise
+                    return  # P1: even if the decision to claim came just before the promise
                 lease.claims = True
                 lease.pending = Pending(item, condition, first_sent=self._clock.now())
             lease.send()
         self.waker.set()
 
     def fenced(self, epoch: int, instance_id: str) -> None:
-        """Renewals of `epoch` name this instance no more among those to be fenced."""
+        """Drop this instance from the list of unfenced nodes in the next renewals of `epoch`."""
         self._lease.fenced.add((epoch, instance_id))
 
     def release(self, offered_to: str, *, data_lost: bool = False) -> bool:
-        """Shut the gate and give the lease away; False when the store did not confirm it in time."""
+        """Close the gate and release the lease. False if DynamoDB did not confirm it in time."""
         return release.release(self._lease, offered_to, data_lost=data_lost)
 
     def bars(self, successor: str) -> bool:
         return release.bars(self._lease, successor)
 
     def drop(self, why: str) -> None:
-        """Shut the gate, then forget the lease."""
+        """Close the gate, then forget the lease."""
         self._lease.drop(why)
 
     def adopt(self) -> bool:
-        """Go on with the lease of this agent's earlier life, if there is one."""
+        """Resume the lease of the agent's previous run, if there is one."""
         return resume.adopt(self._lease)
 
     def promise(
         self, asked: Promise, seen: Callable[[], tuple[tuple[int, int], int, LeaseItem | None]]
     ) -> str:
-        """Why this node does not promise the holder that asks; empty when it has promised (P1).
+        """Promise the holder not to claim. Return "", or the reason for refusing (P1).
 
-        `seen` tells what this node is sealed for, the highest epoch it has seen, and the lease as last read.
+        `seen` returns this node's sealed version, the highest epoch it has seen, and the lease as last read.
         """
         lease = self._lease
 
@@ -321,9 +316,9 @@ class Keeper:
         return self.promises.ask(asked, standing)
 
     def was_primary(self) -> None:
-        """Note that this node was seen as primary in this epoch: it may restart in place.
+        """Record that this node was primary in this epoch, which allows a restart in place.
 
-        Noted only after the sessions of any earlier role were ended: a next life need not (G7).
+        The sessions of any earlier role are ended first, so the next run does not have to end them (G7).
         """
         lease = self._lease
         if lease.mine is None or lease.mine.was_primary:
@@ -337,13 +332,13 @@ class Keeper:
     # The gate
 
     def _end_who_may_write(self) -> None:
-        """A standby behind a lost gate only serves readers; it is needed, and is not promoted like this."""
+        """Kill PostgreSQL if it can write. A standby is spared: it cannot be promoted without a gate."""
         if self._lease.facts.state not in (ServerState.PRIMARY, ServerState.STARTING):
             return
         try:
             self._kill()
         except AgentError as error:
-            self._lease.journal.problem("killing PostgreSQL behind a lost gate", error)
+            self._lease.journal.problem("killing PostgreSQL after the gate failed", error)
 
     def serve(self, epoch: int) -> None:
         """Open the gate for `epoch` and keep it open with every renewal. Raises GateFailed."""
@@ -353,23 +348,23 @@ class Keeper:
                 self._gate.serve(epoch, self._lease.unchallenged_until())
 
     def prepare(self, epoch: int) -> None:
-        """Before PostgreSQL changes its role: gate shut, no session left (G6, G7). Raises GateFailed."""
+        """Close the gate and end all sessions before a role change (G6, G7). Raises GateFailed."""
         self._gate.clear(epoch)
 
     def dismiss(self) -> None:
-        """Shut the gate, and tell its clients by a reset."""
+        """Close the gate and reset the client connections."""
         self._gate.dismiss()
 
     def shut(self) -> None:
-        """Shut the gate now, whatever else goes on."""
+        """Close the gate immediately, regardless of any write in progress."""
         self._gate.shut()
 
     def check_gate(self) -> None:
-        """Put the gate back if somebody changed it; then open it again if we serve."""
+        """Restore the gate if it was changed externally, and reopen it if this node is serving."""
         if not self._gate.intact():
             self.disturbed()
 
     def disturbed(self) -> None:
-        """Somebody changed our table (G5)."""
+        """Handle an external change to the gate's nftables table (G5)."""
         self._gate.restore()
         self._lease.follow_with_gate()

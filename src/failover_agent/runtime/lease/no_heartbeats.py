@@ -1,4 +1,4 @@
-"""Where nobody is asked by pulses."""
+"""Null implementation of UDP heartbeats."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer
 
 
 class NoHeartbeats:
-    """Implements `ports.Heartbeats`: members hear the holder by its questions for reports alone."""
+    """Null `ports.Heartbeats`: members hear from the holder only when it polls for their reports."""
 
     def begin(
         self,

@@ -1,4 +1,4 @@
-"""Lets clients read from a standby, for as long as it follows the current epoch (G6)."""
+"""Admit read-only clients on a standby for as long as it follows the current epoch (G6)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from failover_agent.runtime.lease.gate import Gatekeeper, GateRole
 
 NOTE = "reads"
 _CANNOT = (
-    "this kernel cannot end sessions, which must be before a promotion; nobody reads here"
+    "read-only clients are refused: this kernel cannot terminate their sessions before a promotion"
     "\nHINT: Use a kernel with CONFIG_INET_DIAG_DESTROY=y (Debian's and Amazon's have it)."
 )
 
@@ -25,9 +25,9 @@ class Readers:
         self._journal = journal
 
     def adopt(self) -> None:
-        """Sessions that an earlier life let in, in this boot, go on if its epoch still stands.
+        """Keep the sessions that the previous run admitted in this boot, if its epoch is still current.
 
-        Not where that life was primary last: the note is from before, and its clients are no readers.
+        Does not apply if that run ended as primary: the state file is then stale, and its clients can write.
         """
         if self._gate.epoch_as_primary():
             return
@@ -36,7 +36,7 @@ class Readers:
             self._gate.resume(int(str(note["epoch"])), GateRole.STANDBY)
 
     def round(self, seen: Snapshot) -> None:
-        """Open, prolong or end reads as `seen` allows; before any action of its decision."""
+        """Open, extend or close read access as `seen` allows. Runs before the actions of the decision."""
         until = reads_until(seen)
         if isinstance(until, Unknown):
             return
@@ -44,7 +44,7 @@ class Readers:
             self._gate.end_reads()
             return
         if not self._gate.can_end_sessions():
-            self._journal.problem("letting readers in", _CANNOT)
+            self._journal.problem("admitting read-only clients", _CANNOT)
             return
         epoch = seen.lease.item.epoch
         try:
@@ -53,6 +53,6 @@ class Readers:
                 self._notes.save(NOTE, {"boot_id": self._boot_id, "epoch": epoch})
                 self._journal.event("reads-open", epoch=epoch)
             self._gate.read(epoch, until)
-            self._journal.resolved("letting readers in")
+            self._journal.resolved("admitting read-only clients")
         except AgentError as error:
-            self._journal.problem("letting readers in", error)
+            self._journal.problem("admitting read-only clients", error)

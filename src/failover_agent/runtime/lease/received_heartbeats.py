@@ -1,4 +1,4 @@
-"""What the holder's pulses told this node: that it lives, and the token of its last renewal."""
+"""Track the holder's heartbeats, which show that it is alive and carry its latest renewal token."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ import math
 from failover_agent.core.lease.heartbeats import Heartbeat
 from failover_agent.core.model import LeaseItem
 
-MISSED = 3  # in a row, that are no accident any more
+MISSED = 3  # consecutive losses that are no longer put down to chance
 
 
 class ReceivedHeartbeats:
     def __init__(self, pulse_s: float) -> None:
         self._silence_s = MISSED * pulse_s
-        self._at = -math.inf  # when the last one came
-        self._newest: tuple[Heartbeat | None, float] = None, -math.inf  # and the first with its token
+        self._at = -math.inf  # when the last heartbeat arrived
+        self._newest: tuple[Heartbeat | None, float] = None, -math.inf  # the first with the newest token
 
     def hear(self, heartbeat: Heartbeat, now: float) -> None:
         self._at = now
@@ -22,17 +22,17 @@ class ReceivedHeartbeats:
             self._newest = heartbeat, now
 
     def come(self, now: float) -> bool:
-        """As soon as they do not, this node looks more often."""
+        """True while heartbeats are arriving. When they stop, this node polls more often."""
         return now - self._at <= self._silence_s
 
     def token_since(self) -> float:
-        """Since when the newest token is known."""
+        """Return when the newest token was first seen."""
         return self._newest[1]
 
     def knows_since(self, item: LeaseItem) -> float | None:
-        """Since when the token of `item` is known; None: not by pulses.
+        """Return when a heartbeat first carried the token of `item`, or None if none did.
 
-        Said by who renewed, after the renewal had landed: as good as a read that showed it (L4).
+        The holder sends a token only after its renewal succeeded, so this is as good as a read (L4).
         """
         heartbeat, since = self._newest
         return since if heartbeat == Heartbeat(item.epoch, item.token) else None

@@ -1,7 +1,7 @@
-"""The way round: what the holder cannot reach itself goes through peers that can (P4, R1).
+"""Relay the holder's DynamoDB and EC2 calls through peers when it cannot reach AWS itself (P4, R1).
 
-`RelayedStore` and `RelayedRoutes` stand before the real ports and use them first. `Relay` is the other side:
-it carries what a peer asks, by this node's own ways only, so that nothing is carried twice.
+`RelayedStore` and `RelayedRoutes` wrap the real ports and try them first. `Relay` is the peer's side. It uses
+only its own direct ports, so no call is relayed twice.
 """
 
 from __future__ import annotations
@@ -27,18 +27,18 @@ from failover_agent.ports import Clock, LeaseStore, Peers, RouteTables
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.threads import Workers
 
-RENEWING = "this node's own way to the store"
+RENEWING = "reaching DynamoDB directly"
 
 
 class RelayedStore:
-    """Implements `ports.LeaseStore`: a holder's write without an answer is tried once through each peer."""
+    """A `ports.LeaseStore` that retries the holder's unanswered write once through each peer."""
 
     def __init__(self, own: LeaseStore, peers: Peers, workers: Workers, journal: Journal) -> None:
         self._own = own
         self._peers = peers
         self._workers = workers
         self._journal = journal
-        self.through = ""  # the peer that carried the last write; empty: none was needed
+        self.through = ""  # the peer that relayed the last write; empty: none was needed
 
     def read(self) -> LeaseItem | Unknown | None:
         return self._own.read()
@@ -64,7 +64,7 @@ class RelayedStore:
         return self._through_peers(item, only_if) or outcome
 
     def _through_peers(self, item: LeaseItem, only_if: Version) -> WriteOutcome | None:
-        """All at once: it is one write, whoever carries it, and time is short. None: nobody knows."""
+        """Send the same write through all peers in parallel, as time is short. None: outcome unknown."""
         answers: dict[str, WriteOutcome] = {}
 
         def ask(name: str) -> None:
@@ -91,7 +91,7 @@ class RelayedStore:
 
 
 class RelayedRoutes:
-    """Implements `ports.RouteTables`: what EC2 did not answer is tried once through each peer it answers."""
+    """A `ports.RouteTables` that retries an unanswered call once through each peer that reaches EC2."""
 
     def __init__(
         self,
@@ -127,7 +127,7 @@ class RelayedRoutes:
         if answer is None:
             return None
         for name in _who(self._peers, lambda report: report.reaches_ec2):
-            mine = self._mine()  # right before, each time: who holds it no longer asks for nothing (R1)
+            mine = self._mine()  # checked before each call: a former holder must not ask (R1)
             if mine is None:
                 return answer
             within_s = mine.valid_until - self._clock.now()
@@ -139,7 +139,7 @@ class RelayedRoutes:
 
 
 class Relay:
-    """Carries for others; asked at this node's door, by the name in the asker's certificate."""
+    """Makes calls on behalf of a peer, which is identified by the name in its certificate."""
 
     def __init__(self, store: LeaseStore, routes: RouteTables, vips: frozenset[str], clock: Clock) -> None:
         self._store = store
@@ -148,30 +148,30 @@ class Relay:
         self._clock = clock
 
     def write(self, asker: str, item: LeaseItem, only_if: Version) -> WriteOutcome:
-        """The asker's own conditional write, unchanged, once (P4). Raises PeerRefused."""
+        """Send the peer's conditional write once, unchanged (P4). Raises PeerRefused."""
         if why := why_not_carry(asker, item, only_if):
-            raise PeerRefused(f"not carried: {why}", hint="A node asks for its own lease only.")
+            raise PeerRefused(f"not relayed: {why}", hint="A node may only write its own lease.")
         return self._store.write(item, only_if=only_if)
 
     def targets(self, vip: str) -> Mapping[str, str] | Unknown:
-        """Raises PeerRefused."""
+        """Read the routes of `vip`. Raises PeerRefused."""
         self._check(vip)
         return self._routes.targets(vip)
 
     def point(self, asker: str, change: RouteChange) -> Unknown | None:
-        """Look at the lease, at the time, then change the route once. Raises AgentError."""
+        """Check the lease and the time limit, then change the route once. Raises AgentError."""
         began = self._clock.now()
         self._check(change.vip)
         item = self._store.read()
         waited_s = self._clock.now() - began
         known = item if isinstance(item, LeaseItem) else None
         if why := why_not_point(asker, change, waited_s, known):
-            raise PeerRefused(f"the route stays: {why}", hint="The holder moves it.")
+            raise PeerRefused(f"route not changed: {why}", hint="The lease holder will update the route.")
         return self._routes.point(change.table_id, change.vip, change.interface_id)
 
     def _check(self, vip: str) -> None:
         if vip not in self._vips:
-            raise PeerRefused(f"{vip} is no endpoint of this cluster", hint="Run playbooks/site.yml.")
+            raise PeerRefused(f"{vip} is not an endpoint of this cluster", hint="Run playbooks/site.yml.")
 
 
 def _who(peers: Peers, reaches: Callable[[NodeReport], bool]) -> list[str]:
@@ -181,9 +181,9 @@ def _who(peers: Peers, reaches: Callable[[NodeReport], bool]) -> list[str]:
 
 def _renewed_through(name: str) -> AgentError:
     return RenewedThroughPeer.about(
-        "the way of this node to the store",
+        "this node's connection to DynamoDB",
         value=f"no answer; the lease is renewed through {name}",
-        expected="an answer of DynamoDB",
-        hint="The primary goes on. Repair this node's way to DynamoDB: gateway endpoint, NAT instance,"
+        expected="a response from DynamoDB",
+        hint="The primary keeps running. Check this node's path to DynamoDB: gateway endpoint, NAT instance,"
         " security groups, credentials.",
     )

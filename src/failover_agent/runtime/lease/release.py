@@ -1,4 +1,4 @@
-"""Gives the lease away: settle, forget, and only then tell the store that it is free."""
+"""Release the lease: resolve any pending write, delete the state file, and only then write the release."""
 
 from __future__ import annotations
 
@@ -10,10 +10,7 @@ from failover_agent.runtime.lease.state import RETRY_S, LeaseState, has_landed
 
 
 def release(lease: LeaseState, offered_to: str, *, data_lost: bool = False) -> bool:
-    """Shut the gate and give the lease away; False when the store did not confirm it in time.
-
-    Either way it is ours no longer: unconfirmed, it ends by itself.
-    """
+    """Close the gate and release the lease. False if DynamoDB did not confirm; the lease then expires."""
     lease.gate.shut()
     with lease.writing:
         released = _forget_when_settled(lease) and _give(lease, offered_to, data_lost)
@@ -26,10 +23,7 @@ def release(lease: LeaseState, offered_to: str, *, data_lost: bool = False) -> b
 
 
 def bars(lease: LeaseState, successor: str) -> bool:
-    """Whether `heir` may not claim, once every write is settled (N4).
-
-    → an unanswered write had taken db2 out of the sync set. The lease was offered to db2, and lay idle.
-    """
+    """True if `successor` may not claim (N4). Resolves a pending write first, which may exclude it."""
     with lease.writing:
         _settle(lease)
         mine = lease.valid()
@@ -37,10 +31,9 @@ def bars(lease: LeaseState, successor: str) -> bool:
 
 
 def _forget_when_settled(lease: LeaseState) -> bool:
-    """Find out which token stands, then forget the lease before anybody may be told that it is free.
+    """Resolve the pending write, then delete the saved lease before it is released.
 
-    A next life must not go on with a lease whose release may have landed unanswered: it would
-    serve beside the heir until the old deadline.
+    Otherwise the next run could resume a lease whose release went unanswered, and serve beside the successor.
     """
     _settle(lease)
     return lease.forget_note()

@@ -1,4 +1,4 @@
-"""Goes on with the lease of this agent's earlier life in the same boot of the same instance (L2)."""
+"""Resume the lease of the agent's previous run, within the same boot of the same instance (L2)."""
 
 from __future__ import annotations
 
@@ -12,11 +12,10 @@ from failover_agent.runtime.lease.state import LeaseState
 
 
 def adopt(lease: LeaseState) -> bool:
-    """Whether there was one that could be taken up.
+    """Resume the previous run's lease. True if there was one that could be resumed.
 
-    The caller holds the lock that proves the earlier life ended. Its unsettled write is
-    retried unchanged; the renewal after that carries our own nonce. After another boot, or
-    in another instance, nothing is adopted: the note would be another machine's.
+    The caller holds the lock that proves that run has ended. Its pending write is retried unchanged; the next
+    renewal carries this run's nonce. A state file from another boot or instance is ignored.
     """
     left = lease.memory.load()
     if left is None:
@@ -37,14 +36,13 @@ def adopt(lease: LeaseState) -> bool:
 def _go_on(lease: LeaseState, mine: HeldLease, pending: Pending | None) -> None:
     with lease.gate.lock:
         lease.mine, lease.pending = mine, pending
-        # Only a lower ttl binds us sooner (L3): what was sent long ago may stand under a promise (P1).
+        # Only a lower ttl shortens the lease (L3): promises may have extended it past an old write (P1).
         if pending is not None and pending.item.ttl_s < mine.item.ttl_s:
             lease.shorten(lease.ends(pending))
 
 
 def _ask_to_go_on(lease: LeaseState, mine: HeldLease, pending: Pending | None) -> None:
-    """Our earlier life's right has ended; the gate is shut. Where the store still shows its very
-    token, nobody has claimed since, and one conditional renewal makes the epoch ours again."""
+    """Try one conditional renewal of an expired lease. If its token is unchanged, no node has claimed."""
     current = lease.store.read()
     known = {mine.item.token, pending.item.token if pending else mine.item.token}
     if not isinstance(current, LeaseItem) or current.epoch != mine.epoch or current.token not in known:
@@ -53,7 +51,7 @@ def _ask_to_go_on(lease: LeaseState, mine: HeldLease, pending: Pending | None) -
     lease.pending = Pending(item, Version(current.epoch, current.token), lease.clock.now())
     lease.send()
     if lease.mine is None:
-        lease.pending = None  # one try: if it lands after all, it ends by itself
+        lease.pending = None  # one attempt: if it is applied after all, it simply expires
     else:
         lease.mine = replace(lease.mine, was_primary=mine.was_primary)
         lease.memory.save(lease.mine, None)

@@ -1,4 +1,4 @@
-"""What an agent leaves to its next life in the same boot (run_dir, gone after a reboot)."""
+"""Save the lease for the agent's next run in the same boot (in run_dir, which a reboot clears)."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ NOTE = "lease"
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """Who renews: written into the lease item (L2) and into the note."""
+    """The renewing agent's identity, written to the lease item (L2) and the state file."""
 
     cluster: str
     holder: Holder
     boot_id: str
     agent: str = ""  # its version
-    fences: bool = False  # it has a method: whom it claims from is named in the item
-    claimants: tuple[str, ...] = ()  # who may claim after it in mode async (P2); empty: anybody
+    fences: bool = False  # fencing is configured, so a claim names the previous holder
+    claimants: tuple[str, ...] = ()  # nodes that may claim next in async mode (P2); empty: any
 
 
 @dataclass(frozen=True, slots=True)
 class Pending:
-    """A write that was sent, or is about to be, and is not settled. Retried unchanged."""
+    """A write that was or is about to be sent, and whose outcome is unknown. Retried unchanged."""
 
     item: LeaseItem
     only_if: Absent | Version
@@ -39,7 +39,7 @@ class LeaseMemory:
         self._id = identity
 
     def save(self, mine: HeldLease | None, pending: Pending | None) -> None:
-        """Durable when it returns. Raises AgentError."""
+        """Save the lease and the pending write durably. Raises AgentError."""
         self._notes.save(
             NOTE,
             {
@@ -61,7 +61,7 @@ class LeaseMemory:
         self._notes.forget(NOTE)
 
     def load(self) -> tuple[HeldLease, Pending | None] | None:
-        """The lease of an earlier life of this agent, same boot, same instance (L2); else None."""
+        """Return the lease saved by a previous run in the same boot and instance (L2), or None."""
         note = self._notes.load(NOTE)
         if note is None or not isinstance(item := note.get("item"), dict):
             return None
@@ -80,16 +80,11 @@ class LeaseMemory:
                 return mine, None
             version = Version(mine.epoch, mine.item.token)
             return mine, Pending(decode_item(sent), version, float(str(note["first_sent"])))
-        except (
-            KeyError,
-            TypeError,
-            ValueError,
-            NotUnderstood,
-        ):  # written by another version: not ours to read
+        except (KeyError, TypeError, ValueError, NotUnderstood):  # written by another version
             return None
 
 
 def _promised(noted: object) -> tuple[tuple[str, float], ...]:
-    """Raises ValueError. An older agent noted none."""
+    """Decode the saved promises; older agents saved none. Raises ValueError."""
     plain = noted if isinstance(noted, dict) else {}
     return tuple(sorted((str(name), float(str(until))) for name, until in plain.items()))

@@ -1,13 +1,12 @@
-"""The lease in this agent's hand and the one write that is under way.
+"""The lease that this agent holds, and the one write in flight.
 
-Invariant (L3, G4, P1): at every instant the gate's deadline and `mine.valid_until` are at most ttl - margin
-after the first sending of a token that landed, or after the sending of the oldest of the questions that
-everybody who may claim answered by a promise not to. Unknown answers extend nothing; a refused write ends
-both at once (P3). Where members may claim before that, the gate's deadline is also at most
-`unchallenged_until` (F6).
+Invariant (L3, G4, P1): the gate's deadline and `mine.valid_until` are never later than ttl - margin after
+either the first send of an applied token, or the send of the oldest request in a full set of promises from
+all possible claimants. An unknown outcome extends nothing; a refused write ends both at once (P3). If members
+may claim earlier, the gate's deadline is also at most `unchallenged_until` (F6).
 
-Two locks: `writing` for the store, held during a request; the gate's own for the gate and for what
-we believe, held for milliseconds, so shutting never waits for the store.
+There are two locks. `writing` is held during a DynamoDB request. The gate's lock guards the gate and this
+state and is held for milliseconds, so closing the gate never waits for DynamoDB.
 """
 
 from __future__ import annotations
@@ -44,13 +43,13 @@ from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.gate import Gatekeeper
 from failover_agent.runtime.lease.saved import Identity, LeaseMemory, Pending
 
-RETRY_S = 0.05  # between two sendings of a write whose answer did not come
-CARRIED = "the way to the store"
+RETRY_S = 0.05  # between two attempts of an unanswered write
+CARRIED = "reaching DynamoDB"
 
 
 @dataclass(frozen=True, slots=True)
 class SyncSetChange:
-    """What the lease says about acknowledged commits: the sync set, and who may claim by it (S1, P2)."""
+    """A new sync set and mode for the lease item, with the nodes that may claim under them (S1, P2)."""
 
     sync: SyncSet
     may_claim: tuple[str, ...]
@@ -58,7 +57,7 @@ class SyncSetChange:
 
 
 class LeaseState:
-    """Written by the keeper and by those who release or adopt for it; nobody else has it."""
+    """Lease state, private to the keeper and its helper modules."""
 
     def __init__(
         self,
@@ -85,20 +84,20 @@ class LeaseState:
         self.writing = threading.RLock()
         self.mine: HeldLease | None = None  # as last confirmed, valid or not
         self.pending: Pending | None = None
-        self.claims = False  # what is pending is a claim
+        self.claims = False  # the pending write is a claim
         self.next_renewal = 0.0
         self.retry_at = 0.0
-        self.facts = Server(ServerState.ABSENT)  # as last looked at
+        self.facts = Server(ServerState.ABSENT)  # as last observed
         self.renewals = Renewals()
-        self.answered: dict[str, Heard] = {}  # of each member that heard us
-        self.heartbeats_answered: dict[str, float] = {}  # when we sent each member's last one that was
-        self.renewed: Callable[[], None] = lambda: None  # called when a write has landed
-        self.fenced: set[tuple[int, str]] = set()  # epoch, instance: the item need not name it any more
-        self.renewed_until = 0.0  # what of `mine.valid_until` a renewal gave; the rest was promised
-        self.carried_by: tuple[str, ...] = ()  # who promised, while renewals do not land
-        self._away = ""  # the token of a write to which the store was silent
-        self._unanswered = ""  # the token of a write for which nothing came back
-        self._refused = ""  # and of one that was refused by an item that we cannot read
+        self.answered: dict[str, Heard] = {}  # per member that has heard from this node
+        self.heartbeats_answered: dict[str, float] = {}  # send time of each member's last answered one
+        self.renewed: Callable[[], None] = lambda: None  # called after a successful write
+        self.fenced: set[tuple[int, str]] = set()  # (epoch, instance) pairs to drop from the item
+        self.renewed_until = 0.0  # `mine.valid_until` without the extension by promises
+        self.carried_by: tuple[str, ...] = ()  # members whose promises extend the lease
+        self._away = ""  # token of a write for which DynamoDB was unavailable
+        self._unanswered = ""  # token of a write that got no response at all
+        self._refused = ""  # token of a write refused because of an item that cannot be decoded
 
     def valid(self) -> HeldLease | None:
         """The lease while it is valid, else None."""
@@ -106,7 +105,7 @@ class LeaseState:
         return mine if mine is not None and self.clock.now() < mine.valid_until else None
 
     def held(self) -> tuple[HeldLease | None, Pending | None]:
-        """Both of one moment: a write that lands goes from the one to the other."""
+        """Return the lease and the pending write atomically: a successful write changes both."""
         with self.gate.lock:
             return self.mine, self.pending
 
@@ -117,11 +116,11 @@ class LeaseState:
         return self.ends(pending) if pending is not None else self.clock.now()
 
     def ends(self, pending: Pending) -> float:
-        """Until when the lease is ours if `pending` lands."""
+        """Return when the lease ends if `pending` succeeds."""
         return valid_until(pending.first_sent, pending.item.ttl_s, self.timings.margin_s)
 
     def unchallenged_until(self) -> float:
-        """Until when nobody can have claimed: by the item that stands, and by the one that may (F6)."""
+        """Return until when no node can have claimed, under the current item or the pending one (F6)."""
         mine, pending = self.held()
         if mine is None:
             return self.clock.now()
@@ -134,9 +133,9 @@ class LeaseState:
         )
 
     def heard_by(self, report: NodeReport | HeartbeatAnswer, sent_at: float) -> None:
-        """Who reports heard, and will not forget, what we sent at `sent_at`: that we hold the lease (F6).
+        """Record that a member acknowledged this node's message, sent at `sent_at`, as holder (F6).
 
-        Called by who hears the answer: a renewal that is under way does not keep the gate waiting.
+        Runs on the thread that receives the reply, so a renewal in progress does not hold up the gate.
         """
         heard = Heard(sent_at, report.suspects_after_s or self.timings.suspect_after_s)
         with self.gate.lock:
@@ -146,10 +145,10 @@ class LeaseState:
                 self.follow_with_gate()
 
     def promised_by(self, name: str, epoch: int, until: float) -> None:
-        """Member `name` promised not to seal or claim (P1): on that, too, the gate may rest from now on (F6).
+        """Record the promise of `name` not to seal or claim (P1), which can keep the gate open (F6).
 
-        Only where nobody can have claimed before the answer was here. Whoever promises proves nothing about
-        the past: it may have helped another to a claim, and have forgotten it.
+        It counts only if no node can have claimed before the reply arrived. A promise proves nothing about
+        the past: the member may have helped another node to claim, and forgotten that.
         """
         with self.gate.lock:
             mine = self.valid()
@@ -161,19 +160,19 @@ class LeaseState:
             self.follow_with_gate()
 
     def store_is_away(self) -> bool:
-        """Whether a write waits for an answer, and its condition was not refused (P3)."""
+        """True if a pending write found DynamoDB unavailable, and its condition was never refused (P3)."""
         pending = self.pending
         if pending is None or pending.item.token == self._refused:
             return False
         return pending.item.token == self._away
 
     def unanswered(self) -> bool:
-        """Whether nothing came back for the write that waits: the store may be away, or this node cut off."""
+        """True if the pending write got no response: DynamoDB may be down, or this node isolated."""
         pending = self.pending
         return pending is not None and pending.item.token == self._unanswered
 
     def carry(self, epoch: int, until: float, by: tuple[str, ...]) -> bool:
-        """Promises of everybody who may claim move the deadline of a lease that is still ours (P1, P3)."""
+        """Extend a lease that is still valid, because all possible claimants have promised (P1, P3)."""
         with self.gate.lock:
             mine = self.valid()
             if mine is None or mine.epoch != epoch or not self.store_is_away():
@@ -207,10 +206,10 @@ class LeaseState:
         promise: SyncSetChange | None = None,
         change: Callable[[LeaseItem], LeaseItem] | None = None,
     ) -> None:
-        """`change`: what else the item shall say from now on."""
+        """Make the next renewal pending. `change` applies further modifications to the item."""
         mine = self.mine
         if mine is None:
-            return  # dropped since the caller looked: `send` then has nothing to send
+            return  # dropped since the caller checked: `send` then has nothing to send
         old = mine.item
         item = self.renewal_of(old, self.facts)
         if promise is not None:
@@ -236,13 +235,13 @@ class LeaseState:
                 self._bound_gate(mine.epoch)
 
     def _bound_gate(self, epoch: int) -> None:
-        """Once this write lands, others may claim sooner: the gate is not open for longer than that (F6)."""
+        """Shorten the gate's deadline if the pending write would let others claim sooner (F6)."""
         with self.gate.lock:
             if self.gate.may_be_open_at(limit := self.unchallenged_until()):
                 self.gate.shorten(epoch, limit)
 
     def shorten(self, limit: float) -> None:
-        """A lower ttl binds us before the store may show it (L3)."""
+        """Apply a lower ttl locally before DynamoDB can show it (L3)."""
         with self.gate.lock:
             assert self.mine is not None
             if limit < self.mine.valid_until:
@@ -250,19 +249,19 @@ class LeaseState:
                 self.gate.shorten(self.mine.epoch, min(limit, self.unchallenged_until()))
 
     def send(self) -> None:
-        """Send what is pending, once."""
+        """Send the pending write once."""
         pending = self.pending
         if pending is None:
             return  # dropped by another thread, which does not wait for a write
         try:
-            # before the token leaves: a next life must know every token that may land
+            # saved first: the next run must know every token that may be applied
             self.memory.save(self.mine, pending)
         except AgentError as error:
-            self.journal.problem("the lease note", error)
+            self.journal.problem("updating the lease's state file", error)
             self.retry_at = self.clock.now() + RETRY_S
             return
         if self.clock.now() >= self.deadline():
-            return  # the note took so long. It would give us no right, and keep others waiting (N7)
+            return  # saving took too long: the write would grant nothing and only delay others (N7)
         outcome = self.store.write(pending.item, only_if=pending.only_if)
         if has_landed(outcome, pending.item):
             self._landed(pending)
@@ -276,27 +275,27 @@ class LeaseState:
             self.retry_at = self.clock.now() + RETRY_S
         else:
             assert isinstance(outcome, Refused)
-            self.drop(f"refused, the store shows {_show(outcome.current)}")
+            self.drop(f"write refused; DynamoDB shows {_show(outcome.current)}")
 
     def _landed(self, pending: Pending) -> None:
         self.journal.resolved("the lease's renewal")
         with self.gate.lock:
             if self.pending is not pending:
-                return  # dropped while the answer was on its way: what was given up does not come back (N7)
+                return  # dropped while the reply was in flight: a dropped lease stays dropped (N7)
             old, self.pending = self.mine, None
             renewed_until = self.ends(pending)
-            # What was promised is kept: a write that lands late has no right of its own any more.
+            # Keep the time gained by promises: a late write may grant none of its own.
             until = max(renewed_until, old.valid_until) if old is not None else renewed_until
             now = self.clock.now()
             if now >= until:
-                self.drop("the answer came after the lease had ended")
+                self.drop("the response arrived after the lease had expired")
                 return
             same = old if old is not None and old.epoch == pending.item.epoch else None
             kept, promised = (same.was_primary, same.promised) if same is not None else (False, ())
             self.mine = HeldLease(pending.item, until, kept, pending.first_sent, promised)
             if old is not None:
                 self._measure(old)
-            self.renewed_until = renewed_until if now < renewed_until else until  # missed, and counted, once
+            self.renewed_until = renewed_until if now < renewed_until else until  # count a miss only once
             self.follow_with_gate()
         self.renewed()
         self._store_is_back()
@@ -314,10 +313,9 @@ class LeaseState:
         self.journal.resolved(CARRIED)
 
     def _measure(self, old: HeldLease) -> None:
-        """By what renewals gave: whoever is carried past it missed by more than nearly.
+        """Record how much of the lease this renewal used, not counting any extension by promises.
 
-        What an earlier life wrote by another ttl is no measure of this one's. → fast to patient: of a ttl of
-        3 s a margin of 3 s left nothing to divide by, and the holder's agent died of it.
+        An item written with another ttl is skipped: this run's margin could leave zero to divide by.
         """
         if old.item.ttl_s != self.timings.ttl_s:
             return
@@ -328,18 +326,18 @@ class LeaseState:
     def follow_with_gate(self) -> None:
         with self.gate.lock:
             mine, until = self.valid(), self.unchallenged_until()
-            if mine is not None and self.clock.now() < until:  # else the kernel has shut it by itself
+            if mine is not None and self.clock.now() < until:  # else the kernel has already closed it
                 self.gate.follow(mine.epoch, until)
 
     def gate_is_behind(self) -> bool:
-        """We serve, the gate has shut by itself, and should not have: its renewals failed (G5)."""
+        """True if the gate has timed out although it should be open: renewing it failed (G5)."""
         with self.gate.lock:
             now = self.clock.now()
             return self.gate.has_ended(now) and now < self.unchallenged_until()
 
     def drop(self, why: str) -> None:
-        """Shut the gate, then forget the lease."""
-        with self.gate.lock:  # between the two nobody may open it again
+        """Close the gate, then forget the lease."""
+        with self.gate.lock:  # so that nothing reopens it between the two steps
             held = self.mine
             self.gate.shut()
             self.mine = self.pending = None
@@ -351,9 +349,9 @@ class LeaseState:
         self.changed()
 
     def remember(self) -> None:
-        """Note the lease as it stands: what was noted before a write knows only when the last one ends.
+        """Save the current lease. The copy saved before each write has only the previous deadline.
 
-        → a life that came back shortly before that end counted on it, and gave up a lease renewed since.
+        Otherwise a run that starts just before that deadline would drop a lease that was renewed since.
         """
         with self.writing:
             mine = self.valid()
@@ -362,20 +360,20 @@ class LeaseState:
             try:
                 self.memory.save(mine, self.pending)
             except AgentError as error:
-                self.journal.problem("the lease note", error)
+                self.journal.problem("updating the lease's state file", error)
 
     def forget_note(self) -> bool:
-        """Whether a next life will find nothing."""
+        """Delete the state file. True if the next run will find no lease."""
         try:
             self.memory.forget()
         except AgentError as error:
-            self.journal.problem("the lease note", error)
+            self.journal.problem("updating the lease's state file", error)
             return False
         return True
 
 
 def has_landed(outcome: WriteOutcome, item: LeaseItem) -> bool:
-    """Taken now, or refused because an earlier sending of the same token was taken (L3)."""
+    """True if the write was accepted, or refused because an earlier attempt with its token was (L3)."""
     if isinstance(outcome, Refused):
         current = outcome.current
         return current is not None and (current.epoch, current.token) == (item.epoch, item.token)
@@ -384,14 +382,14 @@ def has_landed(outcome: WriteOutcome, item: LeaseItem) -> bool:
 
 def _carried(by: tuple[str, ...]) -> CarriedByPromises:
     return CarriedByPromises.about(
-        "the lease of this node",
-        value=f"DynamoDB is away; the primary goes on by promises of {', '.join(by)}",
-        expected="renewals",
-        hint="The primary goes on, and no node can take over. Keep every node up until DynamoDB answers.",
+        "this node's lease",
+        value=f"DynamoDB is unavailable; the lease is extended by promises from {', '.join(by)}",
+        expected="lease renewals",
+        hint="The primary keeps running, but no node can take over. Keep all nodes up during the outage.",
     )
 
 
 def _show(item: LeaseItem | None) -> str:
     if item is None:
         return "no item"
-    return f"epoch {item.epoch} of {item.holder.name if item.holder else 'nobody'}"
+    return f"epoch {item.epoch} held by {item.holder.name if item.holder else 'no node'}"

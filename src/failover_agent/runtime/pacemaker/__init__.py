@@ -1,1 +1,1 @@
-"""What Pacemaker orders on this node, what it is offered, and the fences that it asks for."""
+"""Pacemaker integration: resource agent actions, promotion scores and fencing requests."""

@@ -1,4 +1,4 @@
-"""Which part of this node answers what its Pacemaker asks."""
+"""Dispatch requests from the local Pacemaker to the component that handles them."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from failover_agent.core.model import Unknown
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.pacemaker.requests import DONE, FAILED, NOT_RUNNING, Answer, Verb
 
-ROUTE_S = 50.0  # below the time that the operation has in Pacemaker's configuration
+ROUTE_S = 50.0  # below the operation's timeout in Pacemaker's configuration
 LOOK_S = 0.1
 
 
@@ -26,7 +26,7 @@ def answer(context: AgentContext, what: str, node: str) -> Answer:
 
 
 def _wait_until_led_here(context: AgentContext) -> Answer:
-    """The agent moves the routes by itself as soon as it serves."""
+    """Wait for the routes to point here. The agent moves them automatically once it is serving."""
     clock = context.ports.clock
     until = clock.now() + ROUTE_S
     context.routes_waker.set()
@@ -36,7 +36,7 @@ def _wait_until_led_here(context: AgentContext) -> Answer:
 
 
 def _led_here(context: AgentContext) -> Answer:
-    """Whether every route table leads the primary's addresses to this node, as EC2 shows it."""
+    """Check with EC2 that every route table routes the primary's virtual IPs to this node."""
     for vip in sorted(context.settings.vips()):
         targets = context.ports.routes.targets(vip)
         if isinstance(targets, Unknown):

@@ -1,7 +1,7 @@
-"""Fences a node because Pacemaker asks for it: by the method, and with the notes, of a claimant.
+"""Fence a node at Pacemaker's request, with the same method and records as a claimant uses.
 
-Pacemaker has quorum when it asks, so this node need not hold the lease. The old holder's claimant looks again
-whether the machine is off before it is promoted (`runtime.fencing`).
+Pacemaker has quorum when it asks, so this node need not hold the lease. Before its promotion, the claimant
+checks again that the old holder's instance is stopped (`runtime.fencing`).
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ IT_RUNS = Answer(2)
 LOOK_S = 0.2
 SILENT_LOOK_S = 1.0  # while EC2 does not answer
 ASK_AGAIN_S = 10.0
-FENCE_S = 840.0  # EC2 may take minutes for a stop; below `stonith-timeout`
+FENCE_S = 840.0  # EC2 can take minutes to stop an instance; below `stonith-timeout`
 METHOD = "stop-instance"
 
 
@@ -44,12 +44,12 @@ class FenceForPacemaker:
         self._fence = fence
         self._notes = notes
         self._pacemaker = pacemaker
-        self._decides = decides  # whether Pacemaker still does
+        self._decides = decides  # true while Pacemaker controls failover
         self._clock = clock
         self._journal = journal
 
     def status(self, name: str) -> Answer:
-        """Whether the node's machine is off, or runs."""
+        """Report whether the node's instance is stopped or running."""
         member = self._others.get(name)
         if member is None:
             return self._unknown(name)
@@ -59,7 +59,7 @@ class FenceForPacemaker:
         return DONE if off else IT_RUNS
 
     def monitor(self) -> Answer:
-        """Whether EC2 answers at all: a fence that cannot work is to be known before it is needed."""
+        """Check that EC2 responds, so that broken fencing is noticed before it is needed."""
         for member in self._others.values():
             seen = self._fence.is_fenced(member.instance_id)
             if isinstance(seen, Unknown):
@@ -67,11 +67,11 @@ class FenceForPacemaker:
         return DONE
 
     def off(self, name: str) -> Answer:
-        """Stop the node's machine, and see that it is off."""
+        """Stop the node's instance and wait until EC2 shows it stopped."""
         member = self._others.get(name)
         if member is None:
             return self._unknown(name)
-        until, asked_at, why = self._clock.now() + FENCE_S, float("-inf"), "not asked for yet"
+        until, asked_at, why = self._clock.now() + FENCE_S, float("-inf"), "not requested yet"
         while self._decides() and self._clock.now() < until:
             off = self._fence.is_fenced(member.instance_id)
             if off is True:
@@ -80,7 +80,7 @@ class FenceForPacemaker:
                 return DONE
             if isinstance(off, Unknown):
                 if self.is_acknowledged(name):
-                    return DONE  # else it would be stopped when EC2 is back, whatever it is by then
+                    return DONE  # or it would be stopped once EC2 is back, whatever its role by then
                 why = off.why
             elif self._clock.now() >= asked_at + ASK_AGAIN_S:
                 asked_at = self._clock.now()
@@ -88,22 +88,22 @@ class FenceForPacemaker:
                     answer = self._ask(member)
                 except AgentError as error:
                     return Answer(FAILED, str(error.args[0]))
-                why = answer.why if answer else "asked for, not seen to be done yet"
+                why = answer.why if answer else "requested but not yet confirmed"
             self._clock.wait(threading.Event(), SILENT_LOOK_S if isinstance(off, Unknown) else LOOK_S)
-        return Answer(FAILED, why if self._decides() else "the agents decide by now")
+        return Answer(FAILED, why if self._decides() else "the agents control failover now")
 
     def is_acknowledged(self, name: str) -> bool:
-        """Whether Pacemaker has ceased to wait for the node: it saw the fence, or has a person's word."""
+        """True if Pacemaker considers the node down, after a fence or an operator's confirmation."""
         return self._decides() and self._pacemaker.standing(name) == "off"
 
     def confirm(self, name: str) -> dict[str, object]:
-        """A person says that a node which Pacemaker has lost runs no more. Raises AgentError."""
+        """Pass on an operator's confirmation that a node lost by Pacemaker is down. Raises AgentError."""
         standing = self._pacemaker.standing(name)
         if standing not in ("lost", "off"):
-            why = standing.why if isinstance(standing, Unknown) else "it hears that node"
+            why = standing.why if isinstance(standing, Unknown) else "the node is still online"
             raise FenceRefused.about(
                 f"fence of {name}",
-                value=f"Pacemaker here: {why}",
+                value=f"local Pacemaker: {why}",
                 expected="a Pacemaker with quorum that has lost the node",
                 hint="`crm_mon -1` shows a lost node as UNCLEAN. Nothing was changed.",
             )
@@ -113,13 +113,13 @@ class FenceForPacemaker:
         return {"ok": True, "node": name}
 
     def _done(self, member: Member, *, asked: bool) -> None:
-        """Noted where it was asked for: a machine that a person stopped is not started again."""
+        """Record the fence only if it was requested: an instance that an operator stopped stays stopped."""
         old = self._notes.of(member.name, member.instance_id)
         if asked or (isinstance(old, FenceNote) and old.state == ASKED):
             self._note(member, FENCED)
 
     def _ask(self, member: Member) -> Unknown | None:
-        """Note what undoes it, then ask. Raises AgentError."""
+        """Record how to undo the fence, then request it. Raises AgentError."""
         unsure = self._note(member, ASKED)
         if unsure is not None:
             return unsure
@@ -129,11 +129,11 @@ class FenceForPacemaker:
 
     def _unknown(self, name: str) -> Answer:
         if name == self._me.name:
-            return Answer(FAILED, f"{name} does not fence itself")
+            return Answer(FAILED, f"{name} cannot fence itself")
         return Answer(FAILED, f"there is no node {name!r}; the others are {', '.join(sorted(self._others))}")
 
     def _note(self, member: Member, state: str) -> Unknown | None:
-        """For whoever lets the machine back. A fence does not wait for the store, only for what undoes it."""
+        """Record the fence for a later unfence. Only missing undo data delays it, not a DynamoDB outage."""
         old = self._notes.of(member.name, member.instance_id)
         kept = dict(old.before) if isinstance(old, FenceNote) and old.state != LET_BACK else {}
         before = kept or self._fence.before(member.instance_id)

@@ -1,8 +1,8 @@
-"""Pacemaker's orders on this node, carried out by the rules; and the score that this node offers it.
+"""Handle Pacemaker's actions on this node through the rules, and publish the node's promotion score.
 
-An order is noted before anything is done for it: a next life of the agent goes on with it, a boot forgets it.
-`start` and `promote` say what is wanted from now on. *Started* means that the agent keeps a standby here,
-*promoted* that this node has leave to take the lease: whatever that takes, and however long (D1, D6).
+An action is saved before it is executed, so it survives an agent restart but not a reboot. `start` and
+`promote` set a target: *Started* means that the agent maintains a standby here, and *Promoted* that this node
+may take the lease, however long that takes (D1, D6).
 """
 
 from __future__ import annotations
@@ -28,16 +28,16 @@ from failover_agent.runtime.threads import Workers
 Verb = Literal["start", "stop", "promote", "demote", "monitor"]
 
 NOTE = "pacemaker"  # key in run_dir
-SAY_AGAIN_S = 20.0  # Pacemaker forgets scores when it restarts, which moves nothing (D2)
-HAND_OVER_S = 1.0  # from an offer of the lease until its heir serves
-BEGINS_S = 10.0  # an agent that has just started has looked around by then
-LOOK_S = 0.02  # between two looks whether an order is carried out
-MOVE_S = 10.0  # it decides within a second or two
+SAY_AGAIN_S = 20.0  # Pacemaker forgets scores when it restarts, which moves no resource (D2)
+HAND_OVER_S = 1.0  # from the offer of the lease until the successor serves
+BEGINS_S = 10.0  # for a newly started agent to take its first snapshot
+LOOK_S = 0.02  # poll interval while waiting for an action to complete
+MOVE_S = 10.0  # Pacemaker normally decides within a second or two
 PROMOTE_S, STOP_S = 45.0, 30.0  # below the operations' timeouts in Pacemaker's configuration
 
 
 class Answer(NamedTuple):
-    """An exit code of the OCF standard, and why."""
+    """An OCF exit code and the reason for it."""
 
     code: int
     why: str = ""
@@ -48,14 +48,14 @@ _WANTED: dict[str, Role] = {"start": "standby", "stop": "stopped", "promote": "p
 
 
 class NoPacemaker:
-    """Implements `ports.Pacemaker` where there is none."""
+    """Null `ports.Pacemaker`, used when Pacemaker is not installed."""
 
     def offer(self, score: int, node: str = "") -> None: ...
 
     def hands_off(self, off: bool) -> None: ...
 
     def standing(self, node: str) -> Membership | Unknown:
-        return Unknown(f"no Pacemaker knows {node}")
+        return Unknown(f"no Pacemaker is available to report on {node}")
 
     def confirm_off(self, node: str) -> None: ...
 
@@ -89,11 +89,11 @@ class PacemakerRequests:
         self.told, self.followed = self._recall()
 
     def _recall(self) -> tuple[PacemakerRequest | None, int]:
-        """Of an earlier life since the last boot. Times are of this boot, too."""
+        """Load the state that a previous run saved. It and its timestamps date from this boot."""
         page = self._notes.load(NOTE) or {}
         role, at, followed = page.get("role"), page.get("at"), page.get("followed")
         known = role in ("stopped", "standby", "primary") and isinstance(at, float)
-        told = PacemakerRequest(role, at) if known else None  # type: ignore[arg-type]  # looked at right before
+        told = PacemakerRequest(role, at) if known else None  # type: ignore[arg-type]  # checked above
         return told, followed if isinstance(followed, int) else 0
 
     def _note(self) -> None:
@@ -104,9 +104,9 @@ class PacemakerRequests:
     def _try_to_note(self) -> None:
         try:
             self._note()
-            self._journal.resolved("the note about Pacemaker")
+            self._journal.resolved("saving Pacemaker's last request")
         except AgentError as error:
-            self._journal.problem("the note about Pacemaker", error)
+            self._journal.problem("saving Pacemaker's last request", error)
 
     # Between two decisions
 
@@ -120,14 +120,14 @@ class PacemakerRequests:
             if not self._keeps_still(seen):
                 self._offer(core.score(seen))
         elif self.told is not None and seen.item() is not None:
-            # From before the agents took over: it must not count when Pacemaker does again.
+            # Stale since the agents took over: it must not apply when Pacemaker is in control again.
             self.told, self.followed = None, 0
             self._try_to_note()
 
     def ask_to_move(self, target: str) -> None:
-        """Have Pacemaker take the primary's role from this node, for `target`; clients go on meanwhile.
+        """Ask Pacemaker to move the primary role to `target`, and wait until it demotes this node.
 
-        Returns when it does, at once where the agents decide. Raises AgentError.
+        Clients are served meanwhile. Returns at once if the agents control failover. Raises AgentError.
         """
         if not self.decides():
             return
@@ -136,18 +136,18 @@ class PacemakerRequests:
             raise PacemakerUnable.about(
                 f"switchover to {target}",
                 value=f"Pacemaker has not moved the primary within {MOVE_S:g} s",
-                expected="it to",
+                expected="Pacemaker to demote this node",
                 hint="`crm_mon -1A` shows why. Nothing was changed.",
             )
 
     def hands_off(self, off: bool) -> None:
-        """Does nothing where the agents decide. Raises AgentError."""
+        """Set Pacemaker's maintenance mode, unless the agents control failover. Raises AgentError."""
         if self.decides():
             self._pacemaker.hands_off(off)
 
     @contextmanager
     def hands_free(self) -> Iterator[None]:
-        """What a person orders works during a pause, too: its hands are free for just as long."""
+        """Lift maintenance mode for the duration of an operator command, so that it works while paused."""
         if self._seen is None or not failover_is_paused(self._seen):
             yield
             return
@@ -156,7 +156,7 @@ class PacemakerRequests:
             yield
         finally:
             item = self._seen.item()
-            if item is None or item.paused:  # else somebody has resumed meanwhile
+            if item is None or item.paused:  # else failover was resumed meanwhile
                 self.hands_off(True)
 
     def decides(self) -> bool:
@@ -166,7 +166,7 @@ class PacemakerRequests:
         return self._seen is not None and core.is_stranded(self._seen)
 
     def _keeps_still(self, seen: Snapshot) -> bool:
-        """While the lease is handed over, only the heir's score counts. Each other costs a new plan (D3)."""
+        """True during a handover, except on the successor: each score change forces a new plan (D3)."""
         item = seen.item()
         if item is not None and item.offered_to:
             if self._offered is None or self._offered[0] != item.epoch:
@@ -176,7 +176,7 @@ class PacemakerRequests:
         return self._offered is not None and seen.now < self._offered[1] + HAND_OVER_S
 
     def _offer(self, score: int) -> None:
-        """Beside the rounds: its program may take a while on a busy host."""
+        """Publish the score in the background, because Pacemaker's tool can be slow on a busy host."""
         now = self._clock.now()
         with self._lock:
             if self._saying or (self._said and self._said[0] == score and now < self._said[1] + SAY_AGAIN_S):
@@ -190,39 +190,39 @@ class PacemakerRequests:
             if self._said is None or self._said[0] != score:
                 self._journal.event("score", score=score)
             self._said = (score, self._clock.now())
-            self._journal.resolved("telling Pacemaker the score")
+            self._journal.resolved("sending the promotion score to Pacemaker")
         except AgentError as error:
-            self._journal.problem("telling Pacemaker the score", error)
+            self._journal.problem("sending the promotion score to Pacemaker", error)
         finally:
             self._saying = False
 
-    # What Pacemaker asks
+    # Requests from Pacemaker
 
     def order(self, verb: Verb) -> Answer:
-        """Carry it out, or have the rules do it; returns when it is done, or soon enough to be in time."""
+        """Execute an action, directly or through the rules. Returns before Pacemaker's timeout."""
         self._wait(lambda: self._seen is not None, BEGINS_S)
         seen = self._seen
         if seen is None:
-            return Answer(FAILED, "the agent has just begun")
+            return Answer(FAILED, "the agent has just started")
         if seen.item() is not None and not core.pacemaker_decides(seen):
             return self._not_asked(verb, seen)
         if verb == "monitor":
             return self._monitor(seen)
         wanted = _WANTED[verb]
         if verb == "start" and (runs := self._runs()) is not None:
-            wanted = runs  # what runs is started, and keeps its role
+            wanted = runs  # a running server counts as started, and keeps its role
         if self.told is None or self.told.role != wanted:
             self._journal.event("pacemaker", orders=verb)
         self.told = PacemakerRequest(wanted, self._clock.now())
         self._note()
         crash_point("ordered-before-done")
-        self._said = None  # whoever orders may have restarted
+        self._said = None  # Pacemaker may have restarted and lost the score
         self._wake()
         if verb == "start":
             return DONE
         if verb == "promote":
             self._wait(self._serves, PROMOTE_S)
-            return DONE  # the leave is given: what the lease still waits for, `status` tells
+            return DONE  # the node may now claim; `status` shows what it is still waiting for
         done = self._wait(self._is_stopped if verb == "stop" else self._is_no_primary, STOP_S)
         return DONE if done else Answer(FAILED, f"PostgreSQL has not left its role within {STOP_S:g} s")
 
@@ -232,20 +232,20 @@ class PacemakerRequests:
         return None if self.told.role == "stopped" else self.told.role
 
     def _not_asked(self, verb: Verb, seen: Snapshot) -> Answer:
-        """Agents decide: Pacemaker sees what there is, and changes nothing."""
+        """Answer while the agents control failover: report the current role and change nothing."""
         role = core.ocf_role(seen)
         if verb == "monitor":
             return _shown(role)
         if verb == "start" or _WANTED[verb] == role:
             return DONE
-        return Answer(FAILED, "the agents decide here; `failoverctl stack pacemaker` changes that")
+        return Answer(FAILED, "the agents control failover; `failoverctl stack pacemaker` changes that")
 
     def _monitor(self, seen: Snapshot) -> Answer:
         now = self._clock.now()
         if self.told is None:
             role = core.ocf_role(seen)
             if role != "stopped":
-                self.told = PacemakerRequest(role, now)  # a Pacemaker that has just begun adopts what runs
+                self.told = PacemakerRequest(role, now)  # a newly started Pacemaker adopts the current role
                 self._note()
             return _shown(role)
         self.told = replace(self.told, at=now)

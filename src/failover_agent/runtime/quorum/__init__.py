@@ -1,1 +1,1 @@
-"""Which standbys commits wait for, and how standbys cut off the old primary."""
+"""Synchronous replication: maintain the sync set, and seal standbys against the old primary."""

@@ -1,11 +1,10 @@
-"""Gathers what a claim needs where commits are promised: votes first, then seals (S1, F1, F2).
+"""Collect the votes and then the seals that a claim needs in the synchronous modes (S1, F1, F2).
 
-Each member is asked beside the others and beside the rounds, so that one that is dying delays nobody. A seal
-is asked for only when as many members as a claim needs would give one: a seal given in vain costs the cluster
-an acknowledger until the primary writes a new version.
+Members are asked in parallel and in the background, so a failing one causes no delay. Seals are requested
+only after enough votes: a needless seal costs a synchronous standby until the primary writes a new version.
 
-Invariant: answers are kept for one item (epoch, version, token) and forgotten when another is seen to stand.
-Whom they are counted for is decided in core.seals; nothing here decides who may claim.
+Invariant: replies belong to one item (epoch, version, token) and are discarded when the item changes. Which
+node may claim is decided in `core.failover.seals`, not here.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.quorum.seals import Sealer
 from failover_agent.runtime.threads import Workers
 
-MISTAKE = "asking ended in a mistake, see the journal"
+MISTAKE = "the request failed with an internal error; see the journal"
 
 
 class Campaign:
@@ -44,22 +43,22 @@ class Campaign:
         self._clock = clock
         self._workers = workers
         self._journal = journal
-        self._came = came  # called when an answer may have changed what can be done
+        self._came = came  # called when a reply may allow the next step
         self._lock = threading.Lock()
         self._forget(None)
 
     def _forget(self, item: LeaseItem | None) -> None:
-        self._item = item  # that the answers below are for
+        self._item = item  # the item that the replies below belong to
         self._asking: set[str] = set()  # no answer yet
-        self._would: set[str] = set()  # by a vote of this time around
+        self._would: set[str] = set()  # voted yes in this attempt
         self._seals: dict[str, Sealed] = {}
         self._why_not: dict[str, str] = {}
         self._enough_since = math.inf
 
-    # What the loop asks
+    # Called by the loop
 
     def gathered(self, lease: object) -> Gathered:
-        """What came for the item that stands. Silence of the store changes no item, so it drops nothing."""
+        """Return the replies for the current item. A failed read of the lease discards nothing."""
         with self._lock:
             if lease is None or (isinstance(lease, LeaseSeen) and not self._is_for(lease.item)):
                 self._forget(None)
@@ -72,7 +71,7 @@ class Campaign:
         return mine is not None and _which(mine) == _which(item)
 
     def gather(self, seen: LeaseSeen, members: tuple[str, ...]) -> None:
-        """Ask who of `members` has not answered yet. Returns at once where work can run beside us."""
+        """Ask the members that have not sealed yet, without waiting for their replies."""
         item = seen.item
         asked = Seal(item.cluster, item.epoch, item.sync.version, "", against=item.last_holder)
         with self._lock:
@@ -84,13 +83,13 @@ class Campaign:
             self._would.clear()
             if why := self._sealer.vote(asked):
                 self._why_not[self._me] = why
-                return  # whoever would not seal itself asks nobody to
+                return  # a node that would not seal does not ask others to
             names = [n for n in members if n not in self._asking and n not in self._seals]
             self._asking.update(names)
         for name in names:
             self._workers.start(f"vote-{name}", partial(self._vote, name, item, asked))
 
-    # Beside the rounds
+    # In the background
 
     def _vote(self, name: str, item: LeaseItem, asked: Seal) -> None:
         why: str | Unknown = Unknown(MISTAKE)

@@ -1,11 +1,8 @@
-"""One node at a time may do what cannot be undone (N5): the lease holder's word.
+"""The holder's permit to rewind or overwrite a data directory, granted to one node at a time (N5).
 
-Where commits wait for standbys, a node leaves the sync set before it is granted anything (S5), and is taken
-in again, as what it is then, once it is whole.
-
-The grant lives in the holder's memory; who has one says so itself in its report. So the next holder
-learns of a grant of the last from the node that uses it, and waits a whole grant's time for a node
-that does not answer.
+In the synchronous modes a node leaves the sync set before it gets the permit (S5), and re-enters with its new
+incarnation once healthy. The permit exists only in memory, but the node that has it reports it. So a new
+holder learns of it from that node, and waits one full permit period for an unreachable node.
 """
 
 from __future__ import annotations
@@ -18,8 +15,8 @@ from failover_agent.ports import Clock, Peers
 from failover_agent.runtime.lease.keeper import Keeper
 from failover_agent.runtime.quorum.sync_set import Synchroniser
 
-TURN_S = 30.0  # a rejoining node that does not ask again for its turn loses it
-ASKS_AGAIN_S = 5.0  # within this a node that was refused has rested and asked again
+TURN_S = 30.0  # a permit expires unless it is renewed within this time
+ASKS_AGAIN_S = 5.0  # a refused node retries within this time
 
 
 class RejoinPermit:
@@ -41,13 +38,13 @@ class RejoinPermit:
         self._clock = clock
         self._request_timeout_s = request_timeout_s
         self._lock = threading.Lock()
-        self._granted: tuple[str, float] = ("", 0.0)  # who rejoins, until when unless renewed
-        self._asked: tuple[int, float] = (0, 0.0)  # first in this epoch, when
-        self._refused_at: dict[str, float] = {}  # when a node was last told to ask again; never: -inf
-        self._left_at: dict[str, float] = {}  # since when a node is kept out of the sync set
+        self._granted: tuple[str, float] = ("", 0.0)  # the rejoining node, and when its permit expires
+        self._asked: tuple[int, float] = (0, 0.0)  # epoch, and the time of its first request
+        self._refused_at: dict[str, float] = {}  # when each node was last refused; never: -inf
+        self._left_at: dict[str, float] = {}  # since when each node is kept out of the sync set
 
     def grant(self, name: str) -> bool:
-        """Whether node `name` may begin, or go on."""
+        """True if node `name` may start or continue its rejoin."""
         mine, now = self._keeper.mine(), self._clock.now()
         if mine is None:
             return False
@@ -65,17 +62,18 @@ class RejoinPermit:
             return free
 
     def _has_left_the_sync_set(self, name: str, now: float) -> bool:
-        """Whether nothing counts on the node's data any more; it is asked again until then."""
+        """Start removing the node from the sync set. True once nothing relies on its data."""
         self._left_at[name] = now
         self._synchroniser.leaves(name)
         mine = self._keeper.mine()
         return mine is not None and (mine.item.mode == "async" or self._synchroniser.is_clear_of(name))
 
     def round(self) -> None:
-        """Let who is whole again, and streams, vouch for commits again.
+        """Readmit nodes to the sync set once they are healthy and streaming.
 
-        → a standby that cannot stream rests between two questions; taken for whole, it never left for good.
-        → one that streams, and whose promotion was abandoned, rested as well, and was refused for ever.
+        A node that was just refused stays out: between retries it looks healthy, and would never finish
+        leaving. That holds both for one that cannot stream and for one that streams after an abandoned
+        promotion.
         """
         with self._lock:
             for name in self._synchroniser.leaving():
@@ -86,10 +84,10 @@ class RejoinPermit:
                     del self._left_at[name]
 
     def _is_whole(self, owner: str, granted_at: float) -> bool:
-        """Whether the node whose turn it is was seen as a standby without a job after it had asked for it.
+        """True if `owner` has reported as a standby with no job since it requested the permit.
 
-        Its job runs before it asks. So an answer received more than a request's time later, and telling
-        of no job, is from after a job that ended well.
+        It requests the permit from within its job. So a report without a job that arrives more than one
+        request timeout later means that the job has succeeded.
         """
         heard = self._peers.reports().get(owner)
         if not isinstance(heard, PeerReport) or heard.at <= granted_at + self._request_timeout_s:

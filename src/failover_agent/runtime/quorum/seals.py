@@ -1,8 +1,8 @@
-"""A member's side of sealing: votes, seals, and the end of a seal (F1 to F4, S5).
+"""A member's side of sealing: vote, stop replicating from the old primary, end the seal (F1 to F4, S5).
 
-Invariant: from the moment an answer leaves until a consistent read shows a later version or epoch, nothing
-reaches this node's PostgreSQL from the node it is sealed against, whatever restarts. So the note is durable
-before anything is cut, and what it says is done again before PostgreSQL can start.
+Invariant: from the reply until a consistent read shows a later version or epoch, nothing from the old primary
+reaches this node's PostgreSQL, even across restarts. So the state file is durable before the connection is
+blocked, and the block is reapplied before PostgreSQL can start.
 """
 
 from __future__ import annotations
@@ -22,12 +22,12 @@ from failover_agent.ports import Clock, Postgres, StateFiles
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.promises import Promises
 
-NOTE = "seal"  # both in state_dir: they must outlive a reboot
+NOTE = "seal"  # both in state_dir: they must survive a reboot
 INCARNATION = "incarnation"
 
 
 class Incarnation:
-    """Which copy of the data this node vouches for; another one after every replacement (S5)."""
+    """The ID of this node's copy of the data. It changes whenever the data is replaced (S5)."""
 
     def __init__(self, notes: StateFiles, fresh: Callable[[], str]) -> None:
         self._notes = notes
@@ -36,7 +36,7 @@ class Incarnation:
         self._known = ""
 
     def now(self) -> str:
-        """Raises AgentError where it cannot be noted: what could be forgotten vouches for nothing."""
+        """Return the ID. Raises AgentError if it cannot be saved: a volatile ID would prove nothing."""
         with self._lock:
             if not self._known:
                 note = self._notes.load(INCARNATION) or {}
@@ -49,14 +49,14 @@ class Incarnation:
         return made
 
     def told(self) -> str:
-        """The same for a report; empty where it cannot be noted."""
+        """Return the ID for a report, or "" if it cannot be saved."""
         try:
             return self.now()
         except AgentError:
             return ""
 
     def end(self) -> None:
-        """Before the data directory is touched: whatever comes of it, it is not what it was."""
+        """Discard the ID. Call before modifying the data directory, whatever the outcome may be."""
         with self._lock:
             self._notes.forget(INCARNATION)
             self._known = ""
@@ -83,33 +83,33 @@ class Sealer:
         self._timings = timings
         self._journal = journal
         self._lock = threading.Lock()
-        self._hearing = threading.Lock()  # between a vote and the seal it is for, nobody is heard
+        self._hearing = threading.Lock()  # no contact is recorded between a vote and its seal
         self._seal: Seal | None = None
-        self._answer: Sealed | None = None  # what this life answered for `_seal`
+        self._answer: Sealed | None = None  # this run's reply for `_seal`
         self._seen: LeaseSeen | None = None
         self._holding = False
-        self._heard_at: dict[str, float] = {}  # of nodes that said they hold the lease, asked or asking
+        self._heard_at: dict[str, float] = {}  # last contact with each node that said it holds the lease
 
     def begin(self) -> None:
-        """Apply the seal of an earlier life before PostgreSQL can be started (F3)."""
+        """Reapply the previous run's seal before PostgreSQL can be started (F3)."""
         note = self._notes.load(NOTE)
         self._seal = _from_note(note) if note is not None else None
         self._hold()
 
     def against(self) -> str:
-        """Whom this node takes nothing from; empty: nobody."""
+        """Return the node that this one is sealed against, or ""."""
         seal = self._seal
         return seal.against if seal else ""
 
     def sealed_version(self) -> tuple[int, int]:
-        """Epoch and version of the seal; zeros: none."""
+        """Return the epoch and version of the seal, or (0, 0) if there is none."""
         seal = self._seal
         return (seal.epoch, seal.version) if seal else (0, 0)
 
-    # What the loop sees
+    # Called by the loop
 
     def see(self, seen: Snapshot) -> None:
-        """Remember what votes are judged by."""
+        """Store the parts of the snapshot that votes depend on."""
         self._holding = seen.mine is not None
         self._seen = seen.lease if isinstance(seen.lease, LeaseSeen) else None
         for heard in seen.heard:
@@ -117,9 +117,9 @@ class Sealer:
                 self._hear(heard.report.name, heard.at)
 
     def end_or_keep_seal(self) -> None:
-        """End a seal that is over by what was seen, hold one that is not."""
+        """End the seal if the lease shows that it is obsolete; otherwise keep enforcing it."""
         if self._seal is None or not self._lock.acquire(blocking=False):
-            return  # somebody has this node seal at this moment: the round does not wait for it
+            return  # a seal request is in progress, and the round does not wait for it
         try:
             if self._seen is not None and ends(self._seal, self._seen.item):
                 self._end(self._seal)
@@ -140,33 +140,33 @@ class Sealer:
         self._journal.event("unsealed", against=seal.against, epoch=seal.epoch, version=seal.version)
 
     def _hold(self) -> None:
-        """Somebody may have flushed the kernel's rules, or a life ended between cut and note."""
+        """Reapply or remove the block: the kernel's rules may be flushed, or left over from a crash."""
         try:
             if self._seal is not None:
                 self._postgres.keep_cut(self._seal.against)
             else:
                 self._postgres.unblock_peer()
-            self._journal.resolved("holding the seal")
+            self._journal.resolved("enforcing the seal")
         except AgentError as error:
-            self._journal.problem("holding the seal", error)
+            self._journal.problem("enforcing the seal", error)
 
-    # What others ask
+    # Requests from peers
 
     def hear(self, holder: str) -> None:
-        """`holder` asked us something and said that it holds the lease.
+        """Record a request from `holder` in which it said that it holds the lease.
 
-        Where it is told afterwards that this node is not sealed, then no seal is given before suspect_after
-        has passed since it asked: either the vote for it comes later, or the seal came before (F6).
+        If the reply says that this node is not sealed, it gives no seal for suspect_after from the request:
+        any seal either came before the reply, or its vote sees this contact (F6).
         """
         self._hear(holder, self._clock.now())
 
     def suspects_after_s(self) -> float:
-        """For how long a holder must be silent before this node votes for a seal against it (F6)."""
+        """Return how long a holder must be unreachable before this node votes to seal against it (F6)."""
         seen, own = self._seen, self._timings
         return suspects_after_s(seen.item, own) if seen is not None else own.shortest_suspect_after_s
 
     def heard_at(self, holder: str) -> float:
-        """When `holder` last answered or asked; long ago where it never did."""
+        """Return the time of the last contact with `holder`, or -inf if there was none."""
         return self._heard_at.get(holder, -math.inf)
 
     def _hear(self, holder: str, at: float) -> None:
@@ -174,7 +174,7 @@ class Sealer:
             self._heard_at[holder] = max(at, self._heard_at.get(holder, at))
 
     def vote(self, asked: Seal) -> str:
-        """Why this node would not seal; empty when it would. Changes nothing (F1)."""
+        """Return why this node would refuse to seal, or "" if it would seal. Changes nothing (F1)."""
         seen, now = self._seen, self._clock.now()
         if self._holding:
             return f"{self._me} holds the lease itself"
@@ -187,11 +187,10 @@ class Sealer:
         return why_not_seal(seen, now, self._heard_at.get(asked.against), self._timings, asked)
 
     def seal(self, asked: Seal) -> Sealed:
-        """Seal for good and tell how far this node's WAL goes. Raises PeerRefused or PostgresFailed.
+        """Seal durably and return the end of this node's WAL. Raises PeerRefused or PostgresFailed.
 
-        Every member of S asks for itself, often within the same tenth of a second. Who asks later is told
-        what the first was: whatever this member let the old primary acknowledge was flushed here before its
-        receiver was gone. The rounds keep the cut (`_hold`); a next life seals anew (F3).
+        Several members often ask within 0.1 s, and all get the first reply: whatever this node acknowledged
+        was flushed before its WAL receiver exited. `_hold` keeps the block; the next run seals again (F3).
         """
         with self._lock:
             mine = replace(asked, incarnation=self._incarnation.now())
@@ -209,11 +208,11 @@ class Sealer:
         return self._answer
 
     def _take_up(self, mine: Seal, asked: Seal) -> None:
-        """Shown before it is noted: from the vote on, the holder must not take an answer for a heartbeat."""
+        """Show the seal before saving it: after the vote, no reply may count as support for the holder."""
         before = self._seal
-        with self._promises.lock, self._hearing:  # nor is a promise given between the look and the seal
+        with self._promises.lock, self._hearing:  # also excludes a promise between the vote and the seal
             if why := self.vote(asked):
-                raise PeerRefused(f"{self._me} does not seal: {why}", hint="Ask again if it lasts.")
+                raise PeerRefused(f"{self._me} refuses to seal: {why}", hint="Retry if the outage lasts.")
             self._seal = mine
         try:
             self._notes.save(NOTE, asdict(mine))
@@ -223,7 +222,7 @@ class Sealer:
 
 
 def _from_note(note: object) -> Seal:
-    """Raises KeyError or ValueError on what no agent wrote: better no agent than a seal forgotten."""
+    """Decode a seal. Raises KeyError or ValueError if corrupt: crashing is safer than losing a seal."""
     plain = note if isinstance(note, dict) else {}
     return Seal(
         str(plain["cluster"]),

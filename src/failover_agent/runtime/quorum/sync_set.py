@@ -1,11 +1,8 @@
-"""The holder's part of zero loss: who vouches for commits, in the lease item and in PostgreSQL alike.
+"""Keep the sync set consistent between the lease item and PostgreSQL. Runs on the lease holder.
 
-Each round looks, asks core.quorum for the one next step, takes it, and looks again, until the two places say
-what is wanted or something has to be waited for. Nothing is remembered that a next life would miss: a barrier
-that is forgotten is taken again.
-
-`leaves` is told who is about to have its data directory touched; `is_clear_of` says when nothing counts on
-that node any more (S5).
+Each round takes the steps that `core.replication.quorum` plans until both match the target or a step must
+wait. No state needs to survive a restart: a forgotten barrier is simply taken again. `leaves` announces that
+a node's data directory is about to change, and `is_clear_of` says when nothing relies on it (S5).
 """
 
 from __future__ import annotations
@@ -39,11 +36,11 @@ from failover_agent.runtime.lease.keeper import Keeper
 from failover_agent.runtime.lease.state import SyncSetChange
 
 MOMENT_S = 1e-6
-AFTER_FAILURE_S = 1.0  # an order that PostgreSQL refused is not given again before
+AFTER_FAILURE_S = 1.0  # before retrying a change that PostgreSQL refused
 MOST_STEPS = 8  # one change takes at most five (tests/unit/core/test_quorum_plan.py)
 
 
-NOT_LOOKED = SyncProgress(False, "the first look at who streams")
+NOT_LOOKED = SyncProgress(False, "the first check of which standbys are streaming")
 
 
 class Synchroniser:
@@ -64,41 +61,39 @@ class Synchroniser:
         self._most_members = most_members
         self.progress = NOT_LOOKED
         self._silent_since: dict[str, float] = {}
-        self._leaving: set[str] = set()  # may be added to by another thread at any moment
-        self._left_out: set[str] = set()  # who was leaving when the last round began
+        self._leaving: set[str] = set()  # another thread may add to it at any time
+        self._left_out: set[str] = set()  # `_leaving` as of the start of the last round
         self._barrier: Barrier | None = None
-        self._at: SyncStanding | None = None  # as last looked at
+        self._at: SyncStanding | None = None  # as last observed
         self._failed_at = float("-inf")
-        self._waits_for_nobody = False  # in mode async, as seen once: nobody but us changes that
+        self._waits_for_nobody = False  # async mode: checked once, because only the agent changes it
 
     def leaves(self, name: str) -> None:
-        """From the next round on `name` is to leave the sync set."""
+        """Remove `name` from the sync set, starting with the next round."""
         self._leaving.add(name)
 
     def returns(self, name: str) -> None:
         self._leaving.discard(name)
-        self._left_out = self._left_out - {name}  # it may leave again before the next round has looked
+        self._left_out = self._left_out - {name}  # it may leave again before the next round
 
     def leaving(self) -> tuple[str, ...]:
         return tuple(sorted(self._leaving.copy()))
 
     def is_clear_of(self, name: str) -> bool:
-        """Whether the data directory of `name` may be touched: seen to be out everywhere, by a round that
-        knew from its beginning that it leaves.
-        """
+        """True if a round that started after `leaves(name)` found the node absent from every sync set."""
         looked = self._at
         known = name in self._leaving and name in self._left_out
         return known and looked is not None and is_clear_of(name, looked)
 
     def forget(self) -> None:
-        """PostgreSQL here is no primary: what was seen of one is over."""
+        """Reset the state, because PostgreSQL on this node is not a primary."""
         self.progress, self._at, self._barrier = NOT_LOOKED, None, None
         self._waits_for_nobody = False
 
     def round(self, seen: Snapshot, server: Server) -> SyncProgress:
-        """Bring (S, k) towards what the mode of the lease wants; `server` is this primary as last looked at.
+        """Move (S, k) towards the mode's target. `server` is this primary as last observed.
 
-        Every look and every order is bounded; one that PostgreSQL refuses is tried again after a while.
+        Every query and change has a timeout. A change that PostgreSQL refuses is retried after a delay.
         """
         mine = self._keeper.mine()
         is_async = mine is not None and mine.item.mode == "async"
@@ -121,7 +116,7 @@ class Synchroniser:
                 return SyncProgress(False, looked.why if isinstance(looked, Unknown) else "the lease")
             if mine.item.mode == "async" and looked.written.k == mine.item.sync.k == 0:
                 self._at = None
-                return SyncProgress()  # whatever people had PostgreSQL wait for is theirs
+                return SyncProgress()  # leave an operator's own synchronous_standby_names alone
             standbys = self._standbys(seen, mine, looked, leaving, promoted_at)
             choice = choose(
                 mine.item.mode, seen.me.az, standbys, looked.shown, self._leave_after_s, self._most_members
@@ -130,17 +125,16 @@ class Synchroniser:
             self._complain(self._at)
             step = next_step(self._at)
             if self.progress == NOT_LOOKED and self._stands(looked):
-                return _progress(InPlace(), choice, looked)  # whatever is to change changes with clients in
+                return _progress(InPlace(), choice, looked)  # open first; any change can follow online
             progress = _progress(step, choice, looked)
             if not self._take(step, seen, mine):
                 break
         return progress
 
     def _stands(self, looked: SyncSeen) -> bool:
-        """Whether PostgreSQL waits for just what every item that may stand counts on; never in a new epoch.
+        """True if PostgreSQL's sync set matches the current and any pending item; never in a new epoch.
 
-        → this agent was upgraded while a standby came back: with its first look it wrote the newcomer into S,
-        shut the gate for that, and ended every client's session.
+        This lets a restarted agent keep its clients' sessions, even if a standby is about to join the set.
         """
         counted_on = self._keeper.sync_sets_in_force()
         agreed = all(of_item(sync) == looked.shown == looked.written for sync in counted_on)
@@ -160,7 +154,7 @@ class Synchroniser:
                 self._silent_since.pop(member.name, None)
                 silent_s = 0.0
             else:
-                # A first look that misses somebody counts as a moment: who is silent does not enter.
+                # Absent at the first check counts as briefly absent, so that the standby cannot enter.
                 silent_s = now - self._silent_since.setdefault(member.name, now) or MOMENT_S
             fit = member.name not in leaving and self._fits(seen, member.name, mine, looked, promoted_at)
             found.append(Standby(member.name, member.az, fit, silent_s))
@@ -174,22 +168,22 @@ class Synchroniser:
         looked: SyncSeen,
         promoted_at: int | Unknown,
     ) -> bool:
-        """Silence counts for who is in already, and against who would enter (S2)."""
+        """True if the standby is eligible. A missing report keeps a member in, but a newcomer out (S2)."""
         report = seen.report_of(name)
         if report is not None and report.nofailover and not report.stands_back:
             return False
         known = dict(zip(mine.item.sync.members, mine.item.sync.incarnations, strict=False)).get(name)
         if known and report is not None and report.incarnation != known:
-            return False  # another data directory: out of the item first, then in as what it is (S5)
+            return False  # another data directory: it must leave the item, then re-enter (S5)
         if not known and (report is None or not report.incarnation):
-            return False  # nobody could tell later whether a seal of it speaks for these data
+            return False  # a later seal from it could not be matched to this copy of the data
         if name in looked.shown.members:
             return True
         if isinstance(promoted_at, Unknown):
-            self._journal.problem("letting standbys into the sync set", promoted_at)
+            self._journal.problem("adding standbys to the sync set", promoted_at)
             return False
         if not is_on_line(report, seen.server):
-            return False  # positions of another line prove nothing, and a walreceiver tells those as well
+            return False  # a WAL receiver also reports positions on other timelines, which prove nothing
         return looked.flushed.get(name, 0) >= promoted_at
 
     def _standing(
@@ -215,16 +209,16 @@ class Synchroniser:
             self._journal.problem("the sync set", why)
 
     def _take(self, step: Step, seen: Snapshot, mine: HeldLease) -> bool:
-        """Take the step; whether to look again at once."""
+        """Execute the step. True if the state should be checked again at once."""
         if isinstance(step, SetPostgres):
             self._barrier = None
             try:
                 self._barrier = Barrier(step.wait, self._postgres.set_sync(step.wait))
             except AgentError as error:
-                self._journal.problem("setting whom commits wait for", error)
+                self._journal.problem("setting synchronous_standby_names", error)
                 self._failed_at = self._clock.now()
                 return False
-            self._journal.resolved("setting whom commits wait for")
+            self._journal.resolved("setting synchronous_standby_names")
             crash_point("waits-before-item")
             self._journal.event("waits-for", k=step.wait.k, members=",".join(step.wait.members))
             return True
@@ -245,16 +239,14 @@ class Synchroniser:
         return False
 
     def _incarnations(self, seen: Snapshot, mine: HeldLease, sync: SyncSet) -> tuple[str, ...]:
-        """Of who was in already as it entered; of who enters as it says now."""
+        """Return the members' incarnations: as recorded for existing ones, as reported for new ones."""
         known = dict(zip(mine.item.sync.members, mine.item.sync.incarnations, strict=False))
         reports = {r.name: r.incarnation for r in seen.fresh()}
         return tuple(known.get(name) or reports.get(name, "") for name in sync.members)
 
 
 def is_on_line(report: NodeReport | None, primary: Server | Unknown) -> bool:
-    """→ a spare whose WAL went beyond the new primary's beginning tried to stream: PostgreSQL takes up to a
-    segment's worth of it as flushed, on the old timeline, for a moment each time.
-    """
+    """True if the standby has reached the primary's timeline. A diverged one briefly shows WAL as flushed."""
     standby = report.server if report is not None else None
     if not isinstance(standby, Server) or not isinstance(primary, Server):
         return False
@@ -262,19 +254,19 @@ def is_on_line(report: NodeReport | None, primary: Server | Unknown) -> bool:
 
 
 def began_at(server: Server) -> int | Unknown:
-    """What a standby must have flushed to be on this primary's timeline for sure: a byte of it (S2)."""
+    """Return the LSN that proves a standby is on this primary's timeline: one byte past the fork (S2)."""
     if server.timeline <= 1:
         return 0
     if not server.history:
-        return Unknown(f"the history of timeline {server.timeline} is not there: where it began is not known")
+        return Unknown(f"the history of timeline {server.timeline} is missing, so its start is unknown")
     return server.history[-1].lsn + 1
 
 
 def _progress(step: Step, choice: Choice, looked: SyncSeen) -> SyncProgress:
     waits: dict[type[Step], str] = {
-        ResendWrite: "a write of the lease to be settled",
-        SetPostgres: "PostgreSQL to obey",
-        WriteItem: "the store",
+        ResendWrite: "a lease update to be confirmed",
+        SetPostgres: "PostgreSQL to apply the sync set",
+        WriteItem: "DynamoDB",
     }
     away = tuple(name for name in looked.shown.members if name not in looked.flushed)
     hang = away if len(looked.shown.members) - len(away) < looked.shown.k else ()
@@ -282,7 +274,7 @@ def _progress(step: Step, choice: Choice, looked: SyncSeen) -> SyncProgress:
     if isinstance(step, InPlace):
         in_place, waiting_for = choice.enough, ", ".join(choice.waiting_for)
     elif isinstance(step, AwaitBarrier):
-        waiting_for = f"{', '.join(step.behind)} to flush what was committed before"
+        waiting_for = f"{', '.join(step.behind)} to flush earlier commits"
     elif isinstance(step, Recheck):
         waiting_for = step.why
     return SyncProgress(in_place, waiting_for, hang, looked.waiting, looked.longest_wait_s)
