@@ -1,1 +1,1 @@
-"""The order of effects: observe, decide, execute, keep the lease."""
+"""The agent's runtime: observe, decide, execute, and renew the lease."""

@@ -1,7 +1,6 @@
-"""The agent of one node: its threads, and what others may ask of it.
+"""The agent of one node: its threads and the requests that it answers.
 
-Rounds are plain methods (`loop.round`, `keeper.round`, `router.round`); the threads here
-only call them, so a simulation can call the very same on one thread.
+The threads only call plain `round` methods, so the simulation can run the same code on a single thread.
 """
 
 from __future__ import annotations
@@ -72,7 +71,7 @@ class Agent:
     # Running
 
     def begin(self) -> None:
-        """Take up what an earlier life left, and listen for what must not wait for a round."""
+        """Restore the previous run's state and subscribe to events that cannot wait for a round."""
         self.endpoint_router.begin()
         self._undo_interrupted_start()
         self.keeper.adopt()
@@ -90,17 +89,17 @@ class Agent:
         try:
             self.context.ports.postgres.undo_interrupted_start()
         except AgentError as error:
-            self.context.journal.problem("taking back what an earlier start left", error)
+            self.context.journal.problem("cleaning up after an interrupted start", error)
 
     def run(self) -> None:
-        """Run until `stop`. PostgreSQL, the gate and the lease are left as they are: a next life goes on.
+        """Run until `stop`, leaving PostgreSQL, the gate and the lease as they are for the next run.
 
-        Raises what a thread died of; nothing is done about it here, the lease ends by itself.
+        Re-raises the exception of a failed thread without cleaning up: the lease simply expires.
         """
         self.begin()
         clock = self.context.ports.clock
-        # A life that cannot end one round must not renew what an earlier one held: it would keep the
-        # lease from everybody, start after start, and never serve.
+        # An agent that cannot complete one round must not renew the previous run's lease: in a restart
+        # loop it would block every other node and never serve.
         self.loop.round()
         self._keeper_seen = clock.now()
         self._spawn("keeper", self._keeper_round, self.keeper.waker, self.keeper.pause_s)
@@ -129,7 +128,7 @@ class Agent:
             waker.set()
 
     def wake(self) -> None:
-        """The next round begins at once: something changed."""
+        """Start the next round at once."""
         self.context.wake()
 
     def router_round(self) -> None:
@@ -153,7 +152,7 @@ class Agent:
                     work()
                     clock.wait(waker, pause_s())
                     waker.clear()
-            except BaseException as error:  # impossible by design: end the process, systemd starts anew
+            except BaseException as error:  # a bug: exit, and let systemd restart the agent
                 self.context.journal.event("fatal", thread=name, why=repr(error))
                 self._failure = error
                 self.stop()
@@ -161,37 +160,35 @@ class Agent:
         self.context.workers.start(name, rounds)
 
     def _tell_supervisor(self) -> None:
-        """The loop runs; say that we live only if the keeper does, too."""
+        """Notify systemd's watchdog, but only if the keeper thread is running too."""
         silent_s = self.context.ports.clock.now() - self._keeper_seen
         if silent_s <= 2 * self.context.settings.timings.ttl_s:
             self.context.ports.supervisor.alive(self.loop.rule)
 
-    # What others ask
+    # Requests from peers and local programs
 
     def report(self) -> NodeReport:
-        """This node, looked at now."""
+        """Return a fresh report of this node's state."""
         return self._report_of(self.context.ports.postgres.observe())
 
     def report_to(self, name: str, epoch: int) -> NodeReport:
-        """The same for member `name`, which says that it holds the lease in `epoch` (F1, F6).
+        """Return a report for member `name`, which says that it holds the lease in `epoch` (F1, F6).
 
-        Noted first: a seal given before shows in the report, one given later waits. That this life has read
-        the epoch is looked at last: a seal ends only after a later one was read, so no end of it is missed.
-
-        → db2 slept, db1 and db3 sealed, db1 claimed, db3 read that and was sealed no more: db2 woke, took
-        db3's answer for proof that nobody had claimed, and opened beside db1.
+        The contact is recorded first: an earlier seal shows in the report, and a later one must wait. The
+        epoch is checked last, because a seal ends only after a later epoch was read. Otherwise a deposed
+        holder could take an ended seal as proof that no node has claimed, and open its gate.
         """
         self.context.sealer.hear(name)
         report = self.report()
         return replace(report, noted=self._noted(epoch))
 
     def report_to_standby(self) -> NodeReport:
-        """The same for a member that may have to take this node's clients over (R2)."""
+        """Return a report that lists the client connections, for a standby that may take over (R2)."""
         report = self.report()
         return replace(report, clients=self.context.connection_reset.told()) if report.serving else report
 
     def heartbeat_sent_by(self, name: str, heartbeat: Heartbeat) -> HeartbeatAnswer:
-        """`report_to` in small: the same is noted, and looked at in the same order (F1, F6)."""
+        """Answer a heartbeat. Records and checks the same as `report_to`, in the same order (F1, F6)."""
         sealer = self.context.sealer
         sealer.hear(name)
         self.observer.heartbeat_sent(heartbeat)
@@ -254,14 +251,14 @@ class Agent:
         return self.observer.standing is PromotionStatus.ABANDONED
 
     def cluster(self) -> dict[str, object]:
-        """What `failoverctl status --json` prints."""
+        """Return the output of `failoverctl status --json`."""
         found = cluster_status(self.context, self.observer, self.router, self.report())
         order = self.context.restores.order
         found |= {"restore": order.plain() if order else None, "rule": self.loop.rule}
         return found | {"problems": [error.fields() for error in self.problems()]}
 
     def problems(self) -> tuple[AgentError, ...]:
-        """What of this node a person should know or repair, each once, by class and fields."""
+        """Return this node's problems that need an operator's attention, without duplicates."""
         seen = self.loop.seen
         found = problems(seen, self.context.settings.cluster) if seen is not None else ()
         context = self.context
@@ -271,30 +268,30 @@ class Agent:
         return tuple(told.values())
 
     def vote(self, asked: Seal) -> str:
-        """Why this node would not seal; empty when it would (F1)."""
+        """Return why this node would refuse to seal, or "" if it would seal (F1)."""
         return self.context.sealer.vote(asked)
 
     def seal(self, asked: Seal) -> Sealed:
-        """Take nothing more from the old primary, and say how far this node's WAL goes. Raises AgentError."""
+        """Stop replicating from the old primary and return the end of WAL here. Raises AgentError."""
         answer = self.context.sealer.seal(asked)
-        self.wake()  # it may be this node's turn to claim: it need not find out at its next poll
+        self.wake()  # it may be this node's turn to claim, so do not wait for the next poll
         return answer
 
     def promise(self, asked: Promise) -> str:
-        """Why this node does not promise the holder that asks not to claim; empty when it has (P1)."""
+        """Promise the holder not to claim the lease. Return "", or the reason for refusing (P1)."""
 
         def seen() -> tuple[tuple[int, int], int, LeaseItem | None]:
-            # In this order: a later epoch is learnt before it ends a seal, as in `report_to` (F6).
+            # In this order: a later epoch is read before it ends a seal, as in `report_to` (F6).
             return self.context.sealer.sealed_version(), self.observer.last_epoch, self.observer.item
 
         return self.keeper.promise(asked, seen)
 
     def relay_write(self, asker: str, item: LeaseItem, only_if: Version) -> WriteOutcome:
-        """Carry a holder's own write of the lease, unchanged (P4). Raises PeerRefused."""
+        """Relay the holder's write of the lease item unchanged (P4). Raises PeerRefused."""
         return self.context.relay.write(asker, item, only_if)
 
     def relay_targets(self, vip: str) -> Mapping[str, str] | Unknown:
-        """Look at the route tables for a peer. Raises PeerRefused."""
+        """Read the route tables for a peer. Raises PeerRefused."""
         return self.context.relay.targets(vip)
 
     def relay_point(self, asker: str, change: RouteChange) -> Unknown | None:
@@ -302,10 +299,10 @@ class Agent:
         return self.context.relay.point(asker, change)
 
     def grant_rejoin(self, name: str) -> bool:
-        """Whether node `name` may do, or go on with, what cannot be undone: one at a time (N5)."""
+        """True if node `name` may start or continue a rewind or clone: one node at a time (N5)."""
         granted = self.context.rejoin_permit.grant(name)
         if not granted:
-            self.wake()  # it may have to leave the sync set first, and asks again
+            self.wake()  # it may have to leave the sync set first, and will retry
         return granted
 
     def may_archive(self, name: str) -> dict[str, object]:
@@ -318,14 +315,11 @@ class Agent:
         return archive.may_back_up(self.context)
 
     def ask_for_pacemaker(self, what: str, node: str) -> tuple[int, str]:
-        """What this node's Pacemaker orders or asks: an exit code of the OCF standard, and why."""
+        """Handle a request from the local Pacemaker. Return an OCF exit code and the reason."""
         return answer(self.context, what, node)
 
     def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
-        """Carry out what a person wants, or have the node do it that must; returns when it is done.
-
-        Raises Impossible, OnlyHere, and ValueError where a word is not of its kind.
-        """
+        """Execute or forward an operator request, and wait. Raises Impossible, LocalOnly or ValueError."""
         members = [m.name for m in (self.context.settings.me, *self.context.settings.others)]
         command = command_for(order, members)
         if command.only_here and from_member:

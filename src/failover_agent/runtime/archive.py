@@ -1,4 +1,4 @@
-"""Answers about backups and single files of WAL, from what this node knows right now (N6)."""
+"""Decide whether this node may archive a WAL file, restore one, or take a backup (N6)."""
 
 from __future__ import annotations
 
@@ -29,31 +29,32 @@ def may_restore(context: AgentContext, name: str, segment_bytes: int) -> dict[st
 
 
 def _why_stream(context: AgentContext, line: TimelineHistory | None, name: str, segment_bytes: int) -> str:
-    """Why the primary comes before the archive; empty where it does not, or was tried for long enough.
+    """Return why the segment should be streamed instead of restored, or "" to use the archive.
 
-    → S3 was away when the primary was lost. Each standby waited for it, for minutes, and none streamed.
-    → a standby that replays late was restarted, found each next segment in the archive while it waited, and
-    never streamed again. So it takes no segment of today that the primary has, however long that takes.
+    Streaming is tried first, so that an S3 outage cannot stall the standbys after a failover. A delayed
+    standby never restores a segment of the current timeline that the primary still has: it would always find
+    the next one in the archive, and never stream again.
     """
     kept = (h.report.kept.oldest_wal for h in context.fresh_heard() if h.report.holds_lease)
     if not is_streamed(line, max(kept, default=0), name, segment_bytes):
         return ""
     always = context.settings.replay_delay_min and is_of_today(line, name)
     if always or context.stream_first.lasts(context.ports.clock.now()):
-        return "the primary sends it"
+        return "the segment can be streamed from the primary"
     return ""
 
 
 def may_back_up(context: AgentContext) -> dict[str, object]:
-    """With the lease's epoch, 0 where this node does not hold it: a backup that began in another one ends.
+    """Return whether a backup may run here, with the state that a running backup must watch.
 
-    `serves`: no while PostgreSQL is stopped for the next primary, which ends a backup before the lease does.
-    `went_back_at`: when the cluster was put back to an earlier moment here; a full backup follows.
+    `epoch`: 0 unless this node holds the lease; a backup that started in another epoch is aborted.
+    `serves`: false during a handover, which stops PostgreSQL and the backup before the lease ends.
+    `went_back_at`: when this node last finished an in-place restore; a full backup must follow.
     """
     mine, order = context.keeper.alone(), context.restores.order
     why = why_not_back_up(mine)
     if order is not None and not order.is_over:
-        why = "the cluster is being put back to an earlier moment"
+        why = "an in-place restore is in progress"
     went_back_at = order.ended_at if order else 0.0
     epoch, serves = mine.epoch if mine else 0, bool(context.keeper.serving_epoch())
     return _answer(why) | {"epoch": epoch, "serves": serves, "went_back_at": went_back_at}
@@ -64,7 +65,7 @@ def _answer(why: str) -> dict[str, object]:
 
 
 def _line(context: AgentContext) -> TimelineHistory | None:
-    """Of the node that holds the lease, as it said itself lately; None where nobody says so, or two do."""
+    """Return the holder's recently reported timeline history; None unless there is exactly one holder."""
     now, limit_s = context.ports.clock.now(), context.settings.timings.suspect_after_s
     serving = [
         heard.report.server

@@ -1,4 +1,4 @@
-"""Remembers how far the primary has archived its WAL, for the moment when this node replaces it (N8)."""
+"""Track the primary's last archived WAL segment, for when this node replaces it (N8)."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ SEGMENT_LETTERS = 24
 
 class LastArchived:
     def __init__(self) -> None:
-        self.segment = ""  # empty: this life of the agent has not heard of any
+        self.segment = ""  # empty: none reported during this run of the agent
 
     def round(self, seen: Snapshot) -> None:
-        """What was once in the archive stays there, whoever is primary now."""
+        """Update the last archived segment. It stays valid when the primary changes."""
         holder = serving_holder(seen)
         told = holder.archiving if holder else seen.archiving
         name = told.last_wal if told else ""
         if is_segment(name):
             self.segment = name
         elif not self.segment and is_segment(name[:SEGMENT_LETTERS]):
-            # The label of a backup, or a segment in which its timeline ended: what came before is there.
+            # A backup history file or a partial segment: everything before it is archived.
             self.segment = name[:SEGMENT_LETTERS]

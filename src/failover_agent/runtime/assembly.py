@@ -1,4 +1,4 @@
-"""Puts the parts of one agent together."""
+"""Construct and connect the components of one agent."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ from failover_agent.runtime.threads import Workers
 
 
 def _claimants(settings: Settings) -> tuple[str, ...]:
-    """Named only where promises may be asked of them: an older agent takes anybody's claim (P2)."""
+    """List the nodes that may claim; none without failsafe, as older agents accept any claim (P2)."""
     names = (settings.me.name, *(member.name for member in settings.others))
     return tuple(sorted(names)) if settings.failsafe else ()
 
@@ -49,7 +49,7 @@ def build_context(
     journal: Journal,
 ) -> AgentContext:
     waker, routes_waker = threading.Event(), threading.Event()
-    # What carries others' calls goes by this node's own ways, never by a peer's.
+    # The relay uses this node's direct ports, so a call is never relayed twice.
     relay = Relay(ports.store, ports.routes, frozenset(e.vip for e in settings.endpoints), ports.clock)
     if settings.relay:
         ports = replace(ports, store=RelayedStore(ports.store, ports.peers, workers, journal))

@@ -1,4 +1,4 @@
-"""Has the clients of a lost primary find out at once that it is gone (R2). No safety rule rests on it."""
+"""Reset the stale connections of a failed primary's clients (R2). No safety rule depends on this."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from failover_agent.errors import AgentError
 from failover_agent.ports import Clients
 from failover_agent.runtime.journal import Journal
 
-LISTING, TICKLING = "listing the clients' connections", "telling the last primary's clients"
+LISTING, TICKLING = "listing client connections", "resetting connections to the previous primary"
 
 
 class NoClients:
-    """Implements `ports.Clients` where there is no TCP."""
+    """Null `ports.Clients`, used where there is no TCP."""
 
-    def connected(self, vips: frozenset[str]) -> list[Connection]:  # noqa: ARG002  # as the port has it
+    def connected(self, vips: frozenset[str]) -> list[Connection]:  # noqa: ARG002  # unused
         return []
 
     def tickle(self, connections: tuple[Connection, ...]) -> None: ...
@@ -26,13 +26,13 @@ class ConnectionReset:
         self._clients = clients
         self._vips = vips
         self._journal = journal
-        self._heard: tuple[str, ...] = ()  # of who served last
-        self._epoch = 0  # in which they are tickled
+        self._heard: tuple[str, ...] = ()  # connections reported by the last serving primary
+        self._epoch = 0  # the epoch in which they are being reset
         self._left: tuple[Connection, ...] = ()
         self._due: list[float] = []
 
     def told(self) -> tuple[str, ...]:
-        """For the report of a primary."""
+        """Return the client connections for the primary's report."""
         try:
             found = self._clients.connected(self._vips)
         except AgentError as error:
@@ -50,13 +50,10 @@ class ConnectionReset:
         return bool(self._due if epoch == self._epoch else self._heard)
 
     def round(self, epoch: int, now: float) -> None:
-        """This node serves in `epoch`, and a route leads to it. Before, no answer would find its way."""
+        """Send the tickle ACKs that are due. Call only once this node serves and a route points to it."""
         if epoch != self._epoch:
-            self._epoch, self._left, self._heard = (
-                epoch,
-                connection_reset.understood(self._heard, self._vips),
-                (),
-            )
+            self._left = connection_reset.understood(self._heard, self._vips)
+            self._epoch, self._heard = epoch, ()
             self._due = [now + after_s for after_s in connection_reset.AFTER_S] if self._left else []
             if self._left:
                 self._journal.event("clients-tickled", count=len(self._left), epoch=epoch)

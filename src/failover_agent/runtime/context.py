@@ -1,4 +1,4 @@
-"""What the parts of the runtime share: the ports, the settings, and each other."""
+"""State shared by the parts of the runtime: ports, settings and the components themselves."""
 
 from __future__ import annotations
 
@@ -60,13 +60,13 @@ from failover_agent.runtime.threads import Workers
 
 
 class NoPooler:
-    """Implements `ports.Pooler` where no endpoint leads to one."""
+    """Null `ports.Pooler`, used when no endpoint routes to a pooler."""
 
     def is_well(self) -> bool | None:
         return None
 
 
-HALF_REWOUND = "rewinding"  # key of the note that stands in state_dir while a rewind is under way
+HALF_REWOUND = "rewinding"  # state file that exists in state_dir while a rewind is in progress
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,8 +79,8 @@ class Ports:
     postgres: Postgres
     peers: Peers
     supervisor: Supervisor
-    run_notes: StateFiles  # gone after a reboot
-    state_notes: StateFiles  # survives one
+    run_notes: StateFiles  # cleared by a reboot
+    state_notes: StateFiles  # survives a reboot
     bootstrap_token: BootstrapToken
     probes: Probes = field(default_factory=NoProbes)
     fence: Fence = field(default_factory=NoFencing)
@@ -90,7 +90,7 @@ class Ports:
     pooler: Pooler = field(default_factory=NoPooler)
     pacemaker: Pacemaker = field(default_factory=NoPacemaker)
     in_place_restore: InPlaceRestore = field(default_factory=NoInPlaceRestore)
-    copies: BackupCopies | None = None  # None: there are no backups, or they are not to be copied
+    copies: BackupCopies | None = None  # None: no backups, or cloning from them is disabled
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,26 +105,26 @@ class Settings:
     lag_limit_bytes: int = 16 * 1024 * 1024
     priority: int = 0
     nofailover: bool = False
-    replay_delay_min: int = 0  # by which this node replays late, for a quick way back; 0: at once
-    mode: Mode = "async"  # what a cluster that this node begins starts in
-    leave_after_s: float = 10.0  # a silent standby leaves the sync set then (S6)
+    replay_delay_min: int = 0  # apply delay of a delayed standby; 0: none
+    mode: Mode = "async"  # initial mode if this node bootstraps the cluster
+    leave_after_s: float = 10.0  # an unreachable standby leaves the sync set after this (S6)
     most_members: int = MOST_MEMBERS  # of the sync set
     version: str = ""
     limits: Limits = BALANCED
     fencing: Fencing = OFF
-    failsafe: bool = True  # a holder goes on by promises while the store is away (P1)
-    relay: bool = True  # and by peers that reach what it does not (P4)
-    way_out: EgressKind = ""  # what private subnets get out by; empty: nobody watches it
-    archive_accepts_repeats: bool = False  # of a segment that it has: what it may lack is offered again (N8)
+    failsafe: bool = True  # promises extend the lease while DynamoDB is unavailable (P1)
+    relay: bool = True  # peers relay the calls that the holder cannot make itself (P4)
+    way_out: EgressKind = ""  # egress of the private subnets; empty: not monitored
+    archive_accepts_repeats: bool = False  # True: segments that may be missing are archived again (N8)
 
     def vips(self) -> frozenset[str]:
-        """The addresses that only a primary has."""
+        """Return the virtual IPs that only the primary binds."""
         return frozenset(e.vip for e in self.endpoints if e.leads_to == "primary")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentContext:
-    """One agent: what it can do, knows of itself, and is doing."""
+    """The ports, settings and components of one agent."""
 
     ports: Ports
     settings: Settings
@@ -132,7 +132,7 @@ class AgentContext:
     journal: Journal
     keeper: Keeper
     jobs: Jobs
-    waker: threading.Event  # set: the loop's next round begins at once
+    waker: threading.Event  # set it to start the loop's next round at once
     routes_waker: threading.Event
     readers: Readers
     promotions: Promotions
@@ -152,7 +152,7 @@ class AgentContext:
     way_out: EgressWatch
     pacemaker: PacemakerRequests
     pacemaker_fence: FenceForPacemaker
-    pending: Pending = field(default_factory=Pending)  # orders
+    pending: Pending = field(default_factory=Pending)  # operator requests
     archived: LastArchived = field(default_factory=LastArchived)
     stream_first: StreamFirst = field(default_factory=StreamFirst)
 
@@ -164,32 +164,32 @@ class AgentContext:
         self.waker.set()
 
     def bind_vips(self) -> None:
-        """A node that cannot bind still serves those who know its own address; tried again each round."""
+        """Bind the primary's virtual IPs. On failure clients can still use the node's own address."""
         try:
             for vip in sorted(self.settings.vips() - self.ports.addresses.bound()):
                 self.ports.addresses.bind(vip)
-            self.journal.resolved("binding the virtual address")
+            self.journal.resolved("binding the virtual IP")
         except AgentError as error:
-            self.journal.problem("binding the virtual address", error)
+            self.journal.problem("binding the virtual IP", error)
 
     def unbind_vips(self) -> None:
-        """PostgreSQL's: whoever steps down answers under none, until the next holder has it carry one (G8).
+        """Unbind PostgreSQL's virtual IPs on stepping down, until the next holder assigns one (G8).
 
-        A pooler's clients stay: it finds the new primary for them.
+        A pooler's virtual IP stays bound: the pooler finds the new primary for its clients.
         """
         own = {e.vip for e in self.settings.endpoints if e.leads_to != "pool"}
         try:
             for vip in sorted(own & self.ports.addresses.bound()):
                 self.ports.addresses.unbind(vip)
-            self.journal.resolved("unbinding the virtual address")
+            self.journal.resolved("unbinding the virtual IP")
         except AgentError as error:
-            self.journal.problem("unbinding the virtual address", error)
+            self.journal.problem("unbinding the virtual IP", error)
 
     def fresh_heard(self) -> tuple[PeerReport, ...]:
         return tuple(h for h in self.ports.peers.reports().values() if isinstance(h, PeerReport))
 
     def renewed_through(self) -> str:
-        """The peer that carries the renewals of this node's lease; empty: none is needed (P4)."""
+        """Return the peer that relays this node's lease renewals, or "" if none is needed (P4)."""
         store = self.ports.store
         return store.through if isinstance(store, RelayedStore) and self.keeper.mine() else ""
 

@@ -1,8 +1,8 @@
-"""Leads the endpoints that do not simply follow the primary, and carries their addresses (`core.network.endpoints`).
+"""Route reader and pooler endpoints, and bind their virtual IPs (`core.network.endpoints`).
 
-On a thread of its own, beside the one that moves the primary's routes. The holder of the lease says in its
-report who shall have which address; the others bind it and say so in theirs; only then a route leads to them
-(R1). So a standby that may be next has the address already, and one change of a route moves its clients.
+Runs on its own thread. The holder's report assigns the addresses, each node binds its own and reports that,
+and only then is a route pointed at it (R1). The next candidate binds in advance, so one route change
+suffices.
 """
 
 from __future__ import annotations
@@ -26,47 +26,45 @@ from failover_agent.errors import AgentError
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.endpoints import RECONCILE_S, RETRY_S, Routes
 
-ROUND_S = 1.0  # how soon the word of another node is heard; whoever falls silent is missed to the moment
-ZONES_S = 600.0  # between two looks at which zone uses which route table
+ROUND_S = 1.0  # how soon a peer's report is noticed; timeouts wake the thread exactly when due
+ZONES_S = 600.0  # between two reads of which zone uses which route table
 ZONES_RETRY_S = 10.0
-EDGE_S = 0.001  # beyond a moment, so that no rounding lies before it
-HICCUP_S = 0.5  # a thread of a busy machine may begin its round so late
+EDGE_S = 0.001  # added to a deadline, so that rounding cannot wake the thread before it
+HICCUP_S = 0.5  # scheduling delay to tolerate on a busy host
 
 Target = tuple[str, str]  # an endpoint's address, a route table
 
 
 class EndpointRouter:
     def __init__(self, context: AgentContext, seen: Callable[[], Snapshot | None]) -> None:
-        """`seen`: what the last decision of this node rested on."""
+        """`seen` returns the snapshot of this node's last decision."""
         settings = context.settings
         self._context, self._seen, self._routes = context, seen, Routes(context)
         self.endpoints = tuple(x for x in settings.endpoints if x.leads_to != "primary")
         self.told: tuple[EndpointRoutes, ...] = ()  # while this node holds the lease
-        self.here: tuple[str, ...] | None = (
-            None  # of their addresses this node has these; None: not looked yet
-        )
-        self.pooler: bool | None = None  # whether this node's is well; None: it has none, or nobody asks
+        self.here: tuple[str, ...] | None = None  # their addresses bound on this node; None: not checked yet
+        self.pooler: bool | None = None  # True if the local pooler is healthy; None: absent or unused
         self._azs = {m.name: m.az for m in (settings.me, *settings.others)}
         self._patience_s = e.patience_s(settings.timings)
-        self._interfaces = {context.me: settings.interface_id}  # of each node the one it told of last
+        self._interfaces = {context.me: settings.interface_id}  # as last reported by each node
         self._tables: dict[str, Mapping[str, str]] = {}  # address → table → interface, as last known
         self._zones: Mapping[str, str] = {}  # route table → the one zone that uses it
         self._zones_at = 0.0
         self._forget(0, context.ports.clock.now())
 
     def _forget(self, epoch: int, now: float) -> None:
-        """What is remembered of the others counts for this epoch, and while this agent runs (N7)."""
+        """Reset what is known of the peers. It is valid for one epoch, and not across a suspension (N7)."""
         self._epoch, self._began, self._round_ended = epoch, now, now
         self._fitness: dict[tuple[str, str], e.Fitness] = {}  # by kind of endpoint and node
-        self._lacking: set[tuple[str, str]] = set()  # address and node, where it said so last
+        self._lacking: set[tuple[str, str]] = set()  # (address, node) pairs last reported as not bound
         self._lags: dict[str, int] = {}
-        self._ends: dict[float, int] = {}  # of this primary's WAL, by when it was looked at
+        self._ends: dict[float, int] = {}  # this primary's end of WAL, by observation time
         self._look_at, self._settled = now, True
         self.told = ()
 
     def begin(self) -> None:
-        """What an earlier life of the agent bound shows in the first report of this one."""
-        with suppress(AgentError):  # the first round tells of it
+        """Find the addresses that the previous run bound, so that the first report includes them."""
+        with suppress(AgentError):  # the first round reports the error
             self.here = self._bound() if self.endpoints else None
 
     def round(self) -> None:
@@ -78,36 +76,36 @@ class EndpointRouter:
         try:
             self.here = self._bound()
         except AgentError as error:
-            self._context.journal.problem("looking for the endpoints' addresses", error)
+            self._context.journal.problem("listing the endpoints' virtual IPs", error)
             return
-        self._context.journal.resolved("looking for the endpoints' addresses")
+        self._context.journal.resolved("listing the endpoints' virtual IPs")
         if not epoch:
             self._forget(0, now)
             self._carry(reports)
             return
         if epoch != self._epoch or now - self._round_ended > ROUND_S + HICCUP_S:
-            self._forget(epoch, now)  # slept: that others were not heard meanwhile says nothing of them
+            self._forget(epoch, now)  # after a suspension, missing reports say nothing about the peers
         self._lead(epoch, now, reports)
         self._round_ended = self._context.ports.clock.now()
 
     def pause_s(self) -> float:
-        """Until somebody who is led to would be missed, or there may be news."""
+        """Return the time until the next poll, or until a routed node would time out if that is sooner."""
         now = self._context.ports.clock.now()
         led_to = {zone.node for led in self.told for zone in led.zones}
         missed = (f.fit_at + self._patience_s - now for (_, n), f in self._fitness.items() if n in led_to)
         return min([ROUND_S if self._settled else RETRY_S, *(s + EDGE_S for s in missed if s > 0)])
 
-    # Of every node
+    # On every node
 
     def _owner(self, interface: str) -> str:
-        """The node whose interface it is; empty: none of ours, or of one that was not heard yet."""
+        """Return the node that owns the interface, or "" if it is foreign or its node has not reported."""
         return next((name for name, its in self._interfaces.items() if its == interface), "")
 
     def _bound(self) -> tuple[str, ...]:
         return tuple(sorted({x.vip for x in self.endpoints} & self._context.ports.addresses.bound()))
 
     def _carry(self, reports: Mapping[str, PeerReport]) -> None:
-        """Have what the holder wants this node to have. No word of one: everything stays as it is."""
+        """Bind and unbind addresses as the holder assigns them. Without a holder, change nothing."""
         holders = [h.report for h in reports.values() if h.report.holds_lease]
         holder = max(holders, key=lambda report: report.epoch, default=None)
         known = {x.vip for x in self.endpoints}
@@ -116,7 +114,7 @@ class EndpointRouter:
                 self._have(led.vip, wanted=self._context.me in led.endpoint_router)
 
     def _have(self, vip: str, *, wanted: bool) -> None:
-        """What cannot be done is tried again in the next round; no route leads here before it is."""
+        """Bind or unbind `vip`. A failure is retried next round; no route points here until it is bound."""
         if wanted == (vip in (self.here or ())):
             return
         addresses, journal = self._context.ports.addresses, self._context.journal
@@ -130,7 +128,7 @@ class EndpointRouter:
         journal.resolved(where)
         journal.event("address-bound" if wanted else "address-unbound", vip=vip)
 
-    # Of the holder of the lease
+    # On the lease holder
 
     def _lead(self, epoch: int, now: float, reports: Mapping[str, PeerReport]) -> None:
         moment = e.Moment(now, self._patience_s, self._began + e.SETTLING_S)
@@ -164,7 +162,7 @@ class EndpointRouter:
             if (has := heard.report.carries) is not None:
                 self._lacking -= {(vip, name) for vip in has}
                 self._lacking |= {(x.vip, name) for x in self.endpoints if x.vip not in has}
-            # It answers pulses more often than questions, and would be asked at once if it did not.
+            # Heartbeat replies are more frequent than reports, and a missing one triggers a poll at once.
             at = max(heard.at, context.keeper.heartbeat_sent_at(name))
             for kind in {x.leads_to for x in self.endpoints}:
                 why_not = e.why_not(kind, heard.report, self._lags[name], context.settings.lag_limit_bytes)
@@ -183,7 +181,7 @@ class EndpointRouter:
         return self._fitness.get((kind, name), e.Fitness(heard_at=self._began))
 
     def _look(self) -> None:
-        """At all tables; what is not known now is as it was. And now and then at whose they are."""
+        """Read all route tables, keeping the old value on failure. Occasionally reread their zones."""
         context = self._context
         context.workers.all([partial(self._routes.look, endpoint) for endpoint in self.endpoints])
         self._tables |= {v: seen for v, seen in self._routes.seen.items() if not isinstance(seen, Unknown)}
@@ -204,7 +202,7 @@ class EndpointRouter:
             candidates = self._candidates(endpoint)
             for table, interface in self._tables.get(endpoint.vip, {}).items():
                 if self._may_be_of_an_unheard(interface, moment):
-                    choice = e.Choice("", "a node that was not heard yet may be led to")
+                    choice = e.Choice("", "the route may point to a node that has not reported yet")
                 else:
                     az, leads_to = self._zones.get(table, ""), self._owner(interface)
                     choice = e.choose(endpoint, az, leads_to, candidates, moment)
@@ -212,7 +210,7 @@ class EndpointRouter:
         return choices
 
     def _may_be_of_an_unheard(self, interface: str, moment: e.Moment) -> bool:
-        """For a moment after this agent's start it does not know whose interface is whose."""
+        """True if the agent has just started and the interface may belong to a node yet to report."""
         is_known = not interface or bool(self._owner(interface))
         return (
             not is_known and moment.now < moment.settles_until and self._azs.keys() != self._interfaces.keys()
@@ -221,19 +219,19 @@ class EndpointRouter:
     def _candidates(self, endpoint: Endpoint) -> list[e.Candidate]:
         me, found = self._context.me, []
         for name, az in self._azs.items():
-            # This node binds it when needed. Who has not said yet may have it, and is not known to be fit.
+            # This node binds on demand. A node yet to report may have the address, but is not yet eligible.
             has_address = name == me or (endpoint.vip, name) not in self._lacking
             fitness, lag = self._fitness_of(endpoint.leads_to, name), self._lags.get(name, 0)
             found.append(e.Candidate(name, az, fitness, name == me, has_address, lag))
         return found
 
     def _judged(self, endpoint: Endpoint, choices: Mapping[Target, e.Choice]) -> list[tuple[str, str]]:
-        """Its tables, and where they lead. What is first seen after a move waits for the next round."""
+        """Return the endpoint's tables and targets. One first seen after a move waits for the next round."""
         tables = sorted(self._tables.get(endpoint.vip, {}).items())
         return [(table, interface) for table, interface in tables if (endpoint.vip, table) in choices]
 
     def _astray(self, choices: Mapping[Target, e.Choice]) -> list[tuple[Endpoint, str]]:
-        """The tables that lead elsewhere. Where nobody can be led to, a route stays as it is."""
+        """Return the tables that point to the wrong node. Without an eligible node, a route is kept."""
         return [
             (endpoint, table)
             for endpoint in self.endpoints
@@ -244,7 +242,7 @@ class EndpointRouter:
     def _move(
         self, astray: list[tuple[Endpoint, str]], choices: Mapping[Target, e.Choice], epoch: int
     ) -> None:
-        """All at once, each only to a node that has the address; then look again."""
+        """Change the routes in parallel, each only to a node that has the address, then reread them."""
         changes = []
         for endpoint, table in astray:
             node = choices[endpoint.vip, table].node
@@ -263,17 +261,17 @@ class EndpointRouter:
         return isinstance(heard, PeerReport) and vip in (heard.report.carries or ())
 
     def _tell(self, moment: e.Moment, choices: Mapping[Target, e.Choice]) -> None:
-        """Everybody, by this node's report: who is to have each address, and where each zone leads."""
+        """Publish in this node's report which nodes should bind each address, and each zone's target."""
         told = []
         for endpoint in self.endpoints:
             zones, wanted = [], set()
             for table, interface in self._judged(endpoint, choices):
                 choice, leads_to = choices[endpoint.vip, table], self._owner(interface)
-                because = choice.because if choice.node == leads_to else f"to be {choice.node or 'nobody'}"
+                because = choice.because if choice.node == leads_to else f"wanted: {choice.node or 'no node'}"
                 zones.append(ZoneRoute(table, self._zones.get(table, ""), leads_to, because))
                 wanted |= {choice.node, leads_to}
             candidates = self._candidates(endpoint)
-            if not zones:  # not known yet: nobody loses the address for that
+            if not zones:  # routes not read yet: no node loses the address over that
                 wanted = {c.name for c in candidates if c.has_address and not c.is_primary}
                 wanted |= {self._context.me} if endpoint.vip in (self.here or ()) else set()
             endpoint_router = e.endpoint_router(endpoint, candidates, wanted, moment)

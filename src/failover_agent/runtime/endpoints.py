@@ -1,8 +1,7 @@
-"""Keeps the routes of the primary's endpoints pointing at the holder, on a thread of its own (R1).
+"""Keep the routes of the primary's endpoints pointing at the lease holder, on a separate thread (R1).
 
-The route is only how clients find the holder. ReplaceRoute takes no condition, so a
-deposed holder's late call cannot be excluded; what makes that harmless is its shut gate,
-and the holder repairs the route in the next round.
+Routes only help clients find the holder. ReplaceRoute is unconditional, so a deposed holder's late call can
+still succeed. Its closed gate makes that harmless, and the holder repairs the route in its next round.
 """
 
 from __future__ import annotations
@@ -15,14 +14,14 @@ from failover_agent.core.monitoring import diagnostics
 from failover_agent.errors import AgentError
 from failover_agent.runtime.context import AgentContext
 
-RECONCILE_S = 3.0  # while serving, between two comparisons of tables and wish
+RECONCILE_S = 3.0  # while serving, between two checks of the route tables
 RETRY_S = 0.5  # while serving, after a comparison or a change that failed
-CHECK_INTERFACE_S = 180.0  # between two looks at the source/destination check
-LOOK_S = 10.0  # of a node that does not serve, to know whether it reaches the API
+CHECK_INTERFACE_S = 180.0  # between two reads of the source/destination check
+LOOK_S = 10.0  # while not serving, to know whether this node can reach the EC2 API
 
 
 class Routes:
-    """The route tables as this node last saw them, and the one way in which it changes them (R1)."""
+    """The route tables as this node last read them, and the only code that changes them (R1)."""
 
     def __init__(self, context: AgentContext) -> None:
         self._context = context
@@ -46,7 +45,7 @@ class Routes:
         try:
             if not is_bound():
                 return
-            mine = context.keeper.alone()  # after everything else that takes a moment
+            mine = context.keeper.alone()  # last, after anything that can take time
             if mine is None or mine.epoch != epoch:
                 return
             answer = context.ports.routes.point(table, endpoint.vip, interface)
@@ -70,12 +69,11 @@ class PrimaryRouter:
         self._drops_strangers = False
 
     def round(self) -> None:
-        """Look at every such endpoint's routes; while this node serves, or is about to, repair what differs.
+        """Read the routes, and repair them if this node is serving or about to.
 
-        About to: an API takes its time, and so does a promotion. Until the gate opens, who is led here
-        is refused here instead of there.
+        Routes move during the promotion, as both take time. Clients are refused until the gate opens anyway.
         """
-        self._tickle()  # the routes may have come before the gate opened: then nobody waits for the API
+        self._tickle()  # if the routes moved before the gate opened, do not wait for the API
         epoch = self._context.keeper.gate.epoch_as_primary()
         settled = [self._reconcile(endpoint, epoch) for endpoint in self._endpoints]
         self._tickle()
@@ -93,10 +91,7 @@ class PrimaryRouter:
             context.connection_reset.round(epoch, context.ports.clock.now())
 
     def look_at_interface(self) -> None:
-        """Now and then: whether EC2 would drop what is sent to this node under a virtual address.
-
-        A standby's, too: the day it is needed is too late to learn of it.
-        """
+        """Check periodically, on standbys too, whether EC2 would drop packets sent to a virtual IP here."""
         now, mine = self._context.ports.clock.now(), self._context.settings.interface_id
         if now < self._interface_at:
             return
@@ -111,7 +106,7 @@ class PrimaryRouter:
         if answer != self._drops_strangers:
             self._context.journal.event("source-dest-check", interface=mine, on=answer)
         self._drops_strangers = answer
-        if answer:  # soon: whoever repairs it looks whether it is told no more
+        if answer:  # recheck soon, so that an operator's fix shows promptly
             self._interface_at = now + RECONCILE_S
 
     def problems(self) -> tuple[AgentError, ...]:
@@ -134,7 +129,7 @@ class PrimaryRouter:
         return self._routes.seen
 
     def _reconcile(self, endpoint: Endpoint, epoch: int) -> bool:
-        """Whether every table points here (or is no business of ours)."""
+        """Repair the endpoint's routes. True if all point here, or if this node is not the primary."""
         self._routes.look(endpoint)
         if not epoch:
             return True
@@ -152,7 +147,7 @@ class PrimaryRouter:
         return self._tables_elsewhere(endpoint) == []
 
     def _tables_elsewhere(self, endpoint: Endpoint) -> list[str] | None:
-        """The tables that point elsewhere; None: unknown, which is not the same as none."""
+        """Return the tables that point elsewhere, or None if they could not be read."""
         found = self.seen[endpoint.vip]
         if isinstance(found, Unknown):
             return None

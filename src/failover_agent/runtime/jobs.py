@@ -1,4 +1,4 @@
-"""One long job at a time beside the decision round: clone, rewind, initdb, a start."""
+"""Run one background job at a time, such as a clone, a rewind, initdb or a server start."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.threads import Workers
 
 REST_S = 1.0  # after a failed job, before the next may start
-COOLDOWN_S = 30.0  # after giving a lease up because PostgreSQL fails here: others go first
+COOLDOWN_S = 30.0  # after releasing the lease because PostgreSQL failed here: other nodes go first
 
 Job = Callable[[Progress], None]
 
@@ -25,25 +25,25 @@ class Jobs:
         self._lock = threading.Lock()
         self._name = ""
         self._progress = ""
-        self._ended = 0  # how many
-        self._last = ""  # the one that ended last
+        self._ended = 0  # number of finished jobs
+        self._last = ""  # the job that finished last
         self._rest_until = 0.0
         self._cooldown_until = 0.0
-        self.failed_starts = 0  # of PostgreSQL as primary, or promotions; in a row
-        self.permit_from = ""  # the holder whose leave for destructive steps we keep (N5)
+        self.failed_starts = 0  # consecutive failures to start as primary or to promote
+        self.permit_from = ""  # the holder that granted this node's rejoin permit (N5)
 
     def doing(self) -> str:
-        """Empty, or the job's name, with the progress that it tells under that name: `clone 42 %`."""
+        """Return the running job's name with any progress, such as `clone 42 %`, or "" if idle."""
         return self._progress if self._progress.startswith(self._name) else self._name
 
     def mark(self) -> int:
-        """To be given to `done_since`: a moment of the jobs."""
+        """Return a marker for `done_since`."""
         return self._ended
 
     def done_since(self, mark: int) -> str:
-        """As `doing`, or the job that has ended since `mark`: what was seen in between may be from before it.
+        """Return the running job, or one that finished since `mark` and may have made observations stale.
 
-        → initdb was done while PostgreSQL was looked at: no job ran, no data was seen, initdb began again.
+        Otherwise initdb could finish between two observations, which would show no data and no job.
         """
         with self._lock:
             return self.doing() or (self._last if self._ended != mark else "")
@@ -55,7 +55,7 @@ class Jobs:
         self._rest_until = self._clock.now() + REST_S
 
     def give_up(self) -> None:
-        """PostgreSQL keeps failing here: rest, and be no candidate for a while."""
+        """Start the cooldown after repeated PostgreSQL failures: this node is not a candidate meanwhile."""
         self.failed_starts = 0
         self._cooldown_until = self._clock.now() + COOLDOWN_S
         self.rest()
@@ -64,7 +64,7 @@ class Jobs:
         return self._clock.now() < self._cooldown_until
 
     def start(self, name: str, job: Job) -> bool:
-        """Run `job` unless one runs already. Its failure is said and followed by a rest."""
+        """Start `job` unless one is running. A failure is logged, and delays the next job."""
         with self._lock:
             if self._name:
                 return False
@@ -81,7 +81,7 @@ class Jobs:
         except AgentError as error:
             self._journal.problem(name, error)
             self.rest()
-        except BaseException:  # a mistake of ours: shown by the thread's hook, and never in a tight circle
+        except BaseException:  # a bug: the thread's hook logs it, and the delay prevents a tight loop
             self.rest()
             raise
         finally:

@@ -1,4 +1,4 @@
-"""One event as a line of `key=value`, which people grep and programs parse."""
+"""Format an event as one logfmt line of `key=value` pairs."""
 
 from __future__ import annotations
 

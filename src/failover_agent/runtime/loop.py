@@ -1,4 +1,4 @@
-"""The decision round: look, decide, act, tell. One at a time, on one thread."""
+"""The decision loop: observe, decide, act, report. Rounds run one at a time on one thread."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from failover_agent.runtime.commands.registry import COMMANDS
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.observe import Observer
 
-AWAITED_S = 0.1  # between two looks at what clients wait for
+AWAITED_S = 0.1  # poll interval while clients are waiting
 AWAITING = ("await-replay", "await-sync-set")
 CALM = ("serve", "following")
-KEEP_TURN_S = 10.0  # how often a rejoining node asks the holder again for its turn
+KEEP_TURN_S = 10.0  # how often a rejoining node renews its permit
 
 
 class Loop:
@@ -25,8 +25,8 @@ class Loop:
         self._round_ended = context.ports.clock.now()
         self._gate_checked = 0.0
         self._turn_asked = 0.0
-        self.rule = ""  # the last one that fired
-        self.seen: Snapshot | None = None  # what it fired on
+        self.rule = ""  # the last rule that fired
+        self.seen: Snapshot | None = None  # the snapshot that it fired on
 
     def round(self) -> None:
         clock = self._context.ports.clock
@@ -49,9 +49,9 @@ class Loop:
                 self._executor.do(action, seen)
             except AgentError as error:
                 self._context.journal.problem(f"rule {decision.rule}", error)
-                break  # the actions after it rely on it
+                break  # the remaining actions depend on it
             self._context.journal.resolved(f"rule {decision.rule}")
-        if seen.mine is not None:  # a seal against the old holder may end after what clients wait for
+        if seen.mine is not None:  # ending a seal can wait until after the actions that clients wait for
             self._context.sealer.end_or_keep_seal()
         for command in COMMANDS.values():
             command.in_round(self._context, seen)
@@ -60,7 +60,7 @@ class Loop:
             self._spend_token(seen.lease)
             self._check_gate()
         except AgentError as error:
-            self._context.journal.problem("tidying after the round", error)
+            self._context.journal.problem("cleaning up after the round", error)
         self._keep_slot()
         self._context.archived.round(seen)
         self._context.slots.round(seen)
@@ -70,13 +70,13 @@ class Loop:
         self._round_ended = clock.now()
 
     def pause_s(self) -> float:
-        """A beat while all is well: who is told by pulses, and woken by what matters, need not look."""
+        """Return the time to the next round: longer while healthy, as heartbeats and wakeups bring news."""
         timings = self._context.settings.timings
         pause = self._observer.pause_s(timings.beat_s if self._is_calm() else timings.poll_s)
         return min(pause, AWAITED_S) if self.rule in AWAITING else pause
 
     def _ask_s(self) -> float:
-        """While pulses come and are answered, so rarely that no report gets too old to count."""
+        """Return the peer polling interval: while heartbeats flow, just often enough for fresh reports."""
         timings = self._context.settings.timings
         return timings.suspect_after_s - timings.request_timeout_s if self._is_calm() else timings.ask_s
 
@@ -92,24 +92,24 @@ class Loop:
         return bool(others) and seen.sync.in_place and context.keeper.heartbeats_are_answered(others)
 
     def _refuse_order_unless(self, rule: str, mine: HeldLease | None) -> None:
-        """An order that this node cannot carry out is answered, not kept for later."""
+        """Refuse a switchover that this node cannot perform, instead of keeping it queued."""
         order = self._context.pending.switchover()
         if order is not None and mine is None:
             error = PeerRefused.about(
                 f"switchover by {self._context.me}",
-                value=f"it does not hold the lease (it does: {rule})",
-                expected="the holder of the lease",
+                value=f"this node does not hold the lease (current rule: {rule})",
+                expected="the lease holder",
                 hint="Run the command again when `failoverctl status` shows a node `running`.",
             )
             self._context.pending.answer_switchover(order.number, error=error)
 
     def _spend_token(self, lease: object) -> None:
-        """With a lease that names a system, nobody may run initdb any more (L6)."""
+        """Discard the bootstrap token once the lease has a system identifier: no more initdb (L6)."""
         if isinstance(lease, LeaseSeen) and lease.item.system_identifier:
             self._context.ports.bootstrap_token.spend()
 
     def _check_gate(self) -> None:
-        """The adapter watches the table; this finds what the watch missed."""
+        """Check the gate periodically, in case the adapter's watch missed a change to its table."""
         now = self._context.ports.clock.now()
         if now - self._gate_checked >= self._context.settings.timings.ttl_s:
             self._gate_checked = now

@@ -1,4 +1,4 @@
-"""Looks at the world and makes the snapshot that one decision is taken from."""
+"""Observe the node and the cluster, and build the snapshot for one decision."""
 
 from __future__ import annotations
 
@@ -16,31 +16,31 @@ from failover_agent.errors import AgentError
 from failover_agent.runtime.context import HALF_REWOUND, AgentContext
 from failover_agent.runtime.lease.received_heartbeats import ReceivedHeartbeats
 
-AHEAD_S = 0.1  # a look that is to end when the primary counts as missed begins this long before
-EDGE_S = 0.001  # beyond a moment, so that no rounding lies before it
+AHEAD_S = 0.1  # start observing this long before the primary would be suspected
+EDGE_S = 0.001  # added to a deadline, so that rounding cannot wake the loop before it
 
 
 class Observer:
     def __init__(self, context: AgentContext) -> None:
         self._context = context
-        self._lease: LeaseSeen | None = None  # as last read; None also after a forget
+        self._lease: LeaseSeen | None = None  # as last read; None also after `forget`
         self._suspected_token = ""
         self._server_before: Server | None = None
         self._blind_since: float | None = None
         self._unstreamed_since: float | None = None
-        self._unmoved: tuple[int, float] | None = None  # how far a standby's WAL goes, since when
-        self._replayed: tuple[int, float] | None = None  # how far a standby has replayed, since when
+        self._unmoved: tuple[int, float] | None = None  # a standby's end of WAL, and since when
+        self._replayed: tuple[int, float] | None = None  # a standby's replay position, and since when
         self._wrong_primary_since: float | None = None
-        self._lacks_wal: bool | None = None  # what has been starting since then; None: not read
+        self._lacks_wal: bool | None = None  # True if the starting server lacks WAL; None: not read
         self._wal_end = 0  # of the stopped server, 0: not read
-        self._ignore_before = 0.0  # reports heard earlier were believed by who slept since
+        self._ignore_before = 0.0  # earlier reports predate a suspension and are stale
         self.heartbeats = ReceivedHeartbeats(context.settings.timings.pulse_s)
         self.reaches_ec2 = False
         self._store_read_at = float("-inf")
         self.standing = PromotionStatus.IN_LINE
         self.last_epoch = 0
         self.holder_name = ""
-        self.item: LeaseItem | None = None  # as it was last known to stand
+        self.item: LeaseItem | None = None  # as last read or written
 
     def look(self, round_began: float, slept_s: float) -> Snapshot:
         context, clock = self._context, self._context.ports.clock
@@ -104,7 +104,7 @@ class Observer:
         return self._with_its_upstream(seen)
 
     def _with_its_upstream(self, seen: Snapshot) -> Snapshot:
-        """How this standby stands to its primary: whether it is the right one, and what it wants of it."""
+        """Add this standby's relation to its primary: wrong upstream, apply delay, restore polling."""
         return seen.but(
             waiting_for_wrong_primary_s=self._time_wrong_primary(seen),
             replay_delay_min=self._context.settings.replay_delay_min,
@@ -112,7 +112,7 @@ class Observer:
         )
 
     def _time_wrong_primary(self, seen: Snapshot) -> float:
-        """For how long; its own WAL, read once where that takes a while, tells whether it needs more."""
+        """Return how long the server has been starting with the wrong upstream, if it lacks WAL; else 0."""
         if not i_start_for_somebody_else(seen) or self._context.monitor.health.hung:
             self._wrong_primary_since = self._lacks_wal = None
             return 0.0
@@ -122,7 +122,7 @@ class Observer:
         if self._lacks_wal is None and waiting_for_wrong_primary_s >= WRONG_PRIMARY_S:
             assert isinstance(seen.server, Server), "it is seen as starting"
             end = self._context.ports.postgres.wal_end()
-            # Where it cannot be read, what may be a recovery that gets on is left alone.
+            # If the WAL cannot be read, recovery may be progressing, so leave it alone.
             self._lacks_wal = isinstance(end, int) and end < seen.server.whole_from
         return waiting_for_wrong_primary_s if self._lacks_wal else 0.0
 
@@ -130,31 +130,31 @@ class Observer:
         mine, clock = self._context.keeper.mine(), self._context.ports.clock
         if mine is None:
             return self._read()
-        # the holder needs no read: its next conditional write tells it all
+        # the holder needs no read: its next conditional write detects any change
         self._learn(mine.item)
         return LeaseSeen(mine.item, clock.now(), clock.now())
 
     def _standing(self, server: Server | Unknown, lease: LeaseSeen | Unknown | None) -> PromotionStatus:
         if self._context.keeper.mine() is not None:
-            return PromotionStatus.IN_LINE  # the line goes where its holder goes
+            return PromotionStatus.IN_LINE  # the holder's timeline is the cluster's by definition
         self.standing = self._context.promotions.judge(server, lease)
         return self.standing
 
     def _bound(self) -> bool:
-        """Whether a virtual address is on this node; not knowing counts as yes, it is then taken off."""
+        """True if a virtual IP is bound here. Unknown counts as bound, so that it gets removed."""
         try:
             return bool(self._context.settings.vips() & self._context.ports.addresses.bound())
         except AgentError as error:
-            self._context.journal.problem("looking for the virtual address", error)
+            self._context.journal.problem("listing the bound virtual IPs", error)
             return True
 
     def reads_store(self) -> bool:
-        """Whether a round of this node read the lease lately: who cannot read it cannot claim it."""
+        """True if this node has read the lease recently. A node that cannot read it cannot claim it."""
         now = self._context.ports.clock.now()
         return now - self._store_read_at <= self._context.settings.timings.suspect_after_s
 
     def timeline(self) -> int:
-        """Of this node's PostgreSQL when it last answered."""
+        """Return the local PostgreSQL's timeline when it last responded."""
         return self._server_before.timeline if self._server_before else 0
 
     def _server(self) -> Server | Unknown:
@@ -168,12 +168,12 @@ class Observer:
         return server
 
     def _with_wal_end(self, server: Server | Unknown) -> Server | Unknown:
-        """A stopped server's own end decides how it returns; read once per stop, as it costs a moment."""
+        """Add a stopped server's end of WAL, which decides how it rejoins. Slow, so read once per stop."""
         if not isinstance(server, Server) or server.state is not ServerState.STOPPED:
             self._wal_end = 0
             return server
         if server.received_lsn or self._context.jobs.doing() or self._context.monitor.health.hung:
-            return server  # also where reading would hang: whoever waits for the volume waits for it all
+            return server  # on a hung volume, the read would block the whole loop
         if not self._wal_end:
             end = self._context.ports.postgres.wal_end()
             self._wal_end = end if isinstance(end, int) else 0
@@ -187,7 +187,7 @@ class Observer:
         if self._unstreamed_since is None:
             self._unstreamed_since = now
         if delayed_first(self._context.settings.replay_delay_min, server):
-            self._unmoved = None  # it asks for more only then
+            self._unmoved = None  # it requests more WAL only after replaying what it has
         elif self._unmoved is None or self._unmoved[0] != position:
             self._unmoved = (position, now)
 
@@ -198,7 +198,7 @@ class Observer:
             self._replayed = (server.replayed_lsn, self._context.ports.clock.now())
 
     def expect_primary(self) -> None:
-        """From here on a silent PostgreSQL may be a primary: we are about to make it one."""
+        """Treat an unresponsive PostgreSQL as a possible primary from here on: it is about to become one."""
         self._server_before = Server(ServerState.PRIMARY)
 
     def _read(self) -> LeaseSeen | Unknown | None:
@@ -246,7 +246,7 @@ class Observer:
         return tuple(h for h in self._context.fresh_heard() if h.at >= self._ignore_before)
 
     def forget(self) -> None:
-        """Believe nothing that was seen before now; what was to happen within a time gets it anew (N7)."""
+        """Discard all earlier observations and restart their timers (N7)."""
         self._lease = None
         self._unstreamed_since = self._unmoved = self._replayed = None
         self._wrong_primary_since = self._lacks_wal = None
@@ -254,10 +254,10 @@ class Observer:
         self._ignore_before = self._context.ports.clock.now()
 
     def _end_when_suspected(self, lease: LeaseSeen | Unknown | None) -> None:
-        """Wait out the rest, where all that is missing to miss the primary is a moment of its own silence.
+        """Sleep briefly if the primary is about to count as failed, so that this round can act on it.
 
-        So a look costs nothing of the outage. Nothing is concluded sooner: the beat was missed in this very
-        read, and every vote asks again when the holder itself was heard (F1).
+        This keeps observation time out of the outage without concluding anything early: this read already
+        showed the missed renewal, and every vote rechecks the last contact with the holder (F1).
         """
         timings, clock = self._context.settings.timings, self._context.ports.clock
         if not isinstance(lease, LeaseSeen) or not is_suspected(lease, timings):
@@ -268,12 +268,12 @@ class Observer:
             clock.wait(threading.Event(), left_s + EDGE_S)
 
     def pause_s(self, at_most_s: float) -> float:
-        """Until the next look is due: a poll, or sooner for the moment a watched lease can be taken."""
+        """Return the time to the next poll, or to when the lease can be claimed if that is sooner."""
         timings = self._context.settings.timings
         if self._lease is None or self._context.keeper.mine() is not None:
             return at_most_s
         now, heard_at = self._context.ports.clock.now(), self._context.sealer.heard_at(self.holder_name)
-        # A beat is missed by a read that comes after the time, silence by the end of a look.
+        # A missed renewal needs a read after the deadline; lost contact is judged when observation ends.
         due_s = suspects_after_s(self._lease.item, timings)
         token_at = max(self._lease.token_seen_at, self.heartbeats.token_since())
         missed = max(token_at, heard_at - AHEAD_S) + due_s

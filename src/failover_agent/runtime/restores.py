@@ -1,4 +1,4 @@
-"""Remembers the order to put the cluster back to an earlier moment, through every death of the agent (B1)."""
+"""Persist the state of an in-place point-in-time recovery across agent crashes (B1)."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ NOTE = "restoring"
 
 
 class NoInPlaceRestore:
-    """Implements `ports.InPlaceRestore` where there are no backups."""
+    """Null `ports.InPlaceRestore`, used when backups are not configured."""
 
-    def archive_all(self, timeout_s: float) -> tuple[str, int]:  # noqa: ARG002  # as the port has it
+    def archive_all(self, timeout_s: float) -> tuple[str, int]:  # noqa: ARG002  # unused
         _refuse()
 
     def restore(self, order: Restoring, named: int, progress: Progress) -> None:  # noqa: ARG002  # likewise
@@ -35,14 +35,15 @@ class NoInPlaceRestore:
 
 
 def _refuse() -> NoReturn:
-    raise BackupsOff.about("way back", value="there are no backups", expected="some", hint=BackupsOff.remedy)
+    off = "backups are not configured"
+    raise BackupsOff.about("in-place restore", value=off, expected="a backup", hint=BackupsOff.remedy)
 
 
 class Restores:
     def __init__(self, notes: StateFiles, keeper: Keeper, clock: Clock, journal: Journal) -> None:
         self._notes, self._keeper, self._clock, self._journal = notes, keeper, clock, journal
         found = notes.load(NOTE)
-        self.order: Restoring | None = from_plain(found) if found else None  # the last one, over or not
+        self.order: Restoring | None = from_plain(found) if found else None  # the latest, finished or not
         self._heard_at: float | None = None
         self._taking = threading.Lock()
 
@@ -50,11 +51,11 @@ class Restores:
         return self.order is not None and self.order.is_half_made
 
     def heard(self) -> None:
-        """The primary and its delayed standby have just spoken about the order."""
+        """Record that the primary and its delayed standby have just communicated about the restore."""
         self._heard_at = self._clock.now()
 
     def unheard_s(self) -> float:
-        """Since then, or since this life first looked; 0 where there is no such order."""
+        """Return the time since that contact, or since this run first asked; 0 without such a restore."""
         if self.order is None or not self.order.by or self.order.is_over:
             return 0.0
         now = self._clock.now()
@@ -63,14 +64,14 @@ class Restores:
         return now - self._heard_at
 
     def take(self, order: Restoring) -> Restoring:
-        """Note what the primary wants, once; as far as it is, where it was asked for before."""
+        """Save the primary's request. If it is a repeat, return the saved one with its progress."""
         with self._taking:
             if self.order is not None and self.order.ordered_at == order.ordered_at:
                 return self.order
             return self.note(order)
 
     def advance(self, order: Restoring) -> Restoring:
-        """Note the progress of a restore job. Raises RestoreRefused if its order was replaced meanwhile."""
+        """Save the progress of a restore job. Raises RestoreRefused if a newer request has replaced it."""
         with self._taking:
             self.refuse_replaced(order)
             return self.note(order)
@@ -78,11 +79,11 @@ class Restores:
     def refuse_replaced(self, order: Restoring) -> None:
         if self.order is not None and self.order.ordered_at != order.ordered_at:
             raise RestoreRefused(
-                f"the restore to {order.until} was replaced", hint="Nothing to do: the new one begins."
+                f"the restore to {order.until} was replaced", hint="No action is needed: the new one starts."
             )
 
     def replace(self, new: Restoring) -> bool:
-        """Whether `new` took the place of an order that is not verified yet. Raises AgentError."""
+        """Replace a restore that is not verified yet with `new`. True if replaced. Raises AgentError."""
         with self._taking:
             old = self.order
             if old is None or not old.can_be_given_up:
@@ -92,37 +93,37 @@ class Restores:
             return True
 
     def note(self, order: Restoring) -> Restoring:
-        """Durable when it returns. Raises AgentError."""
+        """Save the restore's state durably. Raises AgentError."""
         self._notes.save(NOTE, order.plain())
         self.order = order
         self._journal.event("restore", step=order.step, until=order.until, why=order.why)
         return order
 
     def promoted(self) -> None:
-        """The lease names the timeline of what was restored: from now on it is the cluster's data.
+        """Mark the restore as done, because the lease names its timeline.
 
-        Raises AgentError, and then nobody is let in: what clients write could be restored away.
+        Raises AgentError; no client may then be admitted, since a repeated restore would discard its writes.
         """
         if self.order is not None and self.order.step == "ready":
             self.note(self.order.but(step="done", ended_at=self._clock.wall()))
 
     def replaced(self) -> None:
-        """The data directory is a copy of another node's. Raises AgentError."""
+        """Abandon an unfinished restore, because the data directory was cloned. Raises AgentError."""
         if self.order is not None and self.order.is_half_made:
             self.note(self.order.but(step="given up", pauses=False))
 
     def leave(self) -> None:
-        """This delayed standby follows the primary again. Raises AgentError."""
+        """Abandon the restore, so that this delayed standby follows the primary again. Raises AgentError."""
         if self.order is not None and not self.order.is_over:
             self.note(self.order.but(step="given up", pauses=False))
 
     def round(self) -> None:
-        """End the pause that the order began, once clients are let in again."""
+        """Resume failover once clients are admitted again, if the restore paused it."""
         order, mine = self.order, self._keeper.mine()
         if order is None or not order.pauses or not order.is_over or mine is None:
             return
         if order.step == "handed" and mine.epoch > order.epoch + 1:
-            self.note(order.but(pauses=False))  # who was given the lease ended that pause
+            self.note(order.but(pauses=False))  # the node that received the lease ended that pause
             return
         if self._keeper.serving_epoch() != mine.epoch:
             return

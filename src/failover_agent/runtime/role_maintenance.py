@@ -1,7 +1,4 @@
-"""Keeps the primary's roles as standbys need them, and finds what keeps a standby from following.
-
-Beside the decision rounds, one pass at a time, as for slots.
-"""
+"""Repair the primary's database roles and diagnose standbys that cannot stream, in the background."""
 
 from __future__ import annotations
 
@@ -16,8 +13,8 @@ from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.threads import Workers
 
 EVERY_S = 10.0
-APART_S = 3.0  # a standby that follows another node connects within this time
-ROLES, UPSTREAM = "keeping the cluster's own roles", "following the primary"
+APART_S = 3.0  # a standby that changes its upstream connects within this time
+ROLES, UPSTREAM = "maintaining the cluster's database roles", "following the primary"
 
 
 class RoleMaintenance:
@@ -32,7 +29,7 @@ class RoleMaintenance:
         self._well_at = float("-inf")
 
     def round(self, seen: Snapshot) -> None:
-        """Begin a pass when one is due."""
+        """Start a pass if one is due."""
         now, upstream = self._clock.now(), ""
         if seen.mine is None:
             holder = serving_holder(seen)
@@ -47,7 +44,7 @@ class RoleMaintenance:
         self._workers.start("upkeep", lambda: self._pass(upstream))
 
     def _follows(self, seen: Snapshot, now: float) -> bool:
-        """Whether all is well. A server that ends after each start streams for a moment, too."""
+        """True if the standby streams, or did until just now. A crash loop also streams briefly."""
         streams = isinstance(seen.server, Server) and seen.server.streaming
         if not streams:
             self._apart_at = now

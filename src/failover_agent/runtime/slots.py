@@ -1,7 +1,4 @@
-"""Keeps the slots of this node's server as they must be: look, change what differs, look again.
-
-Beside the decision rounds, one pass at a time: what a server takes for it holds up nobody.
-"""
+"""Reconcile this node's replication slots in the background, one pass at a time."""
 
 from __future__ import annotations
 
@@ -42,11 +39,11 @@ class SlotKeeper:
         self._passed_at = float("-inf")
         self._at_risk = ""
         self._unanswered = False
-        self.told: RetainedWal = NOTHING_TOLD  # as last looked at; nothing while PostgreSQL is at rest
+        self.told: RetainedWal = NOTHING_TOLD  # as last observed; empty while PostgreSQL is stopped
         self.archiving: Archiving | None = None  # likewise
 
     def round(self, seen: Snapshot) -> None:
-        """Begin a pass when one is due."""
+        """Start a pass if one is due."""
         self._say_what_a_failover_loses(seen)
         if not isinstance(seen.server, Server) or seen.job:
             return
@@ -67,7 +64,7 @@ class SlotKeeper:
     def _pass(self, seen: Snapshot) -> None:
         found = self._postgres.slots()
         if isinstance(found, Unknown):
-            if self._unanswered:  # once is a server that stops or starts
+            if self._unanswered:  # a single failure may just be a server stopping or starting
                 self._journal.problem(WHERE, found)
             self._unanswered = True
             return
@@ -97,12 +94,12 @@ class SlotKeeper:
             self._journal.event("slots", changes="; ".join(told))
 
     def _say_what_a_failover_loses(self, seen: Snapshot) -> None:
-        """Before it happens, and each time that it changes."""
+        """Log which logical slots a failover would lose, whenever that changes."""
         lost = logical_slots_at_risk(seen)
         text = "; ".join(f"{name} would lose {', '.join(slots)}" for name, slots in sorted(lost.items()))
         if text != self._at_risk:
             self._at_risk = text
-            self._journal.event("logical-slots-at-risk", slots=text or "none any more")
+            self._journal.event("logical-slots-at-risk", slots=text or "none")
 
 
 def _words(change: Change) -> str:
@@ -114,4 +111,4 @@ def _words(change: Change) -> str:
         case AdvanceSlot(name, _):
             return f"advance {name}"
         case HoldConsumers(slots):
-            return f"logical consumers wait for {', '.join(slots) or 'nobody'}"
+            return f"logical consumers wait for {', '.join(slots) or 'no standby'}"

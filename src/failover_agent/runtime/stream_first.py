@@ -1,9 +1,9 @@
-"""Gives a standby some time for the primary's stream before it may ask the archive for the same WAL."""
+"""Let a standby try streaming for a while before it restores the same WAL from the archive."""
 
 from __future__ import annotations
 
 FIRST_S = 15.0
-# PostgreSQL asks again at least this often while it does not stream.
+# PostgreSQL retries at least this often while it is not streaming.
 ASKS_AGAIN_S = 10.0
 
 
@@ -12,7 +12,7 @@ class StreamFirst:
         self._since = self._asked_at = float("-inf")
 
     def lasts(self, now: float) -> bool:
-        """Whether it is to stream still; asked with each question for WAL that the primary has."""
+        """True while streaming is still preferred. Call on each request for WAL that the primary has."""
         if now - self._asked_at > ASKS_AGAIN_S:
             self._since = now
         self._asked_at = now

@@ -1,4 +1,4 @@
-"""How work is put beside the decision round: on threads here, as a test wants it there."""
+"""Run work in the background: on threads in production, replaceable in tests."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ Work = Callable[[], None]
 
 class Workers(Protocol):
     def start(self, name: str, work: Work) -> None:
-        """Let `work` run beside the caller."""
+        """Run `work` in the background."""
 
     def all(self, works: Sequence[Work]) -> None:
-        """Run all, beside each other where possible; returns when all have ended."""
+        """Run all of `works`, in parallel if possible, and wait for them to finish."""
 
 
 class Threads:
-    """Real threads. Daemonic: the process may end while one hangs in a call that does not return."""
+    """Daemon threads, so that the process can exit while one is blocked in a call."""
 
     def start(self, name: str, work: Work) -> None:
         threading.Thread(target=work, name=name, daemon=True).start()

@@ -1,1 +1,1 @@
-"""What a decision asks for, carried out: promotion, switchover, rewind, clone, leaving a broken volume."""
+"""Actions that execute decisions: promotion, switchover, rewind, clone, leaving a failed volume."""

@@ -1,4 +1,4 @@
-"""Carries out what a decision asks for. Every step may die after any line: the next round repairs it."""
+"""Execute the actions of a decision. The agent may crash after any line; the next round recovers."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from failover_agent.runtime.actions.timeline_numbers import TimelineNumbers
 from failover_agent.runtime.context import HALF_REWOUND, AgentContext
 from failover_agent.runtime.observe import Observer
 
-FENCE_STOP_S = 5.0  # the gate is shut already: time for a clean end, which makes the rewind cheap
-CLONE_AFTER_REFUSALS = 3  # rewinds refused in a row: the WAL they need is gone for good
-PROMOTE_S = 30.0  # the rule `await-replay` leaves little to replay; the whole loop waits meanwhile
+FENCE_STOP_S = 5.0  # the gate is already closed; a clean shutdown makes the rewind cheap
+CLONE_AFTER_REFUSALS = 3  # consecutive refused rewinds, after which the WAL they need is considered gone
+PROMOTE_S = 30.0  # blocks the loop, but the rule `await-replay` leaves little to replay
 
 
 class Executor:
@@ -31,7 +31,7 @@ class Executor:
         self._observer = observer
         self._refused_rewinds = 0
         self._numbers = TimelineNumbers(context.me, context.keeper)
-        self._seen: s.Snapshot | None = None  # what the decision rests on
+        self._seen: s.Snapshot | None = None  # input of the current decision
         self._hands: dict[type, Callable[[Any], object]] = {
             s.ResetState: self._drop_beliefs,
             s.ShutGate: lambda _: context.keeper.dismiss(),
@@ -61,10 +61,7 @@ class Executor:
         }
 
     def do(self, action: s.Action, seen: s.Snapshot) -> None:
-        """Carry out what was decided on `seen`.
-
-        Raises AgentError; the rest of the decision is then left to the next round.
-        """
+        """Execute one action. Raises AgentError, which leaves the remaining actions to the next round."""
         self._seen = seen
         self._hands[type(action)](action)
 
@@ -87,14 +84,13 @@ class Executor:
         self._context.keeper.release(action.offered_to, data_lost=action.data_lost)
 
     def _take_over(self, action: s.TakeOver) -> None:
-        """Bind, end every session, wake the router, promote, publish, open: in this order, while the lease
-        is ours (G6). The routes may be changed from then on, before or after the gate opens."""
+        """Bind, end sessions, wake the router, promote, publish, open, in that order and as holder (G6)."""
         context = self._context
         crash_point("claimed-before-bind")
         context.bind_vips()
         mine = context.keeper.mine()
         if mine is None or mine.epoch != action.epoch or context.keeper.serving_epoch() == action.epoch:
-            return  # served already: a PostgreSQL that hangs is still seen as the standby that it was
+            return  # already serving: a hung PostgreSQL still appears as the standby it was
         context.fencer.ensure(mine)
         timeline = self._observer.timeline()
         above = self._numbers.take(mine.item, timeline)
@@ -103,7 +99,7 @@ class Executor:
         self._observer.expect_primary()
         try:
             context.keeper.prepare(action.epoch)
-            context.routes_waker.set()  # bound, and nobody else's sessions are left: the route may come
+            context.routes_waker.set()  # the IP is bound and old sessions are gone, so routes may move
             crash_point("shut-before-intent")
             context.promotions.intend(action.epoch, timeline)
             crash_point("intended-before-promote")
@@ -114,40 +110,38 @@ class Executor:
             context.jobs.failed_starts += 1
             if isinstance(error, PostgresFailed):
                 context.unbind_vips()
-                context.ports.postgres.stop(
-                    FENCE_STOP_S
-                )  # what was told and not seen must not come true later
+                context.ports.postgres.stop(FENCE_STOP_S)  # the promotion must not complete later
             raise
         context.jobs.failed_starts = 0
         context.journal.phase("promoted", action.epoch)
         crash_point("promoted-before-publish")
         server = self._publish()
         if server is None:
-            return  # the rule `publish` goes on
+            return  # the rule `publish` continues from here
         crash_point("published-before-open")
         if self._may_open(action.epoch, server):
             self._open(action.epoch)
             crash_point("opened-before-record")
         else:
-            for member in context.settings.others:  # who learns of us now vouches for commits sooner
+            for member in context.settings.others:  # so that standbys follow and acknowledge commits sooner
                 context.ports.peers.wake(member.name)
         context.workers.start("after-promotion", lambda: self._after_promotion(action.epoch))
 
     def _unarchived(self) -> Unarchived | None:
         server = self._seen.server if self._seen else None
         accepts = self._context.settings.archive_accepts_repeats
-        # What was restored came from the archive; what the old line has beyond is not this one's.
+        # Restored WAL came from the archive, and later WAL of the old timeline is not part of this one.
         if not accepts or not isinstance(server, Server) or self._context.restores.is_half_made():
             return None
         return unarchived(server, self._context.archived.segment)
 
     def _publish(self) -> Server | None:
-        """PostgreSQL here, once the lease item names the timeline it is on; None: it does not yet."""
+        """Write the timeline to the lease item. Return the server's state once it is there, else None."""
         keeper, server = self._context.keeper, self._context.ports.postgres.observe()
         if not isinstance(server, Server) or server.state is not ServerState.PRIMARY:
             return None
         keeper.know(server)
-        for _ in range(2):  # a renewal that was under way before may settle first, and does not name it
+        for _ in range(2):  # the first try may only complete an earlier renewal, which lacks the timeline
             keeper.renew_now()
             mine = keeper.mine()
             if mine is not None and mine.item.timeline >= server.timeline:
@@ -156,7 +150,7 @@ class Executor:
         return None
 
     def _may_open(self, epoch: int, server: Server) -> bool:
-        """Bring the sync set towards what the mode wants; whether clients may be let in, or stay in (S2)."""
+        """Advance the sync set towards the mode's target. True if the gate may open or stay open (S2)."""
         context = self._context
         mine = context.keeper.mine()
         if mine is None or self._seen is None:
@@ -166,7 +160,7 @@ class Executor:
         return is_open or progress.in_place or mine.item.mode == "async"
 
     def _after_promotion(self, epoch: int) -> None:
-        """Beside the rounds: the history, then a checkpoint, so that others may rewind against us sooner."""
+        """Record the promotion, then checkpoint so that other nodes can run pg_rewind sooner."""
         try:
             self._context.promotions.record(epoch)
             self._context.ports.postgres.checkpoint()
@@ -174,7 +168,7 @@ class Executor:
             self._context.journal.problem("the checkpoint after the promotion", error)
 
     def _serve(self, action: s.Serve | s.AwaitSyncSet) -> None:
-        self._context.restores.promoted()  # before anybody is let in: a restart must not begin it anew
+        self._context.restores.promoted()  # before clients connect, or a restart would redo the restore
         self._context.bind_vips()
         server = self._seen.server if self._seen else None
         if isinstance(server, Server) and self._may_open(action.epoch, server):
@@ -189,17 +183,17 @@ class Executor:
             return
         context.keeper.serve(epoch)
         if context.keeper.serving_epoch() != epoch:
-            return  # the last beat is too old: after the next
+            return  # the last renewal is too old; retry after the next one
         context.journal.phase("opened", epoch)
-        context.routes_waker.set()  # the API may take its time, or fail: who finds us is served
+        context.routes_waker.set()  # the EC2 API may be slow or fail; clients that reach us are served
         context.wake()
 
     def _follow(self, action: s.Follow) -> None:
-        """Not whom this node is sealed against: the seal's end comes with a read of the lease (F4)."""
+        """Follow the upstream, unless sealed against it. Only a read of the lease ends a seal (F4)."""
         if not action.upstream or action.upstream != self._context.sealer.against():
             self._context.ports.postgres.follow(action.upstream, action.slot)
 
-    # Long jobs
+    # Background jobs
 
     def _init(self, _: s.Init) -> None:
         context = self._context
@@ -221,7 +215,7 @@ class Executor:
                 context.promotions.forget_what_never_came(context.ports.postgres.observe())
                 sealed = action.upstream == context.sealer.against()
                 context.ports.postgres.start_standby("" if sealed else action.upstream)  # F3
-                if action.upstream:  # else it is to be promoted, and only that shall end the count
+                if action.upstream:  # without one a promotion follows, and only that resets the count
                     context.jobs.failed_starts = 0
             except AgentError:
                 context.jobs.failed_starts += 1
@@ -249,7 +243,7 @@ class Executor:
         context.jobs.start("rewind", rewind)
 
     def _rewind_or_note(self, upstream: str, progress: Progress) -> None:
-        """A failure leaves the note, and a clone follows; except while nothing was changed yet."""
+        """Rewind. A failure leaves the state file, which forces a clone, unless nothing was changed yet."""
         try:
             kept = self._context.ports.postgres.rewind(upstream, progress)
             self._refused_rewinds = 0
@@ -287,7 +281,7 @@ class Executor:
         context.jobs.start("clone", clone)
 
     def _copy(self, upstream: str, progress: Progress) -> None:
-        """The last backup where that is quicker; else, and where that fails at any step, the primary."""
+        """Clone from the latest backup if that is faster; otherwise, or if that fails, from the primary."""
         context, where = self._context, "the copy of the last backup"
         if context.ports.copies is None:
             context.ports.postgres.clone(upstream, progress)
@@ -295,7 +289,7 @@ class Executor:
         try:
             source = context.ports.copies.take(upstream, progress)
         except AgentError as error:
-            failed = error  # shown for as long as the other copy is made
+            failed = error  # stays reported while the fallback clone runs
 
             def tell(text: str) -> None:
                 progress(text)
@@ -309,16 +303,16 @@ class Executor:
             context.ports.postgres.clone(upstream, progress)
 
     def _get_permit(self, holder: str) -> None:
-        """One node at a time may do what cannot be undone (N5)."""
+        """Get the holder's permit: only one node at a time may rewind or overwrite its data (N5)."""
         answer = self._context.ports.peers.ask_rejoin(holder)
         if isinstance(answer, Unknown):
             raise PostgresFailed(
-                f"{holder} does not say whether {self._context.me} may rejoin ({answer.why})",
-                hint="It is asked again; look at the agents' port between the two.",
+                f"{holder} did not answer the rejoin request of {self._context.me} ({answer.why})",
+                hint="The agent will retry. Check that the agents' port is open between the two nodes.",
             )
         if not answer:
             raise PeerRefused(
-                f"{holder} lets another node rejoin before {self._context.me}",
-                hint="Wait; it is asked again.",
+                f"{holder} has not yet allowed {self._context.me} to rejoin: nodes rejoin one at a time",
+                hint="No action is needed; the agent will retry.",
             )
         self._context.jobs.permit_from = holder

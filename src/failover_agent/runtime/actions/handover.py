@@ -1,8 +1,7 @@
-"""How a primary leaves: planned (switchover), or because its process died (N3).
+"""Hand over the primary role, in a switchover or after PostgreSQL has crashed (N3).
 
-Both ways the gate is shut and PostgreSQL is gone before the end of its WAL is read, and the
-lease is released only to a node that has received all of it. So nothing acknowledged is
-lost, and nobody waits for a lease to expire.
+The gate is closed and PostgreSQL is down before the end of WAL is read, and the lease goes only to a node
+that has received all of it. No acknowledged commit is lost, and no node waits for the lease to expire.
 """
 
 from __future__ import annotations
@@ -21,25 +20,25 @@ from failover_agent.errors import AgentError, PeerRefused, PostgresFailed
 from failover_agent.killpoints import crash_point
 from failover_agent.runtime.context import AgentContext
 
-POOLERS_S = 0.5  # planned: for transactions of clients that can wait for the next one
+POOLERS_S = 0.5  # switchover: for open transactions to finish while poolers hold new ones
 STOP_S = 10.0  # a fast shutdown may take this long before it is escalated
-CATCH_UP_S = 3.0  # planned: the target must have everything within this time after the stop
-LAST_BYTES_S = 0.3  # died: what was on its way to the standbys arrives within this
-LAST_ACKNOWLEDGED_S = 0.05  # the same where only what was acknowledged has to be there
-ASK_S = 0.01  # between two questions to a standby
+CATCH_UP_S = 3.0  # switchover: for the target to receive all WAL after the stop
+LAST_BYTES_S = 0.3  # crash: for WAL in flight to reach the standbys
+LAST_ACKNOWLEDGED_S = 0.05  # the same, if only acknowledged commits are required
+ASK_S = 0.01  # between two polls of a standby
 
 
 @dataclass(frozen=True, slots=True)
 class HandedOver:
-    """The lease was released to `target`; its clients have been shut out since `since` (Clock.now)."""
+    """Result of a handover to `target`. Clients have been locked out since `since` (Clock.now)."""
 
     target: str
-    epoch: int  # the one that was given up
+    epoch: int  # the epoch that ended
     since: float
 
 
 def switch_over(context: AgentContext, order: SwitchoverRequest) -> None:
-    """Carry out a person's order; on any refusal this node goes on serving."""
+    """Perform a requested switchover. If it is refused, this node remains the primary."""
     try:
         target = _choose(context, order.to)
         context.pacemaker.ask_to_move(target)
@@ -53,7 +52,7 @@ def switch_over(context: AgentContext, order: SwitchoverRequest) -> None:
 
 
 def pause_poolers(context: AgentContext) -> None:
-    """A courtesy: whoever cannot be told is cut off by the gate."""
+    """Ask the poolers to hold their clients. Best effort: the gate cuts off any that remain."""
     began = context.ports.clock.now()
     try:
         left = context.ports.postgres.pause_poolers(POOLERS_S)
@@ -67,35 +66,32 @@ def pause_poolers(context: AgentContext) -> None:
 
 
 def hand_over(context: AgentContext, target: str) -> HandedOver:
-    """Shut, stop, and release to `target` when it has received everything. Raises AgentError."""
+    """Close the gate, stop PostgreSQL, release to `target` once it has all WAL. Raises AgentError."""
     mine = context.keeper.mine()
     if mine is None:
-        raise PeerRefused(
-            "cannot switch over: the lease ended before it began", hint="Run the command again."
-        )
+        raise PeerRefused("cannot switch over: this node has lost the lease", hint="Run the command again.")
     since = context.ports.clock.now()
     context.journal.phase("detected", mine.epoch)
     context.keeper.dismiss()
-    context.unbind_vips()  # before anything else: no answer leaves under it any more (G8)
+    context.unbind_vips()  # first, so that no more replies leave from the virtual IP (G8)
     leaves_archive = context.settings.archive_accepts_repeats  # to the next primary
     context.ports.postgres.stop(STOP_S, archives=not leaves_archive)
     end = context.ports.postgres.wal_end()
     if isinstance(end, Unknown) or not wait_for(context, [target], end, CATCH_UP_S):
         raise PostgresFailed(  # the next round finds a stopped primary and starts it in place
-            f"{target} has not received everything up to "
+            f"{target} has not received all WAL up to "
             f"{end.why if isinstance(end, Unknown) else show(end)} within {CATCH_UP_S:g} s",
-            hint="This node is primary again. Run the command again when `failoverctl status` shows a"
-            " small lag.",
+            hint="This node remains the primary. Retry when `failoverctl status` shows little lag.",
         )
     if context.keeper.bars(target):
         raise PeerRefused(
             f"cannot hand over to {target}: it has just left the sync set",
-            hint="This node is primary again. Run the command again in some seconds.",
+            hint="This node remains the primary. Run the command again in a few seconds.",
         )
     if not context.keeper.release(target):
         raise PeerRefused(
-            f"the store did not confirm the release of epoch {mine.epoch} to {target}",
-            hint="Wait some seconds: the lease expires, and the best standby takes over. Then check why"
+            f"DynamoDB did not confirm the release of epoch {mine.epoch} to {target}",
+            hint="In a few seconds the lease expires and the best standby takes over. Then check why"
             " DynamoDB did not answer.",
         )
     context.ports.peers.wake(target)
@@ -104,14 +100,14 @@ def hand_over(context: AgentContext, target: str) -> HandedOver:
 
 
 def _choose(context: AgentContext, to: str) -> str:
-    """The standby to hand over to. Raises PeerRefused with the reason of everyone who cannot."""
+    """Choose the switchover target. Raises PeerRefused, listing why each standby is ineligible."""
     mine = context.keeper.mine()
     if to == context.me:
-        raise PeerRefused(f"{to} is the primary already", hint="Name another node.")
+        raise PeerRefused(f"{to} is already the primary", hint="Name another node.")
     known = [m.name for m in context.settings.others]
     if to and to not in known:
         raise PeerRefused(
-            f"cannot switch over to {to}: the nodes are {', '.join(known)}", hint="Name one of them."
+            f"cannot switch over to {to}: the other nodes are {', '.join(known)}", hint="Name one of them."
         )
     reasons = dict.fromkeys(known, "it does not answer")
     fit: list[NodeReport] = []
@@ -143,7 +139,7 @@ def _why_not_streaming(report: NodeReport, me: str) -> str:
     if server.state is not ServerState.STANDBY:
         return f"its PostgreSQL is {server.state.value}, not a standby"
     if not server.streaming or server.upstream != me:
-        return f"it does not stream from {me}"
+        return f"it is not streaming from {me}"
     return ""
 
 
@@ -155,10 +151,7 @@ def _at_my_end(context: AgentContext, item: LeaseItem) -> LeaseItem:
 def recover_primary(
     context: AgentContext, expect_primary: Callable[[], None], in_place: bool = False
 ) -> None:
-    """PostgreSQL died while the lease is ours: hand over if somebody has everything, else start it again.
-
-    `in_place`: start it again whoever has everything.
-    """
+    """After a crash, hand over to a standby with every commit; if none, or with `in_place`, restart."""
     mine = context.keeper.mine()
     if mine is not None and context.keeper.serving_epoch():
         context.journal.phase("detected", mine.epoch)
@@ -168,17 +161,19 @@ def recover_primary(
     successor = _successor(context) if context.jobs.failed_starts == 0 and not in_place else ""
     if successor and not context.keeper.bars(successor) and context.keeper.release(successor):
         context.ports.peers.wake(successor)
-        context.journal.event("handed-over", to=successor, because="PostgreSQL died and it has every commit")
+        context.journal.event(
+            "handed-over", to=successor, because="PostgreSQL died; successor has all commits"
+        )
         return
     if context.keeper.mine() is not None:
-        why = "failover is paused" if in_place else "no standby is known to have everything"
+        why = "failover is paused" if in_place else "no standby is known to have every commit"
         context.journal.event("restart-in-place", because=why)
         expect_primary()
         context.jobs.start("start", lambda _: start_primary(context))
 
 
 def _successor(context: AgentContext) -> str:
-    """The best standby that has received the end of our WAL on disk; empty when there is none."""
+    """Return the best standby that has received all WAL on this node's disk, or "" if there is none."""
     end = context.ports.postgres.wal_end()
     if isinstance(end, Unknown):
         context.journal.problem("reading the end of the WAL", end)
@@ -191,10 +186,10 @@ def _successor(context: AgentContext) -> str:
 
 
 def _has_the_commits(context: AgentContext) -> str:
-    """Where commits wait for standbys: the best of those that have each one; empty when that is not known.
+    """Return the best standby known to have every acknowledged commit, or "" (synchronous modes only).
 
-    What else was written here was never acknowledged, and this node is rewound when it returns.
-    → the primary dies while it writes, so no standby has its last bytes: clients waited for its recovery.
+    A primary that crashes under load has WAL that no standby received. That WAL was never acknowledged, so
+    clients need not wait for crash recovery; this node is rewound when it returns.
     """
     mine, syncs = context.keeper.mine(), context.keeper.sync_sets_in_force()
     if mine is None:
@@ -202,13 +197,13 @@ def _has_the_commits(context: AgentContext) -> str:
     heard = [h.report for h in (context.ask(name) for name in mine.item.sync.members) if h is not None]
     streaming = [r for r in heard if _may_inherit(r, context.me)]
     if mine.item.mode == "strict" and len(streaming) <= mine.item.sync.k:
-        return ""  # its clients would wait for this node's rewind; it starts sooner
+        return ""  # its commits would wait for this node's rewind; restarting here is faster
     fit = have_every_commit(mine.item, syncs, streaming)
     return best_of(context, [r for r in streaming if r.name in fit])
 
 
 def best_of(context: AgentContext, reports: list[NodeReport]) -> str:
-    """The one of these standbys to hand over to; empty when there is none, or the lease is gone."""
+    """Return the best successor among `reports`, or "" if there is none or the lease is lost."""
     mine = context.keeper.mine()
     if not reports or mine is None:
         return ""
@@ -223,7 +218,7 @@ def _may_inherit(report: NodeReport, me: str) -> bool:
 
 
 def wait_for(context: AgentContext, names: list[str], end: int, limit_s: float) -> list[NodeReport]:
-    """Those of `names` that have received up to `end`, as soon as there is one; none after `limit_s`."""
+    """Wait until any of `names` has received WAL up to `end` and return those; [] after `limit_s`."""
     clock = context.ports.clock
     until = clock.now() + limit_s
     while names:
@@ -241,10 +236,10 @@ def _has(report: NodeReport, end: int) -> bool:
 
 
 def start_primary(context: AgentContext) -> None:
-    """Start read-write in place, in the epoch in which this node was primary. Raises AgentError."""
+    """Restart PostgreSQL read-write in the epoch in which this node was primary. Raises AgentError."""
     mine = context.keeper.mine()
     if mine is None or not mine.was_primary:
-        return  # lost meanwhile: the next round decides anew
+        return  # the lease was lost; the next round decides again
     try:
         context.ports.postgres.start_primary(context.keeper.sync_sets_in_force())
         crash_point("recovered-before-publish")

@@ -1,4 +1,4 @@
-"""Notes every promotion before and after it happens, and judges our own by the history (N2)."""
+"""Record each promotion before and after it happens, and check this node's against the history (N2)."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from failover_agent.core.model import LeaseSeen, Server, ServerState, Unknown
 from failover_agent.ports import Clock, LeaseStore, Postgres, StateFiles
 from failover_agent.runtime.journal import Journal
 
-NOTE = "promotion"  # in state_dir: it must outlive a reboot
+NOTE = "promotion"  # in state_dir: it must survive a reboot
 HISTORY = "history#"
-RETRY_S = 1.0  # between two tries to record
-READ_AGAIN_S = 0.5  # while the history lacks the epoch: its holder has clients to serve first
+RETRY_S = 1.0  # between two attempts to record a promotion
+READ_AGAIN_S = 0.5  # while the history lacks the epoch: its holder serves clients first
 
 
 class Promotions:
@@ -39,27 +39,24 @@ class Promotions:
         self._postgres = postgres
         self._clock = clock
         self._journal = journal
-        self._recorded = 0  # the epoch that is known to stand in the history
+        self._recorded = 0  # the epoch known to be in the history
         self._next_try = 0.0
-        self._history: tuple[int, dict[int, Promotion]] = (0, {})  # read in which epoch, and what
-        self._incomplete_until = 0.0  # what was read is believed so long, where it lacks its epoch
+        self._history: tuple[int, dict[int, Promotion]] = (0, {})  # epoch of the last read, and its result
+        self._incomplete_until = 0.0  # until then, a cached history that lacks its epoch is still used
 
-    # The node that promotes
+    # On the node being promoted
 
     def intend(self, epoch: int, from_timeline: int) -> None:
-        """Durable before PostgreSQL is told. Raises AgentError.
+        """Persist the intent before PostgreSQL is promoted. Raises AgentError.
 
-        Also where this epoch stands in the history: what begins now is another timeline.
-        → promoted, killed before it served, promoted again: the history named the first, and it was cloned.
+        A second promotion in the same epoch starts another timeline, so it must be recorded again. Otherwise
+        the history would name the first one, and this node would be cloned.
         """
         self._recorded, self._next_try = 0, 0.0
         self._save(OwnPromotion(epoch, from_timeline))
 
     def record(self, epoch: int) -> None:
-        """Write into the history how this epoch's timeline began; nothing when it stands there.
-
-        To be called again and again while serving: the store may be silent when it happens.
-        """
+        """Record the start of this epoch's timeline, once. Call repeatedly: DynamoDB may be unavailable."""
         if self._recorded == epoch or self._clock.now() < self._next_try:
             return
         self._next_try = self._clock.now() + RETRY_S
@@ -79,10 +76,10 @@ class Promotions:
         self._journal.event("recorded", epoch=epoch, timeline=began.timeline, digest=began.digest[:12])
 
     def recorded(self) -> int:
-        """The epoch that this life knows to stand in the history as begun by this node; 0: none."""
+        """Return the epoch whose promotion this run of the agent has recorded, or 0."""
         return self._recorded
 
-    # The node that comes back
+    # On a node that rejoins
 
     def judge(self, server: Server | Unknown, lease: LeaseSeen | Unknown | None) -> PromotionStatus:
         own = self._own()
@@ -98,7 +95,7 @@ class Promotions:
         return standing(own, self._me, server.timeline, epoch, last, self._read(epoch))
 
     def _read(self, epoch: int) -> Mapping[int, Promotion] | Unknown:
-        """Read once per epoch when it has the entry of that epoch, until then again and again."""
+        """Read the history. It is cached for the epoch once it contains that epoch's entry."""
         in_epoch, known = self._history
         if in_epoch == epoch and (epoch in known or self._clock.now() < self._incomplete_until):
             return known
@@ -116,13 +113,13 @@ class Promotions:
         return found
 
     def forget_what_never_came(self, server: Server | Unknown) -> None:
-        """Before a start in recovery: a promotion that has not happened by now cannot happen any more."""
+        """Drop the intent of a promotion that never happened. Call before starting in recovery."""
         own = self._own()
         if own is not None and isinstance(server, Server) and 0 < server.timeline <= own.from_timeline:
             self.forget()
 
     def forget(self) -> None:
-        """The data directory is a copy of another node's line now. Raises AgentError."""
+        """Drop the record, because the data directory was rewound or cloned. Raises AgentError."""
         self._notes.forget(NOTE)
 
     def _own(self) -> OwnPromotion | None:

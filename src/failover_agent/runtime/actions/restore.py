@@ -1,6 +1,6 @@
-"""Puts the cluster back to an earlier moment, step by step; each may die after any line (B1).
+"""Run in-place point-in-time recovery step by step. The agent may crash after any line (B1).
 
-The note says where a next life goes on. The lease is renewed all the while, and failover is paused.
+A state file tells the next run where to continue. The lease is renewed and failover is paused throughout.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.lease.state import SyncSetChange
 
 ATTEMPTS = 4
-ARCHIVE_S = 60.0  # for the last segment; clients are shut out meanwhile
+ARCHIVE_S = 60.0  # for archiving the last segment; clients are locked out meanwhile
 
 
 def restore(context: AgentContext) -> None:
     order, mine = context.restores.order, context.keeper.mine()
-    assert order is not None, "asked only where one was ordered"
+    assert order is not None, "called only during a restore"
     if order.step == "waits":
         give_way_when_ready(context, order)
     elif order.step != "failed":
@@ -42,7 +42,7 @@ def let_claim(context: AgentContext, names: tuple[str, ...]) -> None:
 
 def _attempt(context: AgentContext, progress: Progress) -> None:
     order = context.restores.order
-    assert order is not None, "asked only where one was ordered"
+    assert order is not None, "called only during a restore"
     began = order
 
     def tell(text: str) -> None:
@@ -51,8 +51,8 @@ def _attempt(context: AgentContext, progress: Progress) -> None:
             raise RestoreRefused.about(
                 "in-place restore",
                 value="failover was resumed",
-                expected="a pause until it has ended",
-                hint="Nothing to do: a node that has all data takes over, and this one clones it.",
+                expected="failover to stay paused during the restore",
+                hint="No action is needed: a node with all the data takes over, and this one clones it.",
             )
         context.restores.refuse_replaced(began)
         progress(text)
@@ -61,7 +61,7 @@ def _attempt(context: AgentContext, progress: Progress) -> None:
         order = _leave(context, order)
         context.restores.heard()
     elif order.step == "ready" and _is_at_rest(context):
-        # It may have been promoted, and nobody was let in.
+        # It may have been promoted, but no client was admitted.
         order = context.restores.note(order.but(step="files"))
     if order.step == "waits":
         return
@@ -72,7 +72,7 @@ def _attempt(context: AgentContext, progress: Progress) -> None:
         raise
     crash_point("ready-before-release")
     if context.keeper.mine() is not None:
-        context.keeper.release("")  # under the pause only this node can take it, in the next epoch
+        context.keeper.release("")  # while paused, only this node can claim it, in the next epoch
 
 
 def _recover(context: AgentContext, order: Restoring, progress: Progress) -> None:
@@ -97,14 +97,14 @@ def _recover(context: AgentContext, order: Restoring, progress: Progress) -> Non
 
 
 def _note_failure(context: AgentContext, began: Restoring, error: AgentError) -> None:
-    """A delayed standby gives up at once while the primary waits for it, with all data."""
+    """Record a failed attempt. A delayed standby gives up at once while the primary still has all data."""
     order, why = context.restores.order, str(error.args[0])
     if order is None or order.ordered_at != began.ordered_at:
         return
     if order.by and context.keeper.mine() is None:
         context.ports.postgres.stop(STOP_S)
         context.restores.advance(order.but(step="refused", why=why, pauses=False))
-    elif isinstance(error, RestoreRefused):  # given up by a person
+    elif isinstance(error, RestoreRefused):  # canceled by an operator
         return
     elif isinstance(error, RestoreFailed) or order.failures + 1 >= ATTEMPTS:
         context.restores.advance(order.but(step="failed", why=why))
@@ -120,16 +120,16 @@ def _is_at_rest(context: AgentContext) -> bool:
 
 
 def _leave(context: AgentContext, order: Restoring) -> Restoring:
-    """Shut clients out, and see all WAL in the archive: it is the way forward. Raises AgentError.
+    """Lock clients out and archive all WAL, so that the restore can be undone. Raises AgentError.
 
-    Until here nothing is changed: on a refusal this node goes on serving.
+    No data has changed up to this point: after a refusal, this node resumes service.
     """
     mine = context.keeper.mine()
     try:
         if mine is None or mine.epoch != order.epoch or not mine.item.paused:
             raise RestoreRefused.about(
-                "way back to an earlier moment",
-                value="the lease has changed since it was ordered",
+                "in-place restore",
+                value="the lease has changed since the restore was requested",
                 expected=f"epoch {order.epoch}, and failover paused",
                 hint="Nothing was changed. Run the command again.",
             )

@@ -1,4 +1,4 @@
-"""How a primary leaves when Pacemaker takes its role: whom that promotes next is not known here."""
+"""Step down when Pacemaker demotes this primary. The successor is not known here."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from failover_agent.runtime.context import AgentContext
 
 
 def step_down(context: AgentContext) -> None:
-    """Shut, stop, let the standbys get the last WAL, and release to whoever may claim. Raises AgentError.
+    """Close the gate, stop, let standbys catch up, and release to any eligible node. Raises AgentError.
 
-    Unlike in a switchover nothing leads back: Pacemaker has decided, and may be about to stop everything.
+    Unlike a switchover this cannot be aborted: Pacemaker has decided, and may be about to stop everything.
     """
     mine = context.keeper.mine()
     if mine is None:

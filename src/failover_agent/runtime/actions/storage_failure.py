@@ -1,7 +1,7 @@
-"""How a primary leaves a volume that fails it: one that hangs, or one that is full.
+"""Give up the primary role when the data volume hangs or is full.
 
-Both ways the gate is shut before anything else. What was acknowledged is known without the volume: what
-PostgreSQL shows as flushed, asked after the gate was shut, for nothing was acknowledged since.
+The gate is closed first, so no more commits are acknowledged. The flush position that PostgreSQL reports
+after that covers every acknowledged commit, and needs no access to the volume.
 """
 
 from __future__ import annotations
@@ -13,16 +13,15 @@ from failover_agent.killpoints import crash_point
 from failover_agent.runtime.actions.handover import LAST_BYTES_S, best_of, hand_over, wait_for
 from failover_agent.runtime.context import AgentContext
 
-KILL_HUNG_S = 1.0  # who hangs in the kernel survives SIGKILL for now
+KILL_HUNG_S = 1.0  # a process blocked in the kernel outlasts SIGKILL
 
 
 def leave_hung_storage(context: AgentContext) -> None:
-    """Give the lease away without touching the volume.
+    """Release the lease without touching the volume.
 
-    Processes that hang in the kernel cannot be seen to end. They are harmless: SIGKILL waits for each of
-    them, so none runs another instruction of its own when the volume answers again, and the gate is
-    shut for whatever the kernel had buffered. The lease goes to a standby that has received all
-    that was acknowledged; where none says so, to nobody by name, and the rules of the mode decide (S1, S9).
+    Processes blocked in the kernel do not exit, but are harmless: the pending SIGKILL stops them from running
+    again, and the gate blocks whatever the kernel has buffered. The lease is offered to a standby that has
+    every acknowledged commit. If there is none, it is released and the mode's rules decide (S1, S9).
     """
     mine = context.keeper.mine()
     if mine is not None and context.keeper.serving_epoch():
@@ -39,29 +38,27 @@ def leave_hung_storage(context: AgentContext) -> None:
     crash_point("killed-before-release")
     context.jobs.give_up()
     if context.keeper.release(successor):
-        context.journal.event("handed-over", to=successor or "anybody", because="the storage hangs")
+        context.journal.event("handed-over", to=successor or "anybody", because="the storage is hung")
         for name in [successor] if successor else [m.name for m in context.settings.others]:
             context.ports.peers.wake(name)
 
 
 def _successor_of(context: AgentContext, server: object) -> str:
-    """The best standby that has all that PostgreSQL showed as flushed after the gate was shut."""
+    """Return the best standby that has all WAL that PostgreSQL had flushed when the gate closed."""
     if not isinstance(server, Server) or server.state is not ServerState.PRIMARY:
-        context.journal.problem(
-            "asking for the end of the WAL", "PostgreSQL does not tell it; nobody is named"
-        )
+        context.journal.problem("querying the end of the WAL", "no result, so no successor is named")
         return ""
     names = [h.report.name for h in context.fresh_heard()]
     return best_of(context, wait_for(context, names, server.received_lsn, LAST_BYTES_S))
 
 
 def leave_full_disk(context: AgentContext) -> None:
-    """Hand over as in a switchover to a standby that has room. Raises AgentError; this node then goes on."""
+    """Switch over to a standby with free space. Raises AgentError; this node then remains primary."""
     fit = [h.report for h in context.fresh_heard() if _streams_and_has_room(h.report, context)]
     target = best_of(context, fit)
     if not target:
         context.jobs.rest()
-        raise PostgresFailed("no standby that has room can take over", hint="Make room on this volume.")
+        raise PostgresFailed("no standby with free space can take over", hint="Free space on this volume.")
     try:
         hand_over(context, target)
     except AgentError:

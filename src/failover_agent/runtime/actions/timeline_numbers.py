@@ -1,10 +1,8 @@
-"""Which number the next promotion here gives its timeline (N2).
+"""Choose the timeline ID for this node's next promotion (N2).
 
-Standbys that followed this node before follow its next timeline by themselves, before the lease names it.
-So the lease reserves that number first, and every later promotion begins above it.
-
-→ db1 was promoted a second time and lost the lease. db7 had followed it to timeline 3. db5 began another
-timeline 3, and db7 streamed from it with WAL that db5 never had.
+Standbys that already follow this node switch to its next timeline before the lease names it. So the lease
+reserves that ID first, and later promotions start above it. Otherwise another node could reuse the ID, and a
+standby could stream from that node while holding WAL that it never had.
 """
 
 from __future__ import annotations
@@ -30,7 +28,7 @@ class TimelineNumbers:
         self._next = _Next(old.epoch + 1, old.highest_timeline, old.last_holder == self._me)
 
     def take(self, item: LeaseItem, own: int) -> int | None:
-        """Above which number to begin, once. None: DynamoDB has not confirmed the reservation yet."""
+        """Return the ID to start above, once; None until DynamoDB has confirmed the reservation."""
         if self._next is None or self._next.epoch != item.epoch:
             self._next = _Next(item.epoch, item.highest_timeline, is_followed=True)
         above = max(self._next.above, item.timeline, own)

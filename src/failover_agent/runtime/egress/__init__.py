@@ -1,1 +1,1 @@
-"""Repairs the routes of a zone whose NAT instance is dead."""
+"""Egress failover: repair the routes of a zone whose NAT instance has failed."""

@@ -1,4 +1,4 @@
-"""Side notes `nat#TABLE` in the store: which route tables agents led away from a dead NAT instance (W3)."""
+"""Repair records (`nat#TABLE` in DynamoDB) of route tables moved off a failed NAT instance (W3)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from failover_agent.core.network.nat import Repair
 from failover_agent.ports import LeaseStore
 
 PREFIX = "nat#"
-NO_REPAIR: Mapping[str, str] = {}  # notes are never deleted: the role of a node may not
+NO_REPAIR: Mapping[str, str] = {}  # records are emptied instead: a node's IAM role cannot delete them
 
 
 class RepairNotes:
@@ -18,7 +18,7 @@ class RepairNotes:
         self._read: Mapping[str, Mapping[str, str]] = {}
 
     def read(self) -> dict[str, Repair] | Unknown:
-        """By table."""
+        """Return the repairs by route table ID."""
         found = self._store.notes(PREFIX)
         if isinstance(found, Unknown):
             return found
@@ -30,10 +30,10 @@ class RepairNotes:
                 if value
             }
         except (KeyError, ValueError) as error:
-            return Unknown(f"a note {PREFIX}… cannot be read: {error!r}")
+            return Unknown(f"a {PREFIX}… record cannot be read: {error!r}")
 
     def replace(self, table_id: str, repair: Repair | None) -> bool | Unknown:
-        """Note it over what was read last. False: somebody else noted something meanwhile."""
+        """Replace the record as last read. False if another node has changed it since."""
         key = f"{PREFIX}{table_id}"
         value = NO_REPAIR if repair is None else _encode(repair)
         return self._store.replace_note(key, value, before=self._read.get(key))

@@ -1,7 +1,7 @@
-"""Watches this node's way out, and repairs the ones of other zones, on a thread of its own (W1 to W4).
+"""Monitor this node's egress and repair that of other zones, on a separate thread (W1 to W4).
 
-All is well: one connection to EC2 every few seconds, and none where its own calls are answered. EC2's objects
-are listed when somebody does not get out, while a table is led elsewhere, and every few minutes.
+While healthy, this costs one connection to EC2 every few seconds, or none if the agent's own calls succeed.
+EC2 resources are listed when a node loses egress, while a table is rerouted, and every few minutes.
 """
 
 from __future__ import annotations
@@ -32,21 +32,21 @@ from failover_agent.ports import Clock, Egress, Peers, StateFiles
 from failover_agent.runtime.egress.records import RepairNotes
 from failover_agent.runtime.journal import Journal
 
-TRY_S = 3.0  # between two tries of this node's own way while it is open
-ROUND_S = 1.0  # while it is not; also how soon the word of another is heard
-CLOSED_AFTER = 3  # tries in a row that failed; one may be a packet lost, or a host that slept
-LOOK_S = 300.0  # between two looks at EC2's objects
-LOOK_REPAIRED_S = 15.0  # the same while a table is led elsewhere
-LOOK_CLOSED_S = 2.0  # the same when somebody no longer gets out; doubles while nothing can be done, up to
-LOOK_PATIENT_S = 30.0  # this
-FIRST_TRY_S = 10.0  # after the start of an agent: loading EC2's model would delay its first renewals
-KNOWN = "nat-instances"  # key of the note that outlives this life of the agent
+TRY_S = 3.0  # between two probes while this node's egress works
+ROUND_S = 1.0  # while it does not; also how soon a peer's report is noticed
+CLOSED_AFTER = 3  # consecutive failed probes; a single one may be a lost packet or a suspended host
+LOOK_S = 300.0  # between two listings of EC2 resources
+LOOK_REPAIRED_S = 15.0  # the same while a table is rerouted
+LOOK_CLOSED_S = 2.0  # the same when a node has lost egress; doubles while no repair is possible
+LOOK_PATIENT_S = 30.0  # upper limit of that doubling
+FIRST_TRY_S = 10.0  # after the agent starts: loading the EC2 API model would delay its first renewals
+KNOWN = "nat-instances"  # state file that survives an agent restart
 
 NOT_READ = Unknown("not read yet")
 
 
 class NoEgress:
-    """Implements `ports.Egress` where nobody watches it."""
+    """Null `ports.Egress`, used when egress is not monitored."""
 
     def is_open(self) -> bool:
         return True
@@ -54,10 +54,10 @@ class NoEgress:
     def look(self) -> NatsSeen | Unknown:
         return NOT_READ
 
-    def leads_to(self, table_id: str) -> str | Unknown:  # noqa: ARG002  # the port's
+    def leads_to(self, table_id: str) -> str | Unknown:  # noqa: ARG002  # unused
         return NOT_READ
 
-    def lead(self, table_id: str, interface_id: str) -> Unknown | None:  # noqa: ARG002  # the port's
+    def lead(self, table_id: str, interface_id: str) -> Unknown | None:  # noqa: ARG002  # unused
         return NOT_READ
 
 
@@ -81,19 +81,19 @@ class EgressWatch:
         self._clock = clock
         self._remembered = remembered
         self._journal = journal
-        self._failed = 0  # tries since the last one that did not
+        self._failed = 0  # consecutive failed probes
         self._try_at = self._look_at = clock.now() + FIRST_TRY_S
         self._patience_s = LOOK_CLOSED_S
         self._known = self._recall()
         self._open_since = clock.now()
         self.seen = Seen(0.0, me, self._open_since, {me: NOT_READ}, NOT_READ, self._known, NOT_READ)
-        self.shown: NatsSeen | Unknown = NOT_READ  # the last answer, however old: for people
+        self.shown: NatsSeen | Unknown = NOT_READ  # the last result, however old, for status output
 
     def pause_s(self) -> float:
         return ROUND_S
 
     def told(self) -> EgressState:
-        """What this node says of its own way (`NodeReport.way_out`)."""
+        """Return this node's egress state for its report (`NodeReport.way_out`)."""
         mine = self.seen.ways[self.seen.me]
         return "" if isinstance(mine, Unknown) else "open" if mine else "closed"
 
@@ -101,7 +101,7 @@ class EgressWatch:
         return problems(self.seen, self.shown) if self.kind else ()
 
     def status(self) -> dict[str, object]:
-        """For `failoverctl status --json`."""
+        """Return the egress section of `failoverctl status --json`."""
         return {"kind": self.kind, "zones": zones(self.seen, self.shown)}
 
     def round(self) -> None:
@@ -115,7 +115,7 @@ class EgressWatch:
             wish = decide(self.seen)
             self._carry_out(wish)
             self._look_at = self._clock.now() + self._until_next_look_s(wish)
-            self._remember(self.seen.nats)  # last: after a disk that hung, what was seen is old (W1)
+            self._remember(self.seen.nats)  # last: a hung disk would make the observations stale (W1)
 
     def _try(self, now: float) -> bool | Unknown:
         before = self.seen.ways[self.seen.me]
@@ -131,18 +131,18 @@ class EgressWatch:
         return False if self._failed >= CLOSED_AFTER else before
 
     def _ways(self, mine: bool | Unknown) -> dict[str, bool | Unknown]:
-        """An agent of an older version says nothing of its way."""
+        """Return each node's egress state. Older agents do not report one."""
         ways = {self.seen.me: mine}
         for name, heard in self._peers.reports().items():
             told = heard.report.way_out if isinstance(heard, PeerReport) else ""
-            ways[name] = told == "open" if told else Unknown("it does not say")
+            ways[name] = told == "open" if told else Unknown("not reported")
         return ways
 
     def _look(self) -> None:
-        """Who does not get out still reads the notes: they tell people who repaired what."""
-        before, where = self.seen, "looking at the way out of each zone"
+        """Read the repair records and, if this node has egress, the route tables and NAT instances."""
+        before, where = self.seen, "checking the egress of each zone"
         repairs = self._notes.read()
-        found = self._port.look() if before.ways[before.me] is True else Unknown("this node does not get out")
+        found = self._port.look() if before.ways[before.me] is True else Unknown("this node has no egress")
         now = self._clock.now()
         if isinstance(repairs, Unknown) or isinstance(found, Unknown):
             self.seen = replace(before, now=now, tables=NOT_READ, repairs=repairs, well_since={})
@@ -172,7 +172,7 @@ class EgressWatch:
     # Effects
 
     def _carry_out(self, wish: Intention) -> None:
-        where = "repairing the way out of a zone"
+        where = "repairing the egress of a zone"
         try:
             unsure = self._lead(wish) if isinstance(wish, ReplaceRoute) else None
             if isinstance(wish, Forget):
@@ -187,7 +187,7 @@ class EgressWatch:
             self._journal.resolved(where)
 
     def _lead(self, wish: ReplaceRoute) -> Unknown | None:
-        """Note it, compare, change once, look again (W2, W3). Raises AgentError."""
+        """Record the repair, recheck the route, replace it once, and verify (W2, W3). Raises AgentError."""
         began, table = self._clock.now(), wish.table_id
         noted = self._notes.replace(table, replace(wish.repair, at=int(self._clock.wall())))
         if noted is not True:
@@ -195,17 +195,16 @@ class EgressWatch:
         killpoints.crash_point("repair-noted-before-route")
         stands = self._port.leads_to(table)
         if stands != wish.away_from or self._clock.now() >= began + TURN_S / 2:
-            return _unsure(stands)  # somebody changed it, or it may be another's turn before this lands
+            return _unsure(stands)  # the route has changed, or another node's turn may start first
         answer = self._port.lead(table, wish.to)
         stands = self._port.leads_to(table)
         if stands != wish.to:
-            return answer or (
-                stands if isinstance(stands, Unknown) else Unknown(f"{table} leads to {stands}")
-            )
+            why = stands if isinstance(stands, Unknown) else Unknown(f"{table} routes to {stands}")
+            return answer or why
         self._journal.event("way-out-led", table=table, to=wish.to, because=wish.because)
         return None
 
-    # What outlives this life of the agent
+    # State that survives an agent restart
 
     def _recall(self) -> tuple[Nat, ...]:
         note = self._remembered.load(KNOWN) or {}
