@@ -1,1 +1,1 @@
-"""The only rooms that touch the world: AWS, PostgreSQL, nftables, sockets, files."""
+"""Adapters, the only code that does I/O: AWS, PostgreSQL, nftables, sockets and files."""

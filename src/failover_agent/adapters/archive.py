@@ -1,12 +1,11 @@
-"""Runs a command of PostgreSQL's for WAL, if this node's agent allows it (N6).
+"""Runs PostgreSQL's archive or restore command, if this node's agent allows it (N6).
 
-Started once per segment: only small parts of the standard library are imported, and none of ours.
+Started once per segment, so it imports little of the standard library and nothing of this package.
 
-What remains open: the agent is asked before the command, once per RECHECK_S while it runs, and after
-it. A lease that ends in between is noticed within RECHECK_S, and the command is then killed; what it had
-handed to something that lives on without it may still arrive. The segment itself was complete, and
-written under the lease, when the command began; readers of the archive are kept from what lies beyond a
-fork by the other program, `failover-restore`.
+Known limit: the agent is asked before the command, every RECHECK_S while it runs, and afterwards. If the
+lease expires in between, the command is killed within RECHECK_S, but data that it handed to a surviving
+process may still arrive. That segment was complete, and written under the lease, when the command began.
+`failover-restore` keeps readers of the archive from fetching WAL beyond a timeline fork.
 """
 
 from __future__ import annotations
@@ -27,28 +26,28 @@ RECHECK_S = 1.0
 REFUSED = 1
 # Set for pg_rewind, which only reads the WAL of the abandoned timeline, to find the blocks that it changed.
 FOR_REWIND = "PRIMACY_RESTORE_FOR_REWIND"
-# Above this PostgreSQL takes an exit status for a reason to end itself, or the recovery.
+# PostgreSQL treats a higher exit status as a reason to abort the archiver or the recovery.
 _MOST = 125
 _USUAL_SEGMENT = 16 << 20
 
 
 def archive(agent: str, name: str, command: str) -> int:
-    """The exit status for PostgreSQL: 0 only when `name` is archived and the lease was ours throughout."""
+    """Run archive_command. Returns 0 only if `name` was archived and this node held the lease throughout."""
     if why := _why_not(agent, f"/archive?file={quote(name)}"):
         return _refuse("failover-archive", f"{name} is not archived: {why}")
     status = run(command, lambda: _why_not(agent, f"/archive?file={quote(name)}"))
     if isinstance(status, str):
         return _refuse("failover-archive", f"{name}: the command was killed: {status}")
     if status == 0 and (why := _why_not(agent, f"/archive?file={quote(name)}")):
-        return _refuse("failover-archive", f"{name} was copied and does not count: {why}")
+        return _refuse("failover-archive", f"{name} was copied, but does not count as archived: {why}")
     return status
 
 
 def restore(agent: str, name: str, command: str, wal_dir: str = "pg_wal") -> int:
-    """The exit status for PostgreSQL: not 0 when `name` is not there, or not of the cluster's line.
+    """Run restore_command. Returns nonzero if `name` is missing or outside the cluster's timeline history.
 
-    PostgreSQL waits for the command, also when it shall be promoted. So the command ends as soon as nobody
-    serves, however long an archive that does not answer would keep it.
+    A promotion waits for this command, so it is killed as soon as no primary serves, even if the archive
+    hangs.
     """
     if os.environ.get(FOR_REWIND):
         return int(run(command, lambda: ""))
@@ -62,7 +61,7 @@ def restore(agent: str, name: str, command: str, wal_dir: str = "pg_wal") -> int
 
 
 def _segment_bytes(wal_dir: str) -> int:
-    """As big as any segment that is here; PostgreSQL starts its commands in the data directory."""
+    """Return the size of any local WAL segment. PostgreSQL runs its commands in the data directory."""
     with contextlib.suppress(OSError), os.scandir(wal_dir) as entries:
         for entry in entries:
             if len(entry.name) == 24 and entry.is_file():
@@ -76,12 +75,12 @@ def _refuse(program: str, why: str) -> int:
 
 
 def _why_not(agent: str, path: str) -> str:
-    """Empty when the agent allows it."""
+    """Return the agent's reason for refusing, or an empty string if it allows the request."""
     return ask(agent, path)[0]
 
 
 def ask(agent: str, path: str) -> tuple[str, dict[str, object]]:
-    """Why not, and the whole answer. An agent that does not answer allows nothing."""
+    """Return the reason for a refusal, and the agent's full reply. No reply counts as a refusal."""
     try:
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC) as listener:
             listener.settimeout(ASK_TIMEOUT_S)
@@ -91,7 +90,7 @@ def ask(agent: str, path: str) -> tuple[str, dict[str, object]]:
         head, _, body = said.partition(b"\r\n\r\n")
         answer = json.loads(body)
         allowed = head.split(b" ", 2)[1:2] == [b"200"] and answer.get("may") is True
-        why = "" if allowed else str(answer.get("why") or "the agent refuses it and does not say why")
+        why = "" if allowed else str(answer.get("why") or "the agent refused without giving a reason")
         return why, answer
     except (OSError, ValueError, AttributeError) as error:
         return f"the agent does not answer on {agent} ({error}); see `systemctl status failover-agent`", {}
@@ -105,9 +104,9 @@ def let_work(process: subprocess.Popen[bytes]) -> None:
 def run(
     command: str, why_stop: Callable[[], str], meanwhile: Callable[[subprocess.Popen[bytes]], None] = let_work
 ) -> int | str:
-    """The command's exit status, or why it was killed. Whoever ends us ends it, too.
+    """Run `command`. Returns its exit status, or why it was killed. Terminating us kills it, too.
 
-    `meanwhile` passes the time between two questions, RECHECK_S at most.
+    `meanwhile` fills the time between two calls of `why_stop`, for at most RECHECK_S.
     """
     process = subprocess.Popen(("/bin/sh", "-c", command), process_group=0)
 

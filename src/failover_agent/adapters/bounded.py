@@ -1,8 +1,8 @@
-"""A call that always comes back in time, whatever hangs inside it.
+"""Puts a hard time limit on a call, whatever hangs inside it.
 
-Socket timeouts alone do not bound a call: name resolution has none, a connection is tried once per
-address, a slow answer counts per read. So the call runs on a worker thread and is given up, not
-stopped; what it was about to do may still happen (`Unknown` says exactly that).
+Socket timeouts are not enough: name resolution has none, a connection is tried once per address, and a read
+timeout restarts with every read. So the call runs on a worker thread. It is abandoned, not stopped, and may
+still take effect, which is what `Unknown` means.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from typing import Any, Generic, TypeVar
 
 T = TypeVar("T")
 
-IDLE_S = 5.0  # a worker that was not called for so long ends
+IDLE_S = 5.0  # a worker exits after being idle for this long
 
 
 class GaveUp(Exception):
-    """The time was over; the call may still take effect."""
+    """The call timed out, and may still take effect."""
 
 
 class _Job(Generic[T]):
@@ -31,11 +31,11 @@ class _Job(Generic[T]):
         self._abandoned = False
 
     def run(self) -> None:
-        if self._abandoned:  # nobody waits any more: what has not begun shall not begin
+        if self._abandoned:  # the caller has given up, so do not start the call
             return
         try:
             self._result = self._call()
-        except BaseException as error:  # whatever it is, it belongs to the thread that asked
+        except BaseException as error:  # re-raised in the calling thread
             self._error = error
 
     def tell(self) -> None:
@@ -51,9 +51,9 @@ class _Job(Generic[T]):
 
 
 class Bounded:
-    """Workers for calls of one kind. A worker that hangs is replaced as long as `most` allows.
+    """A pool of up to `most` worker threads for one kind of call. A hung worker is replaced.
 
-    The one that was busy last is called next, so that those that are not needed any more can end.
+    The most recently used worker gets the next call, so that surplus workers can exit.
     """
 
     def __init__(self, name: str, *, most: int = 16) -> None:
@@ -61,11 +61,11 @@ class Bounded:
         self.most = most
         self._lock = threading.Lock()
         self._workers = 0
-        self._idle: list[queue.SimpleQueue[_Job[Any]]] = []  # what each of them listens to
+        self._idle: list[queue.SimpleQueue[_Job[Any]]] = []  # the inbox of each idle worker
         self._waiting: deque[_Job[Any]] = deque()
 
     def call(self, what: Callable[[], T], timeout_s: float) -> T:
-        """The result or the exception of `what`; GaveUp when neither came within `timeout_s`."""
+        """Return the result of `what` or raise its exception. Raises GaveUp after `timeout_s`."""
         job = _Job(what)
         with self._lock:
             if self._idle:
@@ -86,16 +86,16 @@ class Bounded:
                 following = self._waiting.popleft() if self._waiting else None
                 if following is None:
                     self._idle.append(calls)
-            job.tell()  # last: who calls again at once finds this worker
+            job.tell()  # last, so that an immediate next call finds this worker idle
             job = following or self._next(calls)
 
     def _next(self, calls: queue.SimpleQueue[_Job[Any]]) -> _Job[Any] | None:
-        """None: nobody has needed this worker for a while, and nobody will."""
+        """Wait for the next job. Returns None after IDLE_S, when the worker has left the pool."""
         try:
             return calls.get(timeout=IDLE_S)
         except queue.Empty:
             with self._lock:
-                if calls not in self._idle:  # called at this very moment
+                if calls not in self._idle:  # a job is being handed over right now
                     return calls.get()
                 self._idle.remove(calls)
                 self._workers -= 1

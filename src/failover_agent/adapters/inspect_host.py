@@ -1,4 +1,4 @@
-"""Looking at this host and at the other agents for the doctor. Nothing is changed."""
+"""Inspects this host and the other agents for `failoverctl doctor`, without changing anything."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ from failover_agent.json_values import NotUnderstood, decode
 
 @dataclass(frozen=True, slots=True)
 class Validity:
-    """Seconds since 1970."""
+    """A certificate's validity period, in seconds since 1970."""
 
     not_before: float
     not_after: float
 
 
 def certificate(ca: Path, cert: Path, key: Path, name: str) -> Validity:
-    """When `cert` holds. Raises CertificateUnfit when it is not of this CA, of this key, and `name`'s."""
+    """Return the validity of `cert`. Raises CertificateUnfit if it does not match CA, key and name."""
     try:
         authority = x509.load_pem_x509_certificate(ca.read_bytes())
         found = x509.load_pem_x509_certificate(cert.read_bytes())
@@ -39,7 +39,7 @@ def certificate(ca: Path, cert: Path, key: Path, name: str) -> Validity:
     except OSError as error:
         raise certificate_unfit(str(error.filename), f"cannot be read: {error.strerror}") from error
     except (ValueError, TypeError) as error:
-        raise certificate_unfit(str(cert), f"it, its key or its CA is no PEM: {error}") from error
+        raise certificate_unfit(str(cert), f"it, its key or its CA is not in PEM format: {error}") from error
     try:
         found.verify_directly_issued_by(authority)
     except (InvalidSignature, ValueError, TypeError) as error:
@@ -50,7 +50,7 @@ def certificate(ca: Path, cert: Path, key: Path, name: str) -> Validity:
         str(attribute.value) for attribute in found.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
     ]
     if names != [name]:
-        raise certificate_unfit(str(cert), f"names {', '.join(names) or 'nobody'}, not {name}")
+        raise certificate_unfit(str(cert), f"names {', '.join(names) or 'no node'}, not {name}")
     return Validity(
         max(c.not_valid_before_utc.timestamp() for c in (found, authority)),
         min(c.not_valid_after_utc.timestamp() for c in (found, authority)),
@@ -58,7 +58,7 @@ def certificate(ca: Path, cert: Path, key: Path, name: str) -> Validity:
 
 
 def room(path: Path) -> tuple[int, int]:
-    """Free bytes and size of the volume that `path`, or what of it exists, lies on."""
+    """Return the free and total bytes of the volume that holds `path` or its nearest existing parent."""
     there = next(p for p in (path, *path.parents) if p.exists())
     usage = shutil.disk_usage(there)
     return usage.free, usage.total
@@ -66,7 +66,7 @@ def room(path: Path) -> tuple[int, int]:
 
 @dataclass(frozen=True, slots=True)
 class Greeting:
-    """What another agent said, and how far its wall clock is ahead of ours."""
+    """Another agent's report, and how far its wall clock is ahead of this host's."""
 
     report: NodeReport
     clock_ahead_s: float
@@ -79,7 +79,7 @@ def greet(
     timeout_s: float,
     wall: Callable[[], float] = time.time,
 ) -> Greeting:
-    """Raises PeerSilent."""
+    """Fetch a member's report and clock offset. Raises PeerSilent."""
     pool = urllib3.HTTPSConnectionPool(
         member.address, port, ssl_context=context, retries=False, timeout=timeout_s
     )
@@ -96,7 +96,7 @@ def greet(
         raise _silent(member, port, f"no answer ({type(error).__name__}: {error})") from error
     if report.name != member.name:
         raise _silent(member, port, f"answers as {report.name}")
-    # The header tells whole seconds, cut off: half a second is the best guess of the rest.
+    # The header is truncated to whole seconds: half a second is the best estimate of the rest.
     return Greeting(report, theirs + 0.5 - (asked + heard) / 2)
 
 
@@ -105,6 +105,6 @@ def _silent(member: Member, port: int, value: str) -> PeerSilent:
         f"agent of {member.name} at {member.address}:{port}",
         value=value,
         expected=f"its report, over mTLS, as {member.name}",
-        hint=f"Is {member.name} up, does failover-agent run there, and do the security groups let port {port}"
-        " through among the nodes?",
+        hint=f"Check that {member.name} is up, that failover-agent runs there, and that the security groups"
+        f" allow port {port} between the nodes.",
     )

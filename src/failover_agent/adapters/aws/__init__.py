@@ -1,1 +1,1 @@
-"""DynamoDB, route tables and EC2: the only users of botocore."""
+"""AWS adapters for DynamoDB, EC2 and S3: the only users of botocore."""

@@ -24,7 +24,7 @@ _KEY, _SIZE = re.compile(r"<Key>([^<]*)"), re.compile(r"<Size>(\d+)")
 
 
 class Bucket:
-    """Every method raises BackupFailed."""
+    """An S3 bucket. Every method raises BackupFailed."""
 
     def __init__(
         self,
@@ -65,7 +65,7 @@ class Bucket:
         return sorted(key.removeprefix(prefix).rstrip("/") for key in found)
 
     def read(self, path: str) -> bytes | None:
-        """None if there is no such file."""
+        """Return the file's content, or None if it does not exist."""
         with _reported(self._name), suppress(self._s3.exceptions.NoSuchKey):
             for _ in range(READ_TRIES - 1):  # botocore does not retry a body that breaks off
                 with suppress(IncompleteReadError, ReadTimeoutError, ResponseStreamingError):
@@ -95,7 +95,7 @@ class Bucket:
 
 
 def region_of(bucket: str, guess: str) -> str:
-    """Empty if there is no such bucket. pgBackRest follows no redirect. Raises BackupFailed."""
+    """Return the bucket's region, as pgBackRest follows no redirect; empty if none. Raises BackupFailed."""
     with _reported(bucket):
         s3: Any = botocore.session.get_session().create_client("s3", guess)
         try:
@@ -108,7 +108,7 @@ def region_of(bucket: str, guess: str) -> str:
 
 
 def _parse_keys(response_dict: dict[str, Any], customized_response_dict: dict[str, Any], **_: object) -> None:
-    """Take the keys out of a listing before botocore parses it, which costs it a minute for 500,000."""
+    """Extract the keys from a listing before botocore parses it, which takes a minute for 500,000."""
     body = response_dict["body"]
     start, end = body.find(b"<Contents>"), body.rfind(b"</Contents>") + len(b"</Contents>")
     contents = body[start:end].decode() if start >= 0 else ""
@@ -131,6 +131,6 @@ def _reported(bucket: str) -> Iterator[None]:
         raise BackupFailed.about(
             f"bucket {bucket}",
             value=str(error),
-            expected="an answer",
+            expected="a response from S3",
             hint="Check that this host reaches S3. `playbooks/provision.yml` grants the nodes access.",
         ) from error

@@ -1,4 +1,4 @@
-"""Clients of the AWS API, made for failover: warm, one attempt per call, no waiting for credentials."""
+"""AWS API clients tuned for failover: kept warm, one attempt per call, never waiting for credentials."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ from failover_agent.errors import (
     StoreUnreachable,
 )
 
-# The metadata service hands out new credentials at least five minutes before the old ones end, botocore
-# asks from fifteen minutes before: a look every other minute is always ahead.
+# The metadata service issues new credentials at least five minutes before the old ones expire, and botocore
+# asks from fifteen minutes before, so refreshing every two minutes is always in time.
 REFRESH_EVERY_S = 120.0
-MISSING_EVERY_S = 30.0  # while there are none: somebody is about to attach a role
+MISSING_EVERY_S = 30.0  # while there are none: an operator may be about to attach a role
 METADATA_TIMEOUT_S = 2
 METADATA_ATTEMPTS = 3
 
-# Errors that say "try the same thing again" rather than "no".
+# Errors that ask for a retry, as opposed to refusals.
 _THROTTLED = frozenset(
     {
         "ThrottlingException",
@@ -60,9 +60,9 @@ _NO_TABLE = "ResourceNotFoundException"
 
 
 class CredentialsAhead(botocore.credentials.Credentials):
-    """Credentials that a background thread keeps fresh, so that no renewal ever waits for them.
+    """Credentials that a background thread refreshes, so that no lease renewal waits for them.
 
-    The chain of the SDK finds them (environment, files, container, instance metadata).
+    They come from the SDK's provider chain (environment, files, container, instance metadata).
     """
 
     def __init__(self) -> None:
@@ -83,11 +83,11 @@ class CredentialsAhead(botocore.credentials.Credentials):
             found = self._source().get_credentials()
             if found is not None:
                 self._frozen = found.get_frozen_credentials()
-        except (BotoCoreError, RuntimeError):  # the latter: expired, says a clock that may be wrong
-            return  # the old ones serve as long as they last; a call that needs better says so itself
+        except (BotoCoreError, RuntimeError):  # the latter: expired, by a clock that may be wrong
+            return  # keep the old ones; a call reports it when they no longer work
 
     def _source(self) -> botocore.session.Session:
-        # A session of its own each time: one that found nothing would not look again.
+        # A new session each time: one that found no credentials would not search again.
         session = botocore.session.get_session()
         session.set_config_variable("metadata_service_timeout", METADATA_TIMEOUT_S)
         session.set_config_variable("metadata_service_num_attempts", METADATA_ATTEMPTS)
@@ -110,8 +110,8 @@ class _Ahead(botocore.credentials.CredentialResolver):
 
 def client(
     service: str, *, region: str, endpoint_url: str, timeout_s: float, credentials: CredentialsAhead
-) -> Any:  # botocore makes its client classes at run time
-    """A thread-safe client with one attempt per call and sockets that are kept alive."""
+) -> Any:  # botocore creates its client classes at run time
+    """Return a thread-safe client with one attempt per call and TCP keepalives."""
     session = botocore.session.get_session()
     session.register_component("credential_provider", _Ahead(credentials))
     session.register_component("data_loader", service_models.loader(service))
@@ -125,7 +125,7 @@ def client(
             retries={"total_max_attempts": 1},
             tcp_keepalive=True,
             max_pool_connections=16,
-            # One name for everybody: the account's own endpoint would be one more thing to resolve.
+            # Use the regional endpoint: an account-specific one would be another name to resolve.
             account_id_endpoint_mode="disabled",
         ),
     )
@@ -135,7 +135,7 @@ def client(
 
 
 def _refuse_what_no_role_may(model: Any, **_more: object) -> None:
-    """As AWS would, whose policy for the nodes is written from the same list: a test meets it first."""
+    """Deny calls outside the nodes' IAM policy, as AWS would, so that tests catch a missing permission."""
     action = f"{model.service_model.service_name}:{model.name}"
     if action not in ACTIONS:
         text = f"{action} is not in adapters/aws/iam.py"
@@ -143,11 +143,11 @@ def _refuse_what_no_role_may(model: Any, **_more: object) -> None:
 
 
 def why(error: Exception, *, about: str) -> str:
-    """One line for `Unknown`: what failed about what, and what to do where one can do something."""
+    """Describe a failed call in one line for `Unknown`, with a remedy if there is one."""
     if isinstance(error, ClientError):
         code, text = code_of(error), _text_of(error)
         if code in _NO_RIGHT:
-            return f"{about}: not allowed ({code}); give the instance role the right: {text}"
+            return f"{about}: not allowed ({code}); grant the permission to the instance role: {text}"
         if code == _NO_TABLE:
             return f"{about}: there is no such table; see `failoverctl explain StoreTableMissing`"
         if code in _THROTTLED:
@@ -157,26 +157,26 @@ def why(error: Exception, *, about: str) -> str:
 
 
 def unknown(error: Exception, *, about: str, action: str) -> Unknown:
-    """What came instead of an answer to `action` (as IAM spells it), with its class."""
+    """Wrap the failure of `action` (as IAM spells it) in `Unknown`, with the matching error as its cause."""
     return Unknown(why(error, about=about), cause=fault(error, about=about, action=action))
 
 
 def fault(error: Exception, *, about: str, action: str) -> AgentError:
-    """The same by class and fields."""
+    """Translate a botocore error into the matching AgentError."""
     if isinstance(error, ClientError):
         return _refused(error, about, action)
     if isinstance(error, NoCredentialsError | PartialCredentialsError):
         return CredentialsMissing.about(
             "this node's AWS credentials",
-            value="none to be had",
-            expected="those of the instance's role, from the metadata service",
-            hint="Attach the instance profile that playbooks/provision.yml made.",
+            value="none found",
+            expected="credentials of the instance role, from the metadata service",
+            hint="Attach the instance profile that playbooks/provision.yml created.",
         )
     service, silent = _SILENT[action.partition(":")[0]]
     return silent.about(
         about,
         value=f"no answer ({type(error).__name__}: {error})",
-        expected=f"an answer of {service}",
+        expected=f"a response from {service}",
         hint=_WAY[service],
     )
 
@@ -186,9 +186,9 @@ _SILENT: dict[str, tuple[str, type[AgentError]]] = {
     "ec2": ("EC2", Ec2Unreachable),
 }
 _WAY = {
-    "DynamoDB": "Check this node's way out: the gateway endpoint in its subnet's route table, its security"
-    " group. If every node says so, DynamoDB is away: wait.",
-    "EC2": "Check the NAT instance of this zone, its source/destination check, this subnet's default route.",
+    "DynamoDB": "Check this node's egress: the gateway endpoint in its subnet's route table, and its security"
+    " group. If every node reports this, DynamoDB is unavailable: wait.",
+    "EC2": "Check this zone's NAT instance, its source/destination check, and this subnet's default route.",
 }
 
 
@@ -198,15 +198,14 @@ def _refused(error: ClientError, about: str, action: str) -> AgentError:
         return RightMissing.about(
             action,
             value=f"not allowed ({code}) for {about}: {text}",
-            expected="allowed to this node's role",
-            hint="Run playbooks/provision.yml: it gives the node's role its rights back. Look for a Deny,"
-            " too.",
+            expected="permission for this node's IAM role",
+            hint="Run playbooks/provision.yml to restore the role's permissions. Also check for a Deny.",
         )
     if code == _NO_TABLE:
         return StoreTableMissing.about(
             about,
             value="there is no such table",
-            expected="the table of `store` in agent.yml",
+            expected="the table named under `store` in agent.yml",
             hint="Restore it under the same name; a new, empty table is not enough. `failoverctl explain"
             " LeaseMissing` has the steps.",
         )
@@ -215,25 +214,24 @@ def _refused(error: ClientError, about: str, action: str) -> AgentError:
             about,
             value=text,
             expected="partition key cluster (S) and sort key item (S)",
-            hint="The table belongs to another program. Set primacy_store_table to Primacy's own, then run"
-            " site.yml.",
+            hint="Another program owns the table. Set primacy_store_table to Primacy's own and run site.yml.",
         )
     if code in _THROTTLED:
         return ApiThrottled.about(
             action,
             value=code,
-            expected="an answer",
-            hint="Find out who else calls so often in this account. The agent tries again.",
+            expected="a response",
+            hint="Find out what else in this account uses up the API rate limit. The agent retries.",
         )
     if code in _NO_IDENTITY:
         return CredentialsMissing.about(
             "this node's AWS credentials",
             value=f"{code}: {text}",
-            expected="credentials that AWS knows",
+            expected="credentials that AWS accepts",
             hint="Check the role of the instance profile, and this host's clock (`timedatectl`).",
         )
     return ApiRefused.about(
-        action, value=f"{code}: {text} ({about})", expected="an answer", hint="See the AWS status page."
+        action, value=f"{code}: {text} ({about})", expected="a response", hint="See the AWS status page."
     )
 
 

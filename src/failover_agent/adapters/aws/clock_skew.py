@@ -1,8 +1,7 @@
-"""Signing by AWS's clock where this host's is wrong (L7).
+"""Signs requests with AWS's time when this host's clock is wrong (L7).
 
-AWS refuses a signature whose time differs from its own by more than some minutes, and then a healthy
-primary could not renew its lease. Every answer, a refusal too, carries AWS's time in its Date header:
-from it the offset is learnt, and the next request is signed with it. Nothing else uses it.
+AWS rejects a signature that is more than a few minutes off, and a healthy primary could then not renew its
+lease. Every response, even an error, has AWS's time in its Date header. The offset is used only for signing.
 """
 
 from __future__ import annotations
@@ -15,31 +14,31 @@ from typing import Any
 
 import botocore.auth
 
-# What a Date header can be off by itself: whole seconds, and the answer's way. Far below what AWS refuses.
+# Tolerance for the Date header's rounding and the response's latency. Far below the skew that AWS rejects.
 IGNORED_S = 30.0
 _FORM = "%Y%m%dT%H%M%SZ"  # of SigV4
 
 
 class ServerClock:
-    """How far AWS's clock is ahead of this host's, as the last answer said."""
+    """The offset of AWS's clock from this host's, according to the last response."""
 
     def __init__(self, wall: Callable[[], float] = time.time) -> None:
         self._wall = wall
         self.offset_s = 0.0
-        self.heard_s: float | None = None  # the same as heard, small ones too; None before any answer
+        self.heard_s: float | None = None  # the raw offset, however small; None before any response
 
     def learn(self, headers: Mapping[str, str]) -> None:
         try:
             theirs = parsedate_to_datetime(headers["date"])
         except (KeyError, ValueError, TypeError):
-            return  # no answer of AWS: it says nothing about time
+            return  # not a response from AWS, so it says nothing about the time
         if theirs.tzinfo is None:
             theirs = theirs.replace(tzinfo=UTC)
         self.heard_s = offset_s = theirs.timestamp() - self._wall()
         self.offset_s = offset_s if abs(offset_s) > IGNORED_S else 0.0
 
-    def serve(self, client: Any) -> None:  # botocore makes its client classes at run time
-        """Sign what `client` asks by this clock, and learn from every answer it gets."""
+    def serve(self, client: Any) -> None:  # botocore creates its client classes at run time
+        """Sign the requests of `client` with this clock, and update the offset from every response."""
 
         def heard(response_dict: Mapping[str, Any], **_: object) -> None:
             self.learn({name.lower(): value for name, value in response_dict["headers"].items()})
@@ -48,7 +47,7 @@ class ServerClock:
         client.meta.events.register("before-parse", heard)
 
     def signer(self) -> type[botocore.auth.SigV4Auth]:
-        """SigV4 by this clock."""
+        """Return a SigV4 signer that uses this clock."""
         clock = self
 
         class ByServerClock(botocore.auth.SigV4Auth):

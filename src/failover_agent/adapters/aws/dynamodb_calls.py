@@ -1,8 +1,7 @@
-"""The agent's calls of DynamoDB, made directly: botocore's way there costs more than the rest of a beat.
+"""Calls DynamoDB directly, because botocore's overhead exceeds the rest of a lease renewal.
 
-Endpoint, credentials and transport (proxies, certificates, connections) are those of botocore's client.
-Requests and answers are DynamoDB's JSON, which for a lease and its notes is what botocore hands over, too.
-What went wrong is raised as botocore raises it.
+Endpoint, credentials and transport (proxies, certificates, connections) come from botocore's client. Requests
+and responses are DynamoDB's JSON, as botocore passes it for these items, and errors are botocore's.
 """
 
 from __future__ import annotations
@@ -28,15 +27,15 @@ _API = "DynamoDB_20120810"
 
 
 class DynamoCalls:
-    """The methods have the names and arguments of botocore's client."""
+    """A minimal DynamoDB client whose methods have the names and arguments of botocore's."""
 
-    def __init__(self, client: Any) -> None:  # botocore makes its client classes at run time
+    def __init__(self, client: Any) -> None:  # botocore creates its client classes at run time
         self._url = client.meta.endpoint_url.rstrip("/") + "/"
         self._signer = client._request_signer
         self._http = client._endpoint.http_session
 
     def _call(self, action: str, **request: object) -> dict[str, Any]:
-        """Raises ClientError for what DynamoDB refuses, another BotoCoreError where no answer came."""
+        """Send one request. Raises ClientError if DynamoDB rejects it, BotoCoreError without a response."""
         body = json.dumps(request).encode()
         headers = signed(
             self._url,
@@ -52,7 +51,7 @@ class DynamoCalls:
         try:
             said = json.loads(answer.content)
         except ValueError as error:
-            if answer.status_code == HTTPStatus.OK:  # of somebody else: it must not look like no item
+            if answer.status_code == HTTPStatus.OK:  # not from DynamoDB: must not pass for "no item"
                 raise HTTPClientError(error=error) from error
             said = {}
         if answer.status_code != HTTPStatus.OK:
@@ -65,7 +64,7 @@ class DynamoCalls:
 
 
 def _refusal(action: str, status: int, said: Mapping[str, Any]) -> ClientError:
-    """What stands beside code and text is the item that a condition met."""
+    """Build the ClientError. Besides code and message, it has the item on which a condition failed."""
     code = str(said.get("__type", status)).rpartition("#")[2]
     text = said.get("message", said.get("Message", ""))
     about: Any = {**said, "Error": {"Code": code, "Message": text}}
@@ -75,7 +74,7 @@ def _refusal(action: str, status: int, said: Mapping[str, Any]) -> ClientError:
 def signed(
     url: str, body: bytes, target: str, credentials: ReadOnlyCredentials, region: str, now: float
 ) -> dict[str, str]:
-    """The headers of a request that AWS takes (Signature Version 4)."""
+    """Return the request's headers, signed with Signature Version 4."""
     at, where = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(now)), urlsplit(url)
     headers = {
         "content-type": _CONTENT,

@@ -1,4 +1,4 @@
-"""This node's way out of the VPC, and the default routes of its private tables (W1 to W4)."""
+"""Checks this node's egress from the VPC, and changes the private tables' default routes (W1 to W4)."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ from failover_agent.errors import RouteDidNotMove
 T = TypeVar("T")
 
 EVERYWHERE = "0.0.0.0/0"
-PROVEN_S = 3.0  # an answer of EC2 that is no older proves the way
-# A description of many objects is slower than a read of the lease: it may take this many request timeouts.
+PROVEN_S = 3.0  # a response from EC2 this recent proves that egress works
+# Describing many objects is slower than reading the lease: allow this many request timeouts.
 _SLOWER = 4
 
 
 class Ec2Egress:
-    """Implements `ports.Egress` for a cluster whose objects bear its tag."""
+    """Implements `ports.Egress` for a cluster whose resources have its tag."""
 
     def __init__(
         self,
@@ -37,7 +37,7 @@ class Ec2Egress:
         members: Mapping[str, str],
         request_timeout_s: float,
     ) -> None:
-        """`members`: name by instance id."""
+        """`members` maps instance IDs to node names."""
         self._client = functools.cache(lambda: self._listened_to(client()))
         self._cluster = cluster
         self._table_ids = list(table_ids)
@@ -47,7 +47,7 @@ class Ec2Egress:
         self._answered_at = -PROVEN_S
 
     def _listened_to(self, client: Any) -> Any:
-        """Every answer that this client gets, a refusal too, came by this way."""
+        """Record the time of every response to `client`: even an error proves that egress works."""
 
         def answered(**_: object) -> None:
             self._answered_at = time.monotonic()
@@ -58,7 +58,7 @@ class Ec2Egress:
     def is_open(self) -> bool:
         if time.monotonic() - self._answered_at < PROVEN_S:
             return True
-        url = self._client().meta.endpoint_url  # loading EC2's model takes a while: no part of the try
+        url = self._client().meta.endpoint_url  # loading EC2's model is slow: keep it out of the timeout
         try:
             self._bounded.call(lambda: self._connect(url), self._timeout_s)
         except (OSError, GaveUp, BotoCoreError):
@@ -91,7 +91,7 @@ class Ec2Egress:
         return tables if isinstance(tables, Unknown) else _leads_to(tables[0])
 
     def lead(self, table_id: str, interface_id: str) -> Unknown | None:
-        about = f"leading {EVERYWHERE} to {interface_id} in {table_id}"
+        about = f"routing {EVERYWHERE} to {interface_id} in {table_id}"
         wish = {
             "RouteTableId": table_id,
             "DestinationCidrBlock": EVERYWHERE,
@@ -104,7 +104,7 @@ class Ec2Egress:
             if error.response.get("ResponseMetadata", {}).get("HTTPStatusCode", 500) >= 500:
                 return Unknown(str(found.args[0]), cause=found)
             raise RouteDidNotMove.about(
-                about, value=found.value, expected="the change taken", hint=found.hint
+                about, value=found.value, expected="EC2 to accept the change", hint=found.hint
             ) from error
         except (BotoCoreError, GaveUp, OSError) as error:
             return aws.unknown(error, about=about, action="ec2:ReplaceRoute")
@@ -115,7 +115,7 @@ class Ec2Egress:
         if isinstance(answer, Unknown):
             return answer
         found: list[dict[str, Any]] = answer["RouteTables"]
-        return found if len(found) == len(ids) else Unknown("a route table is not in EC2's answer")
+        return found if len(found) == len(ids) else Unknown("a route table is missing from EC2's response")
 
     def _hosts(self) -> list[dict[str, Any]] | Unknown:
         filters = [
@@ -154,11 +154,11 @@ class Ec2Egress:
         try:
             return self._bounded.call(lambda: call(self._client()), self._timeout_s * _SLOWER)
         except (ClientError, BotoCoreError, GaveUp, OSError) as error:
-            return aws.unknown(error, about="the way out of each zone", action=f"ec2:{action}")
+            return aws.unknown(error, about="the egress of each zone", action=f"ec2:{action}")
 
 
 def _leads_to(table: Mapping[str, Any]) -> str:
-    """Of a blackhole, too: it shows which instance is gone."""
+    """Return the default route's interface, even for a blackhole: it shows which instance is gone."""
     default = (r for r in table.get("Routes", ()) if r.get("DestinationCidrBlock") == EVERYWHERE)
     return next((str(route.get("NetworkInterfaceId", "")) for route in default), "")
 

@@ -1,7 +1,7 @@
-"""Fences by EC2: the machine is stopped, or its subnets' network ACL is one that lets nothing pass.
+"""Fencing through EC2: stops the instance, or isolates its subnets with a deny-all network ACL.
 
-What holds of both: look, then ask once; only a state that EC2 shows is a fence, never that it took the
-request, and never silence (cluster-glue #33: a throttled answer was read as "already fenced").
+Both methods check first, then send one request. Only a state that EC2 reports counts as fenced, never an
+accepted request or a missing response (cluster-glue #33 took a throttled response for "already fenced").
 """
 
 from __future__ import annotations
@@ -27,19 +27,19 @@ from failover_agent.errors import (
 T = TypeVar("T")
 
 _DOWN = frozenset({"stopped", "terminated"})
-# Answers after which the same call may work: EC2 is busy, or the instance is on its way somewhere.
+# Transient errors: EC2 is busy, or the instance is between two states.
 _PASSING = frozenset({"InternalError", "InternalFailure", "Unavailable", "ServiceUnavailable"})
 _ON_ITS_WAY = frozenset({"IncorrectInstanceState", "IncorrectState"})
-_WITHOUT_KEY = "Client.InternalError"  # of a machine that did not get its encrypted volumes
-# EC2 of an older form, or somebody else's, does not know the parameter.
+_WITHOUT_KEY = "Client.InternalError"  # of an instance that could not attach its encrypted volumes
+# An older EC2 API, or an emulation of it, does not know the parameter.
 _NOT_KNOWN = frozenset({"UnknownParameter", "InvalidParameter", "InvalidParameterCombination"})
 
 
 class _Ec2:
-    """Bounded calls, one attempt each."""
+    """EC2 calls with a time limit and one attempt each."""
 
     def __init__(self, client: Callable[[], Any], request_timeout_s: float) -> None:
-        self._client = functools.cache(client)  # made at the first call: EC2's model takes long to load
+        self._client = functools.cache(client)  # created on first use: EC2's model is slow to load
         self._timeout_s = request_timeout_s * 4  # as for route tables
         self._bounded = Bounded("fence")
 
@@ -50,7 +50,7 @@ class _Ec2:
             return aws.unknown(error, about=about, action=f"ec2:{action}")
 
     def change(self, about: str, action: str, call: Callable[[Any], object]) -> Unknown | None:
-        """Raises FenceRefused when EC2 says no for good."""
+        """Request a change. Raises FenceRefused if EC2 rejects it permanently."""
         try:
             self._bounded.call(lambda: call(self._client()), self._timeout_s)
         except ParamValidationError as error:
@@ -69,7 +69,7 @@ class _Ec2:
         return None
 
     def prove(self, about: str, action: str, call: Callable[[Any], object]) -> None:
-        """That `call`, which says DryRun, would be taken. Raises AgentError."""
+        """Verify that `call`, a DryRun, would be accepted. Raises AgentError."""
         try:
             call(self._client())
         except ClientError as error:
@@ -80,7 +80,7 @@ class _Ec2:
         else:
             raise ApiRefused.about(
                 f"DryRun of ec2:{action}",
-                value="answered as if it had been done",
+                value="the response says that it was carried out",
                 expected="DryRunOperation",
                 hint="This is not EC2's API: correct `ec2.endpoint_url` in agent.yml.",
             )
@@ -94,30 +94,29 @@ class _Ec2:
         if isinstance(answer, Unknown):
             return answer
         found = [i for r in answer["Reservations"] for i in r["Instances"] if i["InstanceId"] == instance_id]
-        # EC2 forgets a terminated machine after an hour; it also does not know one of another account.
+        # EC2 forgets a terminated instance after an hour, and does not show those of another account.
         return found[0] if found else Unknown(f"EC2 does not show {instance_id}")
 
 
 class _ParameterNotKnown(FenceRefused):
-    """This SDK, or this EC2, is older than the parameter."""
+    """The SDK or the EC2 API is too old to know the parameter."""
 
 
 def _not_known(about: str, error: Exception) -> _ParameterNotKnown:
-    return _ParameterNotKnown.about(
-        about, value=str(error), expected="the request taken", hint="Is `ec2.endpoint_url` EC2's own API?"
-    )
+    hint = "Check that `ec2.endpoint_url` is EC2's own API."
+    return _ParameterNotKnown.about(about, value=str(error), expected="EC2 to accept the request", hint=hint)
 
 
 def _refusal(about: str, found: AgentError) -> FenceRefused:
     protected = "disableApiStop" in found.value or "OperationNotPermitted" in found.value
     hint = found.hint
     if isinstance(found, ApiRefused) and protected:
-        hint = "Take the stop protection off its machine: it keeps the cluster from fencing it, too."
-    return FenceRefused.about(about, value=found.value, expected="the request taken", hint=hint)
+        hint = "Disable the instance's stop protection: it also prevents fencing."
+    return FenceRefused.about(about, value=found.value, expected="EC2 to accept the request", hint=hint)
 
 
 class StopInstance:
-    """Implements `ports.Fence` by StopInstances, forced and without a shutdown of the system."""
+    """Implements `ports.Fence` with StopInstances, forced and without an operating system shutdown."""
 
     def __init__(self, client: Callable[[], Any], *, request_timeout_s: float) -> None:
         self._ec2 = _Ec2(client, request_timeout_s)
@@ -133,11 +132,11 @@ class StopInstance:
         about = f"stopping {instance_id}"
         try:
             return self._stop(about, instance_id, SkipOsShutdown=True)
-        except _ParameterNotKnown:  # from before July 2025
+        except _ParameterNotKnown:  # an API from before July 2025
             return self._stop(about, instance_id)
 
     def prove(self, instance_id: str) -> None:
-        """That it could be stopped, and started again, without doing it. Raises AgentError."""
+        """Verify with dry runs that the instance can be stopped and started. Raises AgentError."""
         self._ec2.prove(
             instance_id,
             "StopInstances",
@@ -151,19 +150,17 @@ class StopInstance:
         self._prove_key(instance_id)
 
     def _prove_key(self, instance_id: str) -> None:
-        """No DryRun asks for this right. EC2 shows that it is missing once it started a machine in vain."""
+        """Check for kms:CreateGrant. No DryRun covers it: EC2 shows its absence only after a failed start."""
         instance = self._ec2.instance(instance_id)
         if isinstance(instance, Unknown):
-            raise instance.cause or ApiRefused(
-                instance.why, hint="Check that this machine is one of the cluster's nodes."
-            )
+            raise instance.cause or ApiRefused(instance.why, hint="Check that this is a cluster node.")
         reason = instance.get("StateReason", {})
         if instance["State"]["Name"] == "stopped" and reason.get("Code") == _WITHOUT_KEY:
             raise RightMissing.about(
                 "kms:CreateGrant",
-                value=f"{instance_id} was started and stopped at once ({_WITHOUT_KEY})",
-                expected="allowed to this node's role for the key of that machine's volumes",
-                hint="Name the key's ARN in primacy_kms_key and run playbooks/provision.yml. Then start it"
+                value=f"{instance_id} stopped right after it was started ({_WITHOUT_KEY})",
+                expected="permission for this node's IAM role on the key of that instance's volumes",
+                hint="Set primacy_kms_key to the key's ARN and run playbooks/provision.yml. Then start it"
                 f" again: aws ec2 start-instances --instance-ids {instance_id}",
             )
 
@@ -183,10 +180,10 @@ class StopInstance:
 
 
 class IsolateSubnet:
-    """Implements `ports.Fence` by ReplaceNetworkAclAssociation on every subnet the machine has a foot in.
+    """Implements `ports.Fence` with ReplaceNetworkAclAssociation on every subnet of the instance.
 
-    A network ACL has no memory of connections: what is established is cut, too, both ways. It is the
-    subnet's, so a subnet that holds anybody else's interface is refused, by looking right before.
+    A network ACL is stateless, so it also cuts established connections, in both directions. It applies to the
+    entire subnet, so the subnet is checked just before and refused if it contains any other interface.
     """
 
     def __init__(self, client: Callable[[], Any], *, acl_id: str, request_timeout_s: float) -> None:
@@ -212,19 +209,17 @@ class IsolateSubnet:
         return self._put(instance_id, acls, dict.fromkeys(acls, self._acl_id))
 
     def prove(self, instance_id: str) -> None:
-        """That it could be cut off, without doing it. Raises AgentError."""
+        """Verify with dry runs that the instance can be isolated. Raises AgentError."""
         acls = self._acls_of_nobody_else(instance_id)
         if isinstance(acls, Unknown):
-            raise acls.cause or ApiRefused(
-                acls.why, hint="Check that this machine is one of the cluster's nodes."
-            )
+            raise acls.cause or ApiRefused(acls.why, hint="Check that this is a cluster node.")
         for subnet, (association, present) in sorted(acls.items()):
-            for acl in (self._acl_id, present):  # to cut it off, and to give it back what it has
+            for acl in (self._acl_id, present):  # to isolate it, and to restore its current ACL
                 ask = functools.partial(_replace_acl, association, acl, DryRun=True)
                 self._ec2.prove(f"{acl} for {subnet}", "ReplaceNetworkAclAssociation", ask)
 
     def _acls_of_nobody_else(self, instance_id: str) -> dict[str, tuple[str, str]] | Unknown:
-        """Raises FenceRefused where others would be cut off, too."""
+        """Like `_acls`, but raises FenceRefused if other interfaces would be isolated, too."""
         acls = self._acls(instance_id)
         if isinstance(acls, Unknown):
             return acls
@@ -249,16 +244,16 @@ class IsolateSubnet:
         if lost := sorted(cut - set(before)):
             raise FenceRefused.about(
                 f"network of {instance_id}",
-                value=f"no note says which network ACL {', '.join(lost)} had",
-                expected="the note of who fenced it",
-                hint="Give the subnet its ACL by hand: aws ec2 replace-network-acl-association.",
+                value=f"the previous network ACL of {', '.join(lost)} was not recorded",
+                expected="a record written by the node that fenced it",
+                hint="Restore the subnet's ACL manually: aws ec2 replace-network-acl-association.",
             )
         return self._put(instance_id, acls, {subnet: before[subnet] for subnet in cut})
 
     def _put(
         self, instance_id: str, acls: Mapping[str, tuple[str, str]], wish: Mapping[str, str]
     ) -> Unknown | None:
-        """Raises FenceRefused. Touches only what differs."""
+        """Replace only the associations that differ from `wish`. Raises FenceRefused."""
         for subnet, wanted in sorted(wish.items()):
             association, acl = acls[subnet]
             if acl == wanted:
@@ -272,7 +267,7 @@ class IsolateSubnet:
         return None
 
     def _acls(self, instance_id: str) -> dict[str, tuple[str, str]] | Unknown:
-        """Subnet → its association and its network ACL, for each subnet of the instance."""
+        """Return the association and the network ACL of each subnet of the instance."""
         instance = self._ec2.instance(instance_id)
         if isinstance(instance, Unknown):
             return instance

@@ -1,11 +1,11 @@
-"""The AWS calls of a node's agent, and the rights that its role has for them: one list for both.
+"""The agent's AWS calls and the IAM permissions of a node's role: one list for both.
 
-The clients of `adapters.aws.client` make no other call, and the policy of the nodes' role is written from it:
+The clients of `adapters.aws.client` make no other call, and the role's policy is generated from this list:
 
     python -m failover_agent.adapters.aws.iam > roles/provision/templates/node-policy.json.j2
 
 Each statement is as narrow as AWS can enforce (Service Authorization Reference, "Actions, resources, and
-condition keys"). An account's own resources are meant by `*` in an ARN: a role reaches no other's by itself.
+condition keys"). A `*` in an ARN means the own account: by default, a role has no access to any other.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ Condition = Mapping[str, Mapping[str, object]]
 
 _EC2 = "arn:aws:ec2:{{ provision_region }}:*"
 _OURS = {"aws:ResourceTag/primacy:cluster": "{{ provision_cluster }}"}
-# What describes has no resource that a policy could name, only a region.
+# Describe actions support no resource-level permissions, only a region condition.
 _IN_REGION: Condition = {"StringEquals": {"aws:RequestedRegion": "{{ provision_region }}"}}
 _METHOD = "provision_fencing_method | default('none')"
 _BY_NAT = "provision_way_out | default('nat-instances') == 'nat-instances'"
@@ -29,7 +29,7 @@ _AS_JSON = "| tojson }}"
 
 
 def _arns(kind: str, ids: str) -> str:
-    """Of what the inventory names by its ids."""
+    """Return a template expression for the ARNs of resources that the inventory names by ID."""
     prefix = f"'arn:aws:ec2:' ~ provision_region ~ ':*:{kind}/'"
     return f"{{{{ {ids} | map('replace', '', {prefix}, 1) | list {_AS_JSON}"
 
@@ -40,9 +40,9 @@ class Statement:
 
     sid: str
     actions: tuple[str, ...]
-    resource: str = "*"  # or an expression of the playbook's that gives a list as JSON
+    resource: str = "*"  # or a Jinja expression that yields a JSON list
     condition: Condition = field(default_factory=dict)
-    when: str = ""  # a condition of the playbook's; always, where it is empty
+    when: str = ""  # a Jinja condition; empty: always
 
 
 STATEMENTS = (
@@ -51,14 +51,14 @@ STATEMENTS = (
         ("ec2:DescribeNetworkInterfaces", "ec2:DescribeRouteTables"),
         condition=_IN_REGION,
     ),
-    # EC2 has no condition for the destination of a route: who may move the address may move any route there.
+    # EC2 has no condition key for a route's destination, so this allows changing any route in the table.
     Statement(
         "MoveTheVirtualAddress",
         ("ec2:CreateRoute", "ec2:ReplaceRoute"),
         f"{_EC2}:route-table/*",
         {"StringEquals": {**_OURS, "aws:ResourceTag/primacy:table": "private"}},
     ),
-    # Tables that were there before the cluster have none of its tags, and get none.
+    # Tables that existed before the cluster do not have its tags, and are not given any.
     Statement(
         "MoveTheVirtualAddressInNamedTables",
         ("ec2:CreateRoute", "ec2:ReplaceRoute"),
@@ -87,8 +87,8 @@ STATEMENTS = (
         {"StringEquals": {**_OURS, "aws:ResourceTag/primacy:role": "db"}},
         when=f"{_METHOD} == 'stop-instance'",
     ),
-    # A machine with encrypted volumes is started in the name of the caller. Without this right EC2 takes the
-    # request, and the machine stays stopped. The key that the playbook makes gives it by its own policy.
+    # Starting an instance with encrypted volumes needs this permission of the caller. Without it, EC2 accepts
+    # the request but the instance stays stopped. A key that the playbook creates grants it in its key policy.
     Statement(
         "StartItWithItsKey",
         ("kms:CreateGrant",),
@@ -112,8 +112,7 @@ STATEMENTS = (
         _arns("subnet", _SUBNETS),
         when=f"{_METHOD} == 'isolate' and {_SUBNETS}",
     ),
-    # Any ACL, for a subnet of ours: `unfence` gives back the one that was there, as a rule the VPC's default,
-    # which has no tag.
+    # Any ACL, for our subnets: `unfence` restores the previous one, usually the VPC's untagged default.
     Statement(
         "GiveItItsNetworkBack",
         ("ec2:ReplaceNetworkAclAssociation",),
@@ -135,7 +134,7 @@ ACTIONS = frozenset(action for right in STATEMENTS for action in right.actions)
 
 
 def policy() -> str:
-    """The policy as the template that Ansible fills in."""
+    """Return the policy as a Jinja template for Ansible."""
     *first, last = STATEMENTS  # the last one is always there, and has no comma after it
     statements = [_statement(right) + ",\n" for right in first] + [_statement(last) + "\n"]
     parts = [

@@ -1,7 +1,7 @@
-"""Looking at EC2 and DynamoDB for the doctor: reads, and requests that cannot change anything.
+"""Inspects EC2 and DynamoDB for `failoverctl doctor`, without changing anything.
 
-A right to change is proven without changing: EC2 by DryRun, whose wish is in any case what stands there
-already; DynamoDB by a write under a condition that cannot hold. Every call raises the error it meets.
+Write permissions are verified harmlessly: on EC2 with a DryRun that requests the current state, on DynamoDB
+with a write whose condition cannot hold. Every call raises the error that it encounters.
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ _WOULD_SUCCEED = "DryRunOperation"
 
 
 class Ec2Inspector:
-    """`client` is made at the first call: EC2's model takes long to load."""
+    """Read-only EC2 checks. `client` is created on first use, because EC2's model is slow to load."""
 
     def __init__(self, client: Callable[[], Any]) -> None:
         self._client = functools.cache(client)
 
     def source_dest_check(self, interface_id: str) -> bool:
-        """Whether it is on. Raises AgentError."""
+        """True if the source/destination check is enabled. Raises AgentError."""
         answer = _ask(
             "ec2:DescribeNetworkInterfaces",
             f"interface {interface_id}",
@@ -39,7 +39,7 @@ class Ec2Inspector:
         return bool(answer["NetworkInterfaces"][0]["SourceDestCheck"])
 
     def tables(self, ids: Sequence[str]) -> tuple[TableSeen, ...]:
-        """Those of `ids` that exist. Raises AgentError."""
+        """Return the route tables among `ids` that exist. Raises AgentError."""
         if not ids:
             return ()
         by_id = [{"Name": "route-table-id", "Values": list(ids)}]
@@ -51,7 +51,7 @@ class Ec2Inspector:
         return tuple(_table(found) for found in answer["RouteTables"])
 
     def prove_may_route(self, table: TableSeen, vip: str, interface_id: str) -> None:
-        """Raises RightMissing for the first action on this table that is not allowed, or what else it met."""
+        """Verify that routes of `table` may be changed. Raises RightMissing, or another AgentError."""
         destination = str(ipaddress.ip_network(vip))
         family = "DestinationCidrBlock" if ":" not in destination else "DestinationIpv6CidrBlock"
         wish = {
@@ -75,14 +75,14 @@ class Ec2Inspector:
         else:
             raise ApiRefused.about(
                 f"DryRun of ec2:{action}",
-                value="answered as if it had been done",
+                value="the response says that it was carried out",
                 expected=_WOULD_SUCCEED,
                 hint="This is not EC2's API: correct `ec2.endpoint_url` in agent.yml.",
             )
 
 
 def prove_may_write(client: Any, table: str, cluster: str) -> None:
-    """That a lease could be written, by a write that cannot happen. Raises AgentError."""
+    """Verify the permission to write the lease, with a write that cannot succeed. Raises AgentError."""
     request = {
         "TableName": table,
         "Item": {PARTITION_KEY: {"S": cluster}, SORT_KEY: {"S": "doctor"}},
@@ -97,7 +97,7 @@ def prove_may_write(client: Any, table: str, cluster: str) -> None:
     except (BotoCoreError, OSError) as error:
         raise aws.fault(error, about=f"table {table}", action="dynamodb:PutItem") from error
     else:
-        raise AssertionError("a condition that contradicts itself held")
+        raise AssertionError("DynamoDB accepted a contradictory condition")
 
 
 def _ask(action: str, about: str, call: Callable[[], T]) -> T:

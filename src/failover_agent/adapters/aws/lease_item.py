@@ -1,4 +1,4 @@
-"""The lease as DynamoDB holds it: one attribute per field, typed, readable in the console."""
+"""Maps the lease to a DynamoDB item: one typed attribute per field, readable in the console."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ PARTITION_KEY, SORT_KEY, LEASE_KEY = "cluster", "item", "lease"
 
 
 class NotReadable(Exception):
-    """The item is not one this agent may judge: damaged, or of a newer schema."""
+    """The item is damaged or has a newer schema, so this agent must not interpret it."""
 
 
 class OfNewerSchema(NotReadable):
-    """A newer agent wrote it, and this one would read it wrongly."""
+    """A newer agent wrote the item, and this one would misread it."""
 
 
 def to_attributes(item: LeaseItem) -> dict[str, dict[str, Any]]:
@@ -56,7 +56,7 @@ def to_attributes(item: LeaseItem) -> dict[str, dict[str, Any]]:
 
 
 def from_attributes(found: Attributes) -> LeaseItem:
-    """Raises NotReadable: a form we do not know must never look like a lease, nor like none."""
+    """Parse the item. Raises NotReadable: an unknown format must pass neither for a lease nor for none."""
     try:
         version = int(found["schema_version"]["N"])
         if version > LEASE_SCHEMA_VERSION:
@@ -69,7 +69,7 @@ def from_attributes(found: Attributes) -> LeaseItem:
 
 
 def _item(found: Attributes, version: int) -> LeaseItem:
-    """What stands there only since some release may be missing. Raises KeyError, ValueError or TypeError."""
+    """Build the lease; attributes of later releases are optional. Raises KeyError, ValueError, TypeError."""
     name = _text(found, "holder_name")
     return LeaseItem(
         cluster=_text(found, PARTITION_KEY),
@@ -106,7 +106,7 @@ def _item(found: Attributes, version: int) -> LeaseItem:
 
 def _one_of(known: tuple[str, ...], name: str, value: str) -> str:
     if value not in known:
-        raise NotReadable(f"the lease's {name} is {value!r}, none of {', '.join(known)}")
+        raise NotReadable(f"the lease's {name} is {value!r}, not one of {', '.join(known)}")
     return value
 
 
@@ -131,7 +131,7 @@ def _names(values: tuple[str, ...]) -> dict[str, Any]:
 def _text(found: Attributes, name: str) -> str:
     value = found[name]["S"]
     if not isinstance(value, str):
-        raise TypeError(f"{name} is no string")
+        raise TypeError(f"{name} is not a string")
     return value
 
 
@@ -140,7 +140,7 @@ def _tuple(found: Attributes, name: str) -> tuple[str, ...]:
 
 
 def _later_text(found: Attributes, name: str, before: str = "") -> str:
-    """`before` where an agent wrote it that did not know the attribute."""
+    """Return the attribute, or `before` if an older agent wrote the item without it."""
     return _text(found, name) if name in found else before
 
 

@@ -1,8 +1,7 @@
-"""The lease in DynamoDB: compare-and-set on one item (L1, L2).
+"""Stores the lease in DynamoDB, with compare-and-set on one item (L1, L2).
 
-Partition key `cluster`, sort key `item`: `lease`, and side notes such as `member#db1`.
-A refused condition is the only answer that means "no"; everything else that is not a plain yes is
-`Unknown`, and an `Unknown` write may land later.
+The partition key is `cluster`; the sort key `item` is `lease`, or an auxiliary item such as `member#db1`.
+Only a failed condition means "no". Any other failure is `Unknown`, and such a write may still take effect.
 """
 
 from __future__ import annotations
@@ -43,7 +42,7 @@ T = TypeVar("T")
 
 
 class DynamoLeaseStore:
-    """Implements `ports.LeaseStore`. Every call comes back within `request_timeout_s`."""
+    """Implements `ports.LeaseStore`. Every call returns within `request_timeout_s`."""
 
     def __init__(self, client: Any, *, table: str, cluster: str, request_timeout_s: float) -> None:
         self._client = DynamoCalls(client)
@@ -71,7 +70,7 @@ class DynamoLeaseStore:
             answer = self._ask("PutItem", lambda: self._client.put_item(**request))
         except _ConditionFailed as refused:
             current = self._item(refused.current)
-            # Somebody's item stands there and we cannot read it: that is no ground to act on.
+            # An item exists, but this agent cannot read it: that is no basis for action.
             return current if isinstance(current, Unknown) else Refused(current)
         return answer if isinstance(answer, Unknown) else WriteAccepted()
 
@@ -99,7 +98,7 @@ class DynamoLeaseStore:
 
     def _note(self, key: str, value: Mapping[str, str]) -> Attributes:
         if key == LEASE_KEY:
-            raise ValueError("the lease is no side note")
+            raise ValueError("the lease cannot be written as an auxiliary item")
         return {**self._key(key), "value": _texts(value)}
 
     def notes(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
@@ -169,8 +168,8 @@ class DynamoLeaseStore:
             return aws.unknown(error, about=about, action=right)
 
 
-_UPGRADE = "Upgrade the agent of this node: run playbooks/site.yml with the version that the others have."
-_REPAIR = "Somebody changed it by hand. `failoverctl explain LeaseUnreadable` says how to repair it."
+_UPGRADE = "Upgrade this node's agent: run playbooks/site.yml with the version that the other nodes run."
+_REPAIR = "The item was edited manually. `failoverctl explain LeaseUnreadable` says how to repair it."
 
 
 def _texts(value: Mapping[str, str]) -> dict[str, Any]:

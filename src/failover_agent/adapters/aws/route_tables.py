@@ -1,4 +1,4 @@
-"""The VPC's route tables (R1): compare before write, one attempt, never delete."""
+"""Changes the VPC's route tables (R1): compare before writing, one attempt, never delete."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from failover_agent.errors import AgentError, ApiRefused, RouteDidNotMove, Route
 
 T = TypeVar("T")
 
-# Answers after which the call may work another time, or may have worked.
+# Transient errors: the call may succeed later, or may already have succeeded.
 _PASSING = frozenset(
     {
         "RequestLimitExceeded",
@@ -28,21 +28,20 @@ _PASSING = frozenset(
         "ServiceUnavailable",
     }
 )
-# A describe of several tables is the slowest of our calls: it may take this many request timeouts.
+# Describing several tables is the slowest call: allow this many request timeouts.
 _SLOWER = 4
 
 
 class Ec2RouteTables:
     """Implements `ports.RouteTables` for the tables of one VPC.
 
-    EC2 is eventually consistent: a read that shows the wish is no proof, and one that does not is no
-    refusal. The caller reconciles for ever.
+    EC2 is eventually consistent: a read neither confirms nor refutes a change. The caller keeps reconciling.
     """
 
     def __init__(
         self, client: Callable[[], Any], *, table_ids: Sequence[str], request_timeout_s: float
     ) -> None:
-        # Made at the first call: EC2's model takes long to load, and a restarted agent has no time.
+        # Created on first use: EC2's model is slow to load, and a restarted agent cannot wait for it.
         self._client = functools.cache(client)
         self._table_ids = tuple(table_ids)
         self._timeout_s = request_timeout_s * _SLOWER
@@ -56,7 +55,7 @@ class Ec2RouteTables:
             return answer
         found = {table["RouteTableId"]: _target(table, _cidr(vip)) for table in answer["RouteTables"]}
         if missing := set(self._table_ids) - set(found):
-            return Unknown(f"route table {', '.join(sorted(missing))} is not in the answer")
+            return Unknown(f"route table {', '.join(sorted(missing))} is missing from EC2's response")
         return found
 
     def _describe(self, about: str) -> Any:
@@ -78,12 +77,12 @@ class Ec2RouteTables:
             answer = self._change(about, "CreateRoute", lambda: self._client().create_route(**wish))
         except _NoSuchRoute as error:
             raise RouteTableMissing.about(
-                about, value=str(error), expected="a table that takes the route", hint=_TABLES
+                about, value=str(error), expected="a table that accepts the route", hint=_TABLES
             ) from error
         return answer if isinstance(answer, Unknown) else None
 
     def zones(self) -> Mapping[str, str] | Unknown:
-        """By the interfaces in the subnets, which a node may look at; where there are none, nobody is led."""
+        """Return each table's zone, from the interfaces in its subnets. Without any, it has no clients."""
         tables = self._describe("the subnets of the route tables")
         if isinstance(tables, Unknown):
             return tables
@@ -119,7 +118,7 @@ class Ec2RouteTables:
             code, text = aws.code_of(error), str(error)
             if code == "InvalidRoute.NotFound" or "no route defined" in text:
                 raise _NoSuchRoute(text) from error
-            if code == "RouteAlreadyExists":  # somebody was quicker; the next comparison shows who
+            if code == "RouteAlreadyExists":  # another node was faster; the next comparison shows which
                 return Unknown(f"{about}: a route appeared meanwhile")
             raise _refusal(error, about, action) from error
 
@@ -136,7 +135,7 @@ class Ec2RouteTables:
 
 
 def _refusal(error: ClientError, about: str, action: str) -> AgentError:
-    """Why EC2 said no to a change, by class."""
+    """Translate EC2's rejection of a route change into the matching AgentError."""
     found = aws.fault(error, about=about, action=f"ec2:{action}")
     if not isinstance(found, ApiRefused):
         return found
@@ -151,13 +150,13 @@ def _refusal(error: ClientError, about: str, action: str) -> AgentError:
     return RouteDidNotMove.about(
         about,
         value=found.value,
-        expected="the change taken",
+        expected="EC2 to accept the change",
         hint="The VIP must lie outside the VPC's CIDRs, and the interface in this VPC.",
     )
 
 
 _TABLES = "Run playbooks/site.yml: it finds the private tables and writes them into agent.yml."
-_OUTSIDE = "Give the endpoint in primacy_endpoints an address that nothing near the VPC uses, then site.yml."
+_OUTSIDE = "In primacy_endpoints, choose an address that is unused in and around the VPC. Then run site.yml."
 
 
 class _NoSuchRoute(Exception):

@@ -1,8 +1,7 @@
-"""What botocore has to know of AWS: the calls that an agent makes, and no others.
+"""Trims botocore's service models to the calls that the agent makes.
 
-botocore describes over 700 calls of EC2, and every agent would keep them all in memory. What `data` beside
-this file holds is its own description, shortened to the calls of `rights`. After an update of botocore or
-a new right:
+botocore describes over 700 EC2 calls, and every agent would keep them all in memory. The directory `data`
+holds the same models, reduced to the actions in `iam`. After updating botocore or adding a permission, run:
 
     python -m failover_agent.adapters.aws.service_models
 """
@@ -29,23 +28,23 @@ Plain = dict[str, Any]
 
 class _OfOurServices(Loader):
     def list_available_services(self, type_name: str) -> list[str]:  # noqa: ARG002  # they have every type
-        """botocore would search the folders of 400, while the lease of the agent's last life runs out."""
+        """Skip botocore's search of 400 directories, during which a restarted agent's lease would run out."""
         return list(SERVICES)
 
 
 def loader(service: str) -> Loader:
-    """botocore's, which looks here first. Where it knows a later version of a service, it takes its own."""
+    """Return a loader that searches `data` first. botocore still prefers a later API version of its own."""
     return _kept(_OfOurServices if service in SERVICES else Loader)
 
 
 @functools.cache
 def _kept(kind: type[Loader]) -> Loader:
-    """One for all clients: it keeps what it has read."""
+    """Return one loader for all clients, because it caches what it has read."""
     return kind(extra_search_paths=[str(DATA)])
 
 
 def shortened(service: str) -> tuple[str, Plain]:
-    """API version and description of a service, with the calls of `rights` alone."""
+    """Return the API version and the model of a service, reduced to the actions in `iam`."""
     own = Loader()
     version = own.determine_latest_version(service, KIND)
     whole = own.load_service_model(service, KIND, version)
@@ -59,7 +58,7 @@ def shortened(service: str) -> tuple[str, Plain]:
 
 
 def endpoints() -> Plain:
-    """Where AWS has these services: of over 300 that botocore lists."""
+    """Return botocore's endpoint data, reduced from over 300 services to SERVICES."""
     whole = Loader().load_data(ENDPOINTS)
     partitions = [
         part | {"services": {name: part["services"][name] for name in SERVICES if name in part["services"]}}
@@ -76,7 +75,7 @@ def _collect(part: Any, known: Plain, found: Plain) -> None:
 
 
 def _shapes_of(part: Any) -> Iterator[str]:
-    """Names of shapes that a piece of the description refers to."""
+    """Yield the names of the shapes that a part of the model refers to."""
     if isinstance(part, dict):
         if isinstance(part.get("shape"), str):
             yield part["shape"]
@@ -88,7 +87,7 @@ def _shapes_of(part: Any) -> Iterator[str]:
 
 
 def _told(part: Any) -> Any:
-    """Without what is for people."""
+    """Strip the documentation from a part of the model."""
     if isinstance(part, dict):
         return {key: _told(value) for key, value in part.items() if key != "documentation"}
     return [_told(value) for value in part] if isinstance(part, list) else part

@@ -1,11 +1,11 @@
-"""What agents ask each other, the metrics, and the control socket of `failoverctl`."""
+"""The agent's HTTP interfaces: the peer API, metrics, and the control socket of `failoverctl`."""
 
 import importlib.util
 import sys
 
 
 def _load_when_used(name: str) -> None:
-    """Put module `name` where imports find it, and read it when somebody asks for something in it."""
+    """Register module `name` for lazy loading, on the first access to one of its attributes."""
     spec = importlib.util.find_spec(name)
     if name in sys.modules or spec is None or spec.loader is None:
         return
@@ -14,5 +14,5 @@ def _load_when_used(name: str) -> None:
     loader.exec_module(module)
 
 
-# cheroot imports it and uses nothing of it that we need: a tenth of an agent's start.
+# cheroot imports it for nothing that we use, which costs a tenth of the agent's startup time.
 _load_when_used("more_itertools")

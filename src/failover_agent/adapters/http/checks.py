@@ -1,7 +1,7 @@
-"""What anybody may ask who reaches the port for checks: proxies and monitors have no member's key.
+"""Unauthenticated health checks, for proxies and monitors that have no member certificate.
 
-GET /primary /replica /health /metrics, and HEAD or OPTIONS of the same, as proxies ask. Nothing changes by
-it, and however many ask, PostgreSQL is looked at no more than a few times a second.
+GET, HEAD or OPTIONS on /primary, /replica, /health and /metrics. They are read-only, and PostgreSQL is
+queried at most a few times a second, however many requests arrive.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def health(report: NodeReport) -> tuple[int, object]:
 
 
 def metrics(report: NodeReport) -> tuple[int, object]:
-    from failover_agent.adapters.http import metrics as prometheus  # what it needs is large, and few ask
+    from failover_agent.adapters.http import metrics as prometheus  # a large import that few nodes need
 
     return 200, prometheus.text(report)
 
@@ -64,7 +64,7 @@ ANSWERS: Mapping[str, Callable[[NodeReport], tuple[int, object]]] = {
 
 
 class Checks:
-    """A WSGI application over what an agent reports."""
+    """The WSGI application that answers health checks from the agent's report."""
 
     def __init__(self, report: Callable[[], NodeReport]) -> None:
         self._look = report
@@ -76,13 +76,13 @@ class Checks:
         status: int
         body: object
         if answer is None:
-            status, body = 404, {"why": f"there are {', '.join(ANSWERS)}"}
+            status, body = 404, {"why": f"unknown path; use one of {', '.join(ANSWERS)}"}
         elif environ.get("REQUEST_METHOD") not in ASKING:
-            status, body = 405, {"why": "this port only answers questions"}
+            status, body = 405, {"why": "this port is read-only"}
         else:
             try:
                 status, body = answer(self._report())
-            except Exception as error:  # an asker that gets no answer would believe the host dead
+            except Exception as error:  # without a response, the client would consider the host dead
                 status, body = 500, {"why": type(error).__name__}
         plain = body if isinstance(body, bytes) else json.dumps(body).encode()
         kind = "text/plain; version=0.0.4" if isinstance(body, bytes) else "application/json"

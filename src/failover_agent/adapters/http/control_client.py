@@ -1,4 +1,4 @@
-"""Asking the agent of this node, over its Unix socket."""
+"""The client of the local agent's Unix socket."""
 
 from __future__ import annotations
 
@@ -17,20 +17,20 @@ from failover_agent.errors import CARRIED_OUT, AgentError, NoAgent
 QUICK_S = 10.0
 ORDER_S = 110.0  # a switchover is the longest
 JOURNAL = "the journal of failover-agent"
-# What to do where the agent's answer says nothing of it.
-ANOTHER_RELEASE = "The agent here is of another release than failoverctl: restart it, or upgrade all agents."
+# Hints for responses that carry none.
+ANOTHER_RELEASE = "The agent runs another release than failoverctl: restart it, or upgrade all agents."
 HINTS: dict[int, str] = {
     HTTPStatus.FORBIDDEN: "Run it as root.",
     HTTPStatus.NOT_FOUND: ANOTHER_RELEASE,
     HTTPStatus.METHOD_NOT_ALLOWED: ANOTHER_RELEASE,
-    HTTPStatus.INTERNAL_SERVER_ERROR: f"It is a mistake in the agent: {JOURNAL} names the place. Report it.",
+    HTTPStatus.INTERNAL_SERVER_ERROR: f"This is a bug in the agent: {JOURNAL} shows where. Report it.",
 }
 
 
 class Refused(AgentError):
-    """The agent refused what was asked. Programs are told by which of its own errors."""
+    """The agent refused the request. `fields` reports the agent's own error class."""
 
-    kind = "PeerRefused"  # where it does not say
+    kind = "PeerRefused"  # if the agent names none
 
     def fields(self) -> dict[str, str]:
         return super().fields() | {"error": self.kind}
@@ -54,14 +54,14 @@ class ControlClient:
         self._socket = socket
 
     def cluster(self) -> dict[str, Any]:
-        """Raises AgentError."""
+        """Return the cluster's status. Raises AgentError."""
         status, answer = self._ask("GET", "/cluster", None, QUICK_S)
         if status >= HTTPStatus.BAD_REQUEST:
             raise _refused(status, answer, "status of the cluster")
         return answer
 
     def order(self, kind: str, **words: object) -> dict[str, Any]:
-        """Have it carried out, by this node or by the one that must; what came of it. Raises AgentError."""
+        """Run a command, on this node or on the responsible one, and return the result. Raises AgentError."""
         order = OperatorRequest(kind, words)
         status, answer = self._ask("POST", PATH, order.plain(), ORDER_S)
         if status == HTTPStatus.NOT_FOUND and (own := order.path_of_its_own()):  # an agent of a42a8e5
@@ -76,17 +76,17 @@ class ControlClient:
         try:
             status, text = self._request(method, path, body, timeout_s)
             if status == HTTPStatus.REQUEST_TIMEOUT and method == "GET":
-                # The agent waited for our words; on a busy machine we may be slow to say them.
+                # The agent timed out waiting for the request, which a busy host may be slow to send.
                 status, text = self._request(method, path, body, timeout_s)
             answer = json.loads(text)
             if not isinstance(answer, dict):
-                raise ValueError("the answer is no object")
+                raise ValueError("the response is not a JSON object")
         except (OSError, HTTPException, ValueError) as error:
             raise NoAgent.about(
                 f"agent of this node at {self._socket}",
                 value=f"no answer ({error})",
                 expected="an answer",
-                hint="See `systemctl status failover-agent`; only root may ask.",
+                hint="See `systemctl status failover-agent`; only root can use the socket.",
             ) from error
         return status, answer
 
@@ -95,14 +95,14 @@ class ControlClient:
     ) -> tuple[int, bytes]:
         plain = json.dumps(body) if body is not None else None
         with closing(_ToSocket(self._socket, timeout_s)) as connection:
-            with suppress(BrokenPipeError):  # it answers before it has heard all
+            with suppress(BrokenPipeError):  # the agent may respond before it has read the entire request
                 connection.request(method, path, plain, {"Content-Type": "application/json"})
             response = connection.getresponse()
             return response.status, response.read()
 
 
 def _refused(status: int, answer: dict[str, Any], asked: str) -> Refused:
-    """By the agent's own fields; where it says only why, its status says what to do."""
+    """Build the error from the agent's fields. Without a hint, the HTTP status selects one."""
     why = str(answer.get("why") or f"{asked} was refused")
     error = Refused(
         why,

@@ -1,13 +1,13 @@
-"""What an agent answers: to members over mTLS; on its own node to root, and to PostgreSQL, over Unix sockets.
+"""The agent's HTTP API: over mTLS for members, over Unix sockets for root and PostgreSQL on this node.
 
-GET  /archive?file= /restore?file=&segment_bytes= /backup of PostgreSQL's user on this node
-GET  /status?holds=EPOCH of a member that says it holds the lease
+GET  /archive?file= /restore?file=&segment_bytes= /backup, for PostgreSQL's user on this node
+GET  /status?holds=EPOCH, for a member that claims to hold the lease
 GET  /status /cluster /primary /replica /health /metrics
-POST /orders {"order", its words}: what a person wants; each kind of a42a8e5 has a path of its own, too
-POST /pacemaker/… of Pacemaker on this node (`http.pacemaker`)
+POST /orders {"order", arguments}: operator commands; those of release a42a8e5 also have their own paths
+POST /pacemaker/…, for Pacemaker on this node (`http.pacemaker`)
 POST /wake /rejoin {"name"} /vote {seal} /seal {seal}
-POST of members only: /pulse-key /promise {promise}
-POST of members only: /relay/lease {write} /relay/routes {"vip"} /relay/route {change}
+POST, members only: /pulse-key /promise {promise}
+POST, members only: /relay/lease {write} /relay/routes {"vip"} /relay/route {change}
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ StartResponse = Callable[[str, list[tuple[str, str]]], Any]
 
 
 class AgentApi(Protocol):
-    """What of the agent others may reach; `shell.agent.Agent` is one."""
+    """The part of the agent that the API exposes; `runtime.agent.Agent` implements it."""
 
     def report(self) -> NodeReport: ...
 
@@ -89,7 +89,7 @@ class AgentApi(Protocol):
 
 
 class Journal(Protocol):
-    """Where a mistake is told; `shell.journal.Journal` is one."""
+    """The log for internal errors; `runtime.journal.Journal` implements it."""
 
     def problem(self, where: str, why: object) -> None: ...
 
@@ -97,7 +97,7 @@ class Journal(Protocol):
 
 
 class Answer(Exception):
-    """A way out of any depth: this status, this body."""
+    """Ends a request from any depth, with this status and body."""
 
     def __init__(self, status: int, body: object) -> None:
         super().__init__(status)
@@ -106,7 +106,7 @@ class Answer(Exception):
 
 
 class App:
-    """A WSGI application over one agent."""
+    """The WSGI application of one agent."""
 
     def __init__(
         self,
@@ -119,7 +119,7 @@ class App:
     ) -> None:
         self._agent = agent
         self._journal = journal
-        self._mistaken: set[str] = set()  # what was last answered with a mistake of ours
+        self._mistaken: set[str] = set()  # requests that last failed with an internal error
         self._members = frozenset(members)
         self._postgres_uid = str(postgres_uid)
         self._routes: dict[tuple[str, str], Callable[[Mapping[str, Any]], tuple[int, object]]] = {
@@ -157,7 +157,7 @@ class App:
             status, body = 400, {"why": str(error)}
         except AgentError as error:
             status, body = 409, error.refusal(asked)
-        except Exception as error:  # whatever it is, the asker gets an answer and the server lives on
+        except Exception as error:  # always respond, and keep the server running
             status, body = 500, {"ok": False, "why": self._mistake(asked, error)}
         plain = body if isinstance(body, bytes) else json.dumps(body).encode()
         kind = "text/plain; version=0.0.4" if isinstance(body, bytes) else "application/json"
@@ -165,7 +165,7 @@ class App:
         return [plain]
 
     def _mistake(self, asked: str, error: Exception) -> str:
-        """Nothing that was foreseen: the journal has where it came up, for who repairs it."""
+        """Log an unexpected exception with its source location, and return its description."""
         why = f"{type(error).__name__}: {error}"
         if self._journal is not None:
             place = traceback.extract_tb(error.__traceback__)[-1]
@@ -191,18 +191,18 @@ class App:
         return route(environ)
 
     def _check_who(self, environ: Mapping[str, Any]) -> None:
-        """Over TLS only certificates of members; over the Unix socket root, and PostgreSQL for its WAL."""
+        """Admit members' certificates over TLS; over a Unix socket, root, and PostgreSQL for its WAL."""
         if environ.get("wsgi.url_scheme") == "https":
             name = environ.get("SSL_CLIENT_S_DN_CN", "")
             if name not in self._members:
-                raise Answer(403, {"why": f"the certificate of {name!r} is no member's"})
+                raise Answer(403, {"why": f"the certificate of {name!r} does not belong to a member"})
         elif environ.get("X_REMOTE_UID") == self._postgres_uid and environ.get("PATH_INFO") in _FOR_POSTGRES:
             return
         elif environ.get("X_REMOTE_UID") != "0":
             raise Answer(403, {"why": "only root may use the control socket"})
 
     def _status(self, environ: Mapping[str, Any]) -> tuple[int, object]:
-        """What a member says of itself counts in the name of its certificate only."""
+        """Return the report. A claim to hold the lease counts only for the name in the certificate."""
         name, holds = str(environ.get("SSL_CLIENT_S_DN_CN", "")), _asked(environ, "holds")
         if environ.get("wsgi.url_scheme") != "https" or not holds.isdecimal():
             return 200, encode(self._agent.report())
@@ -229,20 +229,20 @@ class App:
     def _restore(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         size = _asked(environ, "segment_bytes")
         if not size.isdecimal() or not 1 << 20 <= int(size) <= 1 << 30:
-            raise Answer(400, {"why": f"segment_bytes {size!r} is no size of a WAL segment"})
+            raise Answer(400, {"why": f"segment_bytes {size!r} is not a valid WAL segment size"})
         return 200, self._agent.may_restore(_asked(environ, "file"), int(size))
 
     def _seal(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         return 200, {"sealed": encode(self._agent.seal(_asked_seal(environ)))}
 
     def _order(self, environ: Mapping[str, Any], kind: str = "") -> tuple[int, object]:
-        """What a person wants: said on this node, or passed on by another."""
+        """Handle an operator command, issued on this node or forwarded by another."""
         words = dict(_body(environ))
         order = OperatorRequest(kind or str(words.pop("order", "")), words)
         try:
             told = self._agent.order(order, from_member=environ.get("wsgi.url_scheme") == "https")
         except requests.LocalOnly as error:
-            raise Answer(403, {"why": "only people on this node may say that"}) from error
+            raise Answer(403, {"why": "this command must be issued on the node itself"}) from error
         except requests.Impossible as error:
             raise Answer(400, error.error.refusal(order.kind)) from error
         except ValueError as error:
@@ -252,13 +252,13 @@ class App:
     def _member(self, name: str) -> str:
         if name not in self._members:
             members = ", ".join(sorted(self._members))
-            raise _impossible(f"node {name!r}", "no member of this cluster", f"one of {members}")
+            raise _impossible(f"node {name!r}", "not a member of this cluster", f"one of {members}")
         return name
 
     def _promise(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         asker, asked = _certified(environ), decode(Promise, _body(environ))
         if asked.holder.name != asker:
-            raise Answer(403, {"why": f"{asker} asks in the name of {asked.holder.name}"})
+            raise Answer(403, {"why": f"{asker} cannot ask on behalf of {asked.holder.name}"})
         return 200, {"why_not": self._agent.promise(asked)}
 
     def _relay_lease(self, environ: Mapping[str, Any]) -> tuple[int, object]:
@@ -277,15 +277,15 @@ class App:
 
 
 def _impossible(object: str, value: str, expected: str) -> Answer:
-    """What no node could carry out, at any time."""
-    error = PeerRefused.about(object, value=value, expected=expected, hint=f"Say {expected}.")
+    """Build the response to a request that no node could ever carry out."""
+    error = PeerRefused.about(object, value=value, expected=expected, hint=f"Specify {expected}.")
     return Answer(400, error.refusal(object))
 
 
 def _certified(environ: Mapping[str, Any]) -> str:
-    """The asker's name by its certificate: what is asked in a node's name only that node may ask."""
+    """Return the name in the client's certificate: only a node itself may ask in its name."""
     if environ.get("wsgi.url_scheme") != "https":
-        raise Answer(403, {"why": "only members ask this, with their certificates"})
+        raise Answer(403, {"why": "this request needs a member's certificate"})
     return str(environ.get("SSL_CLIENT_S_DN_CN", ""))
 
 
@@ -301,9 +301,9 @@ def _body(environ: Mapping[str, Any]) -> Mapping[str, Any]:
             raise ValueError("too long")
         plain = json.loads(environ["wsgi.input"].read(length) or b"{}")
     except ValueError as error:
-        raise Answer(400, {"why": f"the body is no JSON: {error}"}) from error
+        raise Answer(400, {"why": f"the body is not valid JSON: {error}"}) from error
     if not isinstance(plain, dict):
-        raise Answer(400, {"why": "the body is no object"})
+        raise Answer(400, {"why": "the body is not a JSON object"})
     return plain
 
 

@@ -23,7 +23,7 @@ _EGRESS: dict[EgressState, int] = {"open": 1, "closed": 0, "": -1}
 
 
 def text(report: NodeReport) -> bytes:
-    """The exposition format 0.0.4."""
+    """Render the report in the text exposition format 0.0.4."""
     registry = CollectorRegistry()
     registry.register(_Collector(report))
     return generate_latest(registry)
@@ -37,33 +37,25 @@ class _Collector:
         report, server = self._report, self._report.server
         yield InfoMetricFamily(
             "primacy_node",
-            "Who this node is",
+            "Name, Availability Zone, version and state of this node",
             {"name": report.name, "az": report.az, "version": report.version, "doing": report.doing},
         )
         gauges: list[tuple[str, str, float]] = [
-            ("primacy_lease_held", "1 when this node holds the lease", report.holds_lease),
-            ("primacy_serving", "1 when it is primary and its gate is open", report.serving),
-            (
-                "primacy_reads_open",
-                "1 when it is a standby and its gate is open to readers",
-                report.reads_open,
-            ),
-            ("primacy_epoch", "The highest epoch it has seen", report.epoch),
-            ("primacy_paused", "1 while a person has failover paused", report.paused),
-            ("primacy_reaches_ec2", "1 when it can reach the EC2 API", report.reaches_ec2),
-            (
-                "primacy_way_out_open",
-                "1 when it gets out of the VPC; -1: not known",
-                _EGRESS[report.way_out],
-            ),
-            ("primacy_postgres_answers", "1 when PostgreSQL's state is known", isinstance(server, Server)),
+            ("primacy_lease_held", "1 if this node holds the lease", report.holds_lease),
+            ("primacy_serving", "1 if this node is the primary and its gate is open", report.serving),
+            ("primacy_reads_open", "1 on a standby whose gate is open to readers", report.reads_open),
+            ("primacy_epoch", "Highest epoch that this node has seen", report.epoch),
+            ("primacy_paused", "1 while an operator has paused automatic failover", report.paused),
+            ("primacy_reaches_ec2", "1 if this node can reach the EC2 API", report.reaches_ec2),
+            ("primacy_way_out_open", "1 if VPC egress works; -1 if unknown", _EGRESS[report.way_out]),
+            ("primacy_postgres_answers", "1 if PostgreSQL's state is known", isinstance(server, Server)),
         ]
         if isinstance(server, Server):
             gauges += [
                 ("primacy_postgres_primary", "1 on a primary", server.state is ServerState.PRIMARY),
                 ("primacy_postgres_standby", "1 on a standby", server.state is ServerState.STANDBY),
-                ("primacy_postgres_streaming", "1 while WAL is streamed in", server.streaming),
-                ("primacy_postgres_timeline", "Timeline", server.timeline),
+                ("primacy_postgres_streaming", "1 while the WAL receiver streams", server.streaming),
+                ("primacy_postgres_timeline", "Current timeline ID", server.timeline),
                 ("primacy_postgres_received_bytes", "WAL position received or flushed", server.received_lsn),
                 ("primacy_postgres_replayed_bytes", "WAL position replayed", server.replayed_lsn),
             ]
@@ -77,60 +69,52 @@ class _Collector:
 
 
 def _commit_gauges(sync: SyncProgress | None) -> list[tuple[str, str, float]]:
-    """Of a primary whose commits wait for standbys."""
+    """Return the gauges of a primary with synchronous replication."""
     if sync is None:
         return []
     return [
-        ("primacy_commits_hang", "1 while fewer standbys stream than a commit waits for", bool(sync.away)),
-        ("primacy_commits_waiting", "Sessions whose commit waited at the last look", sync.waiting),
-        (
-            "primacy_commit_wait_seconds",
-            "How long ago the statement of one of them began",
-            sync.longest_wait_s,
-        ),
+        ("primacy_commits_hang", "1 while fewer standbys stream than commits require", bool(sync.away)),
+        ("primacy_commits_waiting", "Sessions whose commit is waiting for standbys", sync.waiting),
+        ("primacy_commit_wait_seconds", "Age of the oldest statement waiting to commit", sync.longest_wait_s),
     ]
 
 
 def _archive_gauges(archiving: Archiving | None) -> list[tuple[str, str, float]]:
-    """Of a primary that archives."""
+    """Return the gauges of a primary that archives WAL."""
     if archiving is None:
         return []
-    waits = "How long the oldest complete WAL segment has waited for the archive; 0: none waits"
+    waits = "Time that the oldest complete WAL segment has waited to be archived; 0 if none is waiting"
     gauges = [("primacy_archive_waits_seconds", waits, archiving.waits_s)]
     if archiving.last_wal_age_s is not None:
-        age = "How long ago WAL was archived last; on an idle server that may be long"
+        age = "Time since WAL was last archived; can be long on an idle server"
         gauges.append(("primacy_archive_last_wal_age_seconds", age, archiving.last_wal_age_s))
     return gauges
 
 
 def _health_gauges(health: Health) -> list[tuple[str, str, float]]:
     return [
-        (
-            "primacy_no_session_seconds",
-            "Primary: how long no fresh session was answered",
-            health.no_session_s,
-        ),
-        ("primacy_no_commit_seconds", "Primary: how long no client committed", health.no_commit_s),
-        ("primacy_fsync_waits_seconds", "How long a small synced write has been out", health.fsync_waits_s),
-        ("primacy_storage_hung", "1 when the storage counts as hung", health.hung),
-        ("primacy_disk_full", "1 from full until the ballast stands again", health.full),
-        ("primacy_disk_free_bytes", "Free on the data volume; -1: not measured", health.free_bytes),
-        ("primacy_ballast", "1 while the ballast stands", health.ballast),
+        ("primacy_no_session_seconds", "Time since the primary answered a new session", health.no_session_s),
+        ("primacy_no_commit_seconds", "Time since a client committed on the primary", health.no_commit_s),
+        ("primacy_fsync_waits_seconds", "Age of the pending fsync of the disk probe", health.fsync_waits_s),
+        ("primacy_storage_hung", "1 if the storage is considered hung", health.hung),
+        ("primacy_disk_full", "1 from a full disk until the ballast file is restored", health.full),
+        ("primacy_disk_free_bytes", "Free space on the data volume; -1 if unknown", health.free_bytes),
+        ("primacy_ballast", "1 while the ballast file exists", health.ballast),
     ]
 
 
 def _alarms(health: Health) -> Metric:
-    alarms = GaugeMetricFamily("primacy_alarm", "1 for each alarm that is on, by its name", labels=["name"])
+    alarms = GaugeMetricFamily("primacy_alarm", "1 for each active alarm, by name", labels=["name"])
     for name in ALARMS:
         alarms.add_metric([name], float(name in health.alarms))
     return alarms
 
 
 def _renewals(renewals: Renewals) -> Iterator[Metric]:
-    """How near the renewals came to the lease's end: alert on it before a failover that is not needed."""
+    """Yield how close renewals came to lease expiry: an early warning of an unnecessary failover."""
     yield CounterMetricFamily(
         "primacy_renewal_near_misses",
-        "Renewals that landed when most of the lease's time was used up",
+        "Lease renewals that completed after most of the lease duration had elapsed",
         value=renewals.near_misses,
     )
     buckets = [
@@ -139,9 +123,9 @@ def _renewals(renewals: Renewals) -> Iterator[Metric]:
     ]
     yield HistogramMetricFamily(
         "primacy_renewal_used_share",
-        "Share of the lease's time that was used up when its renewal landed",
+        "Fraction of the lease duration that had elapsed when a renewal completed",
         buckets=buckets,
         sum_value=renewals.used_sum,
     )
-    most = "The highest such share since this agent began"
+    most = "Highest fraction of the lease duration that elapsed before a renewal, since the agent started"
     yield GaugeMetricFamily("primacy_renewal_used_share_most", most, value=renewals.used_most)

@@ -1,6 +1,6 @@
-"""What Pacemaker's resource agents and fence agent ask, over the control socket (roles/pacemaker/files).
+"""Control socket routes for Pacemaker's resource agents and fence agent (roles/pacemaker/files).
 
-Each answer is one line for a shell: an exit code of the OCF standard, and why.
+Each response is one line for a shell script: an OCF exit code and the reason.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ ASKED = (
 )
 
 
-Answers = Callable[[str, str], tuple[int, str]]  # to what was asked, about which node
+Answers = Callable[[str, str], tuple[int, str]]  # takes the action and the node that it concerns
 
 
 def routes(answers: Answers) -> dict[tuple[str, str], Callable[[Mapping[str, Any]], tuple[int, object]]]:
@@ -34,7 +34,7 @@ def routes(answers: Answers) -> dict[tuple[str, str], Callable[[Mapping[str, Any
 def _answer(answers: Answers, what: str) -> Callable[[Mapping[str, Any]], tuple[int, object]]:
     def answer(environ: Mapping[str, Any]) -> tuple[int, object]:
         if environ.get("wsgi.url_scheme") == "https":
-            return 403, {"why": "only Pacemaker of this node asks that"}
+            return 403, {"why": "only the local Pacemaker may send this request"}
         node = parse_qs(str(environ.get("QUERY_STRING", ""))).get("node", [""])[0]
         code, why = answers(what, node)
         return 200, f"{code} {' '.join(why.split())}\n".encode()

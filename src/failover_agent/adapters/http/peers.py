@@ -1,6 +1,6 @@
-"""The other agents: asked all the time in the background, over kept connections with mTLS.
+"""Polls the other agents in the background, over persistent mTLS connections.
 
-One thread per member, so that a silent one never delays what another says.
+Each member has its own thread, so that an unreachable one never delays the others.
 """
 
 from __future__ import annotations
@@ -35,18 +35,18 @@ from failover_agent.core.requests import OperatorRequest
 from failover_agent.json_values import NotUnderstood, decode, decode_text, encode
 from failover_agent.ports import Clock
 
-CONNECT_S = 5.0  # who has lost power takes no connection: the person who gave the order is told soon
-SEAL_TIMEOUT_S = 5.0  # the other ends a receiver and looks at its WAL before it answers
-# An answer is current until the next question, the answer's own time, and one more try.
+CONNECT_S = 5.0  # a host without power accepts no connection: tell the operator soon
+SEAL_TIMEOUT_S = 5.0  # the peer stops its WAL receiver and reads its WAL before it responds
+# A report stays current for the polling interval, plus the time of a request and one retry.
 _TRIES = 2
-_EC2_SLOWER = 5  # the other's own call to EC2 may take four request timeouts
+_EC2_SLOWER = 5  # the peer's own call to EC2 may take four request timeouts
 
 
 def client_context(ca: Path, cert: Path, key: Path) -> ssl.SSLContext:
-    """Trusts the cluster's CA alone, proves who we are, and checks the address in the other's certificate."""
+    """Return a client TLS context that trusts only the cluster's CA and verifies the peer's address."""
     context = ssl.create_default_context(cafile=str(ca))
     context.minimum_version = ssl.TLSVersion.TLSv1_3
-    # Python 3.13 asks for key identifiers that a plain openssl CA leaves out; trust does not rest on them.
+    # Python 3.13 requires key identifiers that a plain openssl CA omits; trust does not depend on them.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     context.load_cert_chain(str(cert), str(key))
     return context
@@ -94,7 +94,7 @@ class HttpPeers:
         self._ask_now = {name: threading.Event() for name in self._clients}
 
     def start(self) -> None:
-        """Begin to ask everybody in the background."""
+        """Start polling every member in the background."""
         for name in self._clients:
             threading.Thread(target=self._poll, args=(name,), name=f"peer-{name}", daemon=True).start()
 
@@ -165,7 +165,7 @@ class HttpPeers:
         return why if isinstance(why, str) else Unknown(str(answer.get("why", answer)))
 
     def ask_heartbeat_key(self, name: str) -> bytes | None:
-        """With what `name` takes our pulses; None: no answer, or its agent knows none."""
+        """Fetch the key that signs our heartbeats to `name`; None if it does not respond or has none."""
         answer = self._post(name, "/pulse-key", {}, self._timeout_s)
         key = answer.get("key") if not isinstance(answer, Unknown) else None
         try:
@@ -206,7 +206,7 @@ class HttpPeers:
             ).start()
 
     def ask_soon(self, name: str) -> None:
-        """In the background, where `name` is not being asked at this moment."""
+        """Poll `name` now, in the background, unless a request is already in progress."""
         self._ask_now[name].set()
 
     def ask_every(self, seconds: float) -> None:
@@ -215,7 +215,7 @@ class HttpPeers:
             self._wake_askers()
 
     def _poll(self, name: str) -> None:
-        """On a thread that only this member can hold up; what it last said grows old meanwhile."""
+        """Poll one member. Only it can block this thread, and its last report ages meanwhile."""
         ask_now = self._ask_now[name]
         while not self._stopped:
             ask_now.clear()
@@ -225,10 +225,10 @@ class HttpPeers:
     def _get(
         self, name: str, made: Callable[[Callable[[], BaseHTTPResponse]], BaseHTTPResponse]
     ) -> PeerReport | Unknown:
-        """`made` makes the call."""
+        """Fetch a member's report. `made` runs the request."""
         client = self._clients.get(name)
         if client is None:
-            return Unknown(f"{name} is no member")
+            return Unknown(f"{name} is not a member")
         holds, sent_at = self._epoch(), self._clock.now()
         try:
             response = made(lambda: client.request("GET", f"/status?holds={holds}"))
@@ -247,20 +247,20 @@ class HttpPeers:
     def _post(
         self, name: str, path: str, body: Mapping[str, object], timeout_s: float, *, again: bool = True
     ) -> Mapping[str, object] | Unknown:
-        """`again`: it may be said twice, so a kept connection that had ended is no obstacle."""
+        """Send a POST. `again`: it is idempotent, so retry if the persistent connection was closed."""
         client = self._clients.get(name)
         if client is None:
-            return Unknown(f"{name} is no member")
+            return Unknown(f"{name} is not a member")
         bounds = urllib3.Timeout(connect=min(timeout_s, CONNECT_S), read=timeout_s)
         try:
             response = self._bounded.call(
                 lambda: client.request("POST", path, json=dict(body), timeout=bounds), timeout_s
             )
             answer = response.json()
-        except ProtocolError as error:  # the other end had closed a connection that was kept
+        except ProtocolError as error:  # the peer had closed the persistent connection
             if again:
                 return self._post(name, path, body, timeout_s, again=False)
             return Unknown(f"{type(error).__name__}: {error}")
         except (HTTPError, GaveUp, ValueError) as error:
             return Unknown(f"{type(error).__name__}: {error}")
-        return answer if isinstance(answer, dict) else Unknown("the answer is no object")
+        return answer if isinstance(answer, dict) else Unknown("the response is not a JSON object")

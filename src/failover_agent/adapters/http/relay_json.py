@@ -1,4 +1,4 @@
-"""What one node carries for another, and what came of it, as JSON between agents."""
+"""JSON encoding of the requests that one agent relays for another, and of their outcomes."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def encode_write(item: LeaseItem, only_if: Version) -> dict[str, Any]:
 
 
 def decode_write(plain: Mapping[str, Any]) -> tuple[LeaseItem, Version]:
-    """Raises NotUnderstood: an item of a newer form is not ours to write."""
+    """Decode a lease write. Raises NotUnderstood: an item of a newer schema must not be relayed."""
     return decode_item(plain.get("item")), decode(Version, plain.get("only_if"))
 
 
@@ -36,7 +36,7 @@ def encode_outcome(outcome: WriteOutcome) -> dict[str, Any]:
 
 
 def decode_outcome(plain: Mapping[str, Any]) -> WriteOutcome:
-    """What is not understood is Unknown, never a yes or a no."""
+    """Decode an outcome. Anything unrecognized is Unknown, never a success or a refusal."""
     kind = plain.get("outcome")
     if kind == "landed":
         return WriteAccepted()
@@ -45,7 +45,7 @@ def decode_outcome(plain: Mapping[str, Any]) -> WriteOutcome:
             current = plain.get("current")
             return Refused(None if current is None else decode_item(current))
     except NotUnderstood as error:
-        return _refused_unread(str(error))  # refused it was
+        return _refused_unread(str(error))  # refused, but the current item is unreadable
     why = str(plain.get("reason") or plain.get("why") or plain)
     return _refused_unread(why) if plain.get("unreadable") is True else Unknown(why)
 
@@ -57,7 +57,7 @@ def _refused_unread(why: str) -> Unknown:
             "the lease item, as a peer found it",
             value=why,
             expected="one that this agent can read",
-            hint="Upgrade the agent of this node.",
+            hint="Upgrade this node's agent.",
         ),
     )
 

@@ -1,4 +1,4 @@
-"""The doors of an agent: HTTPS for members, a Unix socket for root on this node, HTTP for who only asks."""
+"""The agent's listeners: HTTPS for members, Unix sockets on this node, and HTTP for health checks."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ from cheroot.workers.threadpool import ThreadPool
 
 from failover_agent.errors import CannotListen
 
-# Relayed calls wait for a slow API, several of each member: they must leave threads for votes and promises.
+# Each member may relay several calls to a slow API, and threads must remain for votes and promises.
 MOST_THREADS = 48
-MOST_THREADS_FOR_CHECKS = 8  # anybody may come to that door
-# cheroot shakes hands on the thread that accepts: a member that dies in the middle must not hold it long.
+MOST_THREADS_FOR_CHECKS = 8  # that listener is unauthenticated
+# cheroot does the TLS handshake on the accepting thread: a member that dies during it must not block it long.
 SOCKET_TIMEOUT_S = 3
 
 
 class _Pool(ThreadPool):
-    """Has as many threads as were ever needed at once."""
+    """A thread pool that grows on demand, to the highest concurrency seen."""
 
     def start(self) -> None:
-        """With none: many nodes are never asked at some of their doors."""
+        """Start without threads: on many nodes, some listeners never get a request."""
 
     def put(self, obj: Any) -> None:
         if self.idle <= self.qsize:
@@ -36,28 +36,28 @@ class _Pool(ThreadPool):
         super().put(obj)
 
     def grow(self, amount: int) -> None:
-        """Not as cheroot does, which waits for them a tenth of a second, and so does who asks for a vote."""
+        """Add threads without waiting for them. cheroot waits 0.1 s, which would delay a vote."""
         threads: list[Any] = self._threads  # type: ignore[attr-defined]  # not in the stubs
         for _ in range(min(amount, self.max - len(threads))):
             threads.append(self._spawn_worker())  # type: ignore[attr-defined]  # neither
 
 
 class _Server(wsgi.Server):
-    expiration_interval = 1  # s between two looks for connections that nobody uses any more
+    expiration_interval = 1  # seconds between checks for idle connections
 
     def _serve_unservicable(self) -> None:
-        """Needs no thread: our queue takes every connection."""
+        """Start no thread for overflow: the queue accepts every connection."""
 
 
 class HttpServers:
-    """Serves one WSGI application at both doors, each on threads of its own."""
+    """Serves one WSGI application on several listeners, each with its own threads."""
 
     def __init__(self, app: Callable[..., Any]) -> None:
         self._app = app
         self._servers: list[wsgi.Server] = []
 
     def open_https(self, address: str, port: int, *, ca: Path, cert: Path, key: Path) -> None:
-        """Raises CannotListen."""
+        """Listen for members, with mTLS. Raises CannotListen."""
         adapter = BuiltinSSLAdapter(str(cert), str(key), str(ca))
         adapter.context = server_context(ca, cert, key)
         server = self._server((address, port), self._app, MOST_THREADS)
@@ -65,11 +65,11 @@ class HttpServers:
         self._serve(server, f"{address}:{port}")
 
     def https_port(self) -> int:
-        """Where the last HTTPS door listens, also when any free port was asked for."""
+        """Return the port of the last HTTPS listener, even if the kernel chose it."""
         return int(next(s.bind_addr[1] for s in reversed(self._servers) if isinstance(s.bind_addr, tuple)))
 
     def open_unix(self, path: Path, owner: str | None = None) -> None:
-        """A socket that only `owner` (ours when not said) and root can open. Raises CannotListen."""
+        """Listen on a socket that only `owner` (by default, we) and root can open. Raises CannotListen."""
         server = self._server(str(path), self._app, MOST_THREADS)
         server.peercreds_enabled = True
 
@@ -81,7 +81,7 @@ class HttpServers:
         self._serve(server, str(path), after_bind=close_to_others)
 
     def open_checks(self, address: str, port: int, app: Callable[..., Any]) -> None:
-        """Without certificates, so with an application of its own. Raises CannotListen."""
+        """Listen without TLS, and therefore with a separate application. Raises CannotListen."""
         self._serve(self._server((address, port), app, MOST_THREADS_FOR_CHECKS), f"{address}:{port}")
 
     def close(self) -> None:
@@ -103,14 +103,14 @@ class HttpServers:
         except OSError as error:
             raise CannotListen(
                 f"cannot listen on {where}: {error}",
-                hint="Find out who listens there: `ss -lntp`, `systemctl status failover-agent`.",
+                hint="Find the process that uses the address: `ss -lntp`, `systemctl status failover-agent`.",
             ) from error
         self._servers.append(server)
         threading.Thread(target=_keep_serving, args=(server,), name=f"door {where}", daemon=True).start()
 
 
 def server_context(ca: Path, cert: Path, key: Path) -> ssl.SSLContext:
-    """Nobody without a certificate of the cluster's CA gets as far as a request."""
+    """Return a server TLS context that requires a client certificate from the cluster's CA."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.load_cert_chain(str(cert), str(key))

@@ -1,1 +1,1 @@
-"""This host: nftables, addresses, sockets, systemd, files, clock."""
+"""Linux adapters: nftables, addresses, sockets, systemd, files and the clock."""

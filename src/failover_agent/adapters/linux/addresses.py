@@ -1,8 +1,7 @@
-"""The virtual addresses, each as a /32 on a dummy interface of ours, or on lo where there is no dummy.
+"""Binds virtual IPs, each as a /32, to a dummy interface, or to lo on a kernel without the dummy driver.
 
-An interface of its own, because network helpers of cloud images tidy the real ones (cloud-init,
-netplan, nm-cloud-setup); the kernel tells of every change all the same. Some kernels are built
-without the dummy driver; the loopback interface serves as well, only less visibly.
+The network helpers of cloud images (cloud-init, netplan, nm-cloud-setup) remove unknown addresses from real
+interfaces. The kernel still notifies us of every change. The loopback interface works too, only less visibly.
 """
 
 from __future__ import annotations
@@ -20,9 +19,9 @@ from failover_agent.errors import VipNotBound
 INTERFACE = "primacy-vip"
 LOOPBACK = "lo"
 IP_TIMEOUT_S = 3.0
-LOOK_AGAIN_S = 10.0  # also where the kernel tells of no change
+LOOK_AGAIN_S = 10.0  # even without a notification from the kernel
 
-_HINT = "The agent must run as root; look at `ip address`."
+_HINT = "The agent must run as root; check `ip address`."
 _NO_DUMMY = ("Unknown device type", "Operation not supported", "not supported")
 
 
@@ -41,12 +40,12 @@ class DummyAddresses:
         if vip in self.bound():
             return
         device = self._device()
-        self._change(rtnetlink.add, vip, device, "put on")
+        self._change(rtnetlink.add, vip, device, "added to")
         if vip not in self.bound():
-            raise VipNotBound(f"{vip} was put on {device} and is not there", hint=_HINT)
+            raise VipNotBound(f"{vip} was added to {device} but is missing", hint=_HINT)
 
     def _device(self) -> str:
-        """Our interface, made and up; lo where this kernel has no such kind."""
+        """Create and bring up the dummy interface. Returns its name, or lo if the kernel has no driver."""
         if self._has_no_dummy:
             return LOOPBACK
         if self._interface in _links() and _is_up(self._interface):
@@ -56,15 +55,15 @@ class DummyAddresses:
             self._has_no_dummy = True
             return LOOPBACK
         if not done.ok and "File exists" not in done.err:
-            raise VipNotBound(f"{self._interface} cannot be made: {done.last_words()}", hint=_HINT)
+            raise VipNotBound(f"{self._interface} cannot be created: {done.last_words()}", hint=_HINT)
         self._ip("link", "set", self._interface, "up")
         return self._interface
 
     def unbind(self, vip: str) -> None:
         for device in self._where().get(vip, ()):
-            self._change(rtnetlink.remove, vip, device, "taken off")
+            self._change(rtnetlink.remove, vip, device, "removed from")
         if vip in self.bound():
-            raise VipNotBound(f"{vip} was taken off and is still there", hint=_HINT)
+            raise VipNotBound(f"{vip} was removed but is still bound", hint=_HINT)
 
     def _change(self, how: Callable[[str, int], None], vip: str, device: str, what: str) -> None:
         try:
@@ -72,22 +71,22 @@ class DummyAddresses:
         except OSError as error:
             raise VipNotBound(f"{vip} cannot be {what} {device}: {error}", hint=_HINT) from error
         with self._lock:
-            self._found = None  # of a new IPv6 address the kernel tells a moment later
+            self._found = None  # the kernel reports a new IPv6 address with a slight delay
 
     def bound(self) -> frozenset[str]:
         return frozenset(self._where())
 
     def _where(self) -> dict[str, list[str]]:
-        """Address → interfaces that have it, of those that are ours to look at."""
+        """Return the interfaces that have each address, considering only the dummy interface and lo."""
         with self._lock:
             try:
                 self._news = self._news or rtnetlink.AddressNews()
                 changed = self._news.came()
             except OSError as error:
-                raise VipNotBound(f"the kernel does not tell of addresses: {error}", hint=_HINT) from error
+                raise VipNotBound(f"cannot watch for address changes: {error}", hint=_HINT) from error
             now = time.monotonic()
             if changed or self._found is None or now - self._found_at >= LOOK_AGAIN_S:
-                self._found = None  # also where listing them fails
+                self._found = None  # stays None if listing fails
                 self._found, self._found_at = self._list(), now
             return self._found
 
@@ -96,7 +95,7 @@ class DummyAddresses:
             names = {index: name for name, index in _links().items()}
             known = rtnetlink.addresses()
         except OSError as error:
-            raise VipNotBound(f"the kernel does not list addresses: {error}", hint=_HINT) from error
+            raise VipNotBound(f"cannot list addresses: {error}", hint=_HINT) from error
         found: dict[str, list[str]] = {}
         for one in known:
             name = names.get(one.index, "")
@@ -121,7 +120,7 @@ def _links() -> dict[str, int]:
 
 
 def _is_up(interface: str) -> bool:
-    """By its flags (IFF_UP is the lowest bit); what cannot be read counts as down and is set up again."""
+    """True if IFF_UP, the lowest flag bit, is set. An unreadable interface counts as down."""
     with contextlib.suppress(OSError, ValueError):
         return bool(int(Path(f"/sys/class/net/{interface}/flags").read_text(), 16) & 1)
     return False

@@ -1,10 +1,8 @@
-"""Cutting this host off another node's PostgreSQL in the kernel (F2).
+"""Blocks this host's traffic with another node's PostgreSQL, in the kernel (F2).
 
-Its own table, in front of the gate's: whatever else is open or shut, no packet passes between here and the
-ports of the other's PostgreSQL, in either direction, whether its connection is new, old, or half closed.
-A packet filter looks at every packet, so established connections are cut as well.
-
-`nft list table inet failover_cut` shows for each port:
+A separate table, evaluated before the gate's, drops every packet to and from the peer's PostgreSQL ports,
+whether the connection is new, established or half closed. For each port, `nft list table inet failover_cut`
+shows:
 
     input:  ip saddr ADDRESS tcp sport PORT drop
     output: ip daddr ADDRESS tcp dport PORT drop
@@ -30,7 +28,7 @@ _HOOKS = {"input": 1, "output": 3}
 _META_FAMILY, _META_PROTOCOL = 15, 16
 _IP_HEADER, _TCP_HEADER = 1, 2
 _FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
-# Where the other node's end stands in a packet's headers.
+# Offsets of the peer's address and port in a packet's headers.
 _ADDRESS_AT = {("input", 4): 12, ("output", 4): 16, ("input", 6): 8, ("output", 6): 24}
 _PORT_AT = {"input": 0, "output": 2}
 
@@ -45,16 +43,16 @@ class PeerBlock:
         self._kernel: nft.Nftables | None = None
 
     def block(self, address: str) -> None:
-        """From here on no packet passes. Replaces any older form of the table. Raises PostgresFailed."""
+        """Drop all packets to and from `address`, replacing any earlier table. Raises PostgresFailed."""
         operations = (*_NO_TABLE, _NEW_TABLE, *map(_new_chain, _HOOKS), *self._new_rules(address))
-        self._commit(nft.batch(operations), f"cutting off {address}")
+        self._commit(nft.batch(operations), f"blocking {address}")
 
     def unblock(self) -> None:
-        """Raises PostgresFailed."""
-        self._commit(nft.batch(_NO_TABLE), "ending the cut")
+        """Remove the block. Raises PostgresFailed."""
+        self._commit(nft.batch(_NO_TABLE), "unblocking the peer")
 
     def stands(self, address: str) -> bool:
-        """Whether the kernel has every rule for `address`; somebody may have flushed the ruleset."""
+        """True if the kernel has every rule for `address`; the ruleset may have been flushed."""
         named = netlink.attribute(1, ipaddress.ip_address(address).packed)
         try:
             with self._lock:

@@ -1,4 +1,4 @@
-"""The one clock of a node that never steps and goes on through suspend."""
+"""The node's monotonic clock, which never steps and keeps running during suspend."""
 
 from __future__ import annotations
 

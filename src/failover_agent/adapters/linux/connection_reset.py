@@ -1,4 +1,4 @@
-"""Listing clients' connections, and sending tickle ACKs, as CTDB and Pacemaker's portblock do (R2)."""
+"""Lists client connections, and resets each stale one with a tickle ACK, like CTDB and portblock (R2)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from failover_agent.core.network.connection_reset import Connection
 from failover_agent.errors import ClientsNotTold
 from failover_agent.ports import Clock
 
-LISTED_FOR_S = 1.0  # every member asks, and the kernel searches all of its table of connections each time
+LISTED_FOR_S = 1.0  # every member asks, and each listing scans the kernel's entire connection table
 SEND_TIMEOUT_S = 1.0
 _HEADER = struct.Struct(">HHIIBBHHH")  # RFC 9293, 3.1
 _FIVE_WORDS, _ACK, _WINDOW = 5 << 4, 0x10, 1024
@@ -29,11 +29,11 @@ class TcpClients:
         if of == vips and now - at < LISTED_FOR_S:
             return found
         try:
-            # What connects from a virtual address runs on this host, and is lost with it.
+            # A client that connects from a virtual IP runs on this host, and is lost with it.
             found = [Connection(*ends) for ends in sockets.ends_at(vips) if ends[2] not in vips]
         except OSError as error:
             raise ClientsNotTold(
-                f"the kernel does not list connections: {error}", hint="The agent needs AF_NETLINK."
+                f"cannot list connections: {error}", hint="The agent needs AF_NETLINK."
             ) from error
         self._listed = (vips, now, found)
         return found
@@ -46,17 +46,17 @@ class TcpClients:
                     raw.bind((vip, 0))
                     raw.settimeout(SEND_TIMEOUT_S)
                     for one in (one for one in connections if one.vip == vip):
-                        with contextlib.suppress(OSError):  # no way to it, or the gate is shut again
+                        with contextlib.suppress(OSError):  # no route, or the gate has closed again
                             raw.sendto(segment(family, one), (one.client, 0))
             except OSError as error:
                 raise ClientsNotTold(
-                    f"nothing can be sent from {vip}: {error}",
+                    f"cannot send from {vip}: {error}",
                     hint="The agent needs CAP_NET_RAW: run playbooks/upgrade_agent.yml.",
                 ) from error
 
 
 def segment(family: int, to: Connection) -> bytes:
-    """No data, and numbers that fit no connection: one that lives only repeats its own. Raises OSError."""
+    """Build an empty ACK that fits no connection; a live one just repeats its own ACK. Raises OSError."""
 
     def header(checksum: int) -> bytes:
         return _HEADER.pack(to.port, to.client_port, 0, 0, _FIVE_WORDS, _ACK, _WINDOW, checksum, 0)

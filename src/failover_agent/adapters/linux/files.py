@@ -1,4 +1,4 @@
-"""Files that are either old or new, never half, also after a power loss."""
+"""Atomic, durable file updates: a file is either old or new, even after a power loss."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ ADOPT = "adopt"
 
 
 def sync_directory(directory: Path) -> None:
-    """Make names in `directory` durable."""
+    """Make the entries of `directory` durable."""
     fd = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(fd)
@@ -26,17 +26,14 @@ def sync_directory(directory: Path) -> None:
 
 
 def sync_file(path: Path) -> None:
-    """Raises OSError."""
+    """Flush a file to disk. Raises OSError."""
     with path.open("rb") as file:
         os.fsync(file.fileno())
 
 
 def write_durably(path: Path, text: str, *, mode: int = 0o600, owner: str | None = None) -> None:
-    """Replace `path` by `text`: temporary file, fsync, rename, fsync of the directory.
-
-    Raises OSError. The mode is there before the text is.
-    """
-    temporary = path.with_name(f".{path.name}.{threading.get_native_id()}")  # nobody else's at this moment
+    """Replace `path` atomically, with fsync. The mode is set before the text is written. Raises OSError."""
+    temporary = path.with_name(f".{path.name}.{threading.get_native_id()}")  # unique among live threads
     fd = _open_new(temporary)
     try:
         with os.fdopen(fd, "wb") as file:
@@ -56,7 +53,7 @@ def write_durably(path: Path, text: str, *, mode: int = 0o600, owner: str | None
 
 
 def _open_new(path: Path) -> int:
-    """One that is there was left by a process that died over it."""
+    """Create `path` exclusively. An existing file is the leftover of a crashed process."""
     for _attempt in range(2):
         with contextlib.suppress(FileExistsError):
             return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
@@ -65,7 +62,7 @@ def _open_new(path: Path) -> int:
 
 
 def write_if_other(path: Path, text: str, *, mode: int = 0o600, owner: str | None = None) -> bool:
-    """`write_durably` unless the file says so already; whether it was written. Raises OSError."""
+    """Call `write_durably` unless the file already has this text. True if written. Raises OSError."""
     with contextlib.suppress(FileNotFoundError):
         if path.read_text() == text:
             return False
@@ -83,7 +80,7 @@ def remove_durably(path: Path) -> None:
 
 
 class JsonStateFiles:
-    """Implements `ports.Notebook`: one JSON file per key in one directory."""
+    """Implements `ports.StateFiles`: one JSON file per key in one directory."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
@@ -112,21 +109,20 @@ class JsonStateFiles:
 
     def _path(self, key: str) -> Path:
         if not key or "/" in key or key.startswith("."):
-            raise ValueError(f"{key!r} is no name for a note")
+            raise ValueError(f"{key!r} is not a valid name for a state file")
         return self._directory / f"{key}.json"
 
     def _failed(self, what: str, key: str, error: OSError) -> FileNotWritten:
         return FileNotWritten(
             f"{self._path(key)} could not be {what}: {error.strerror or error}",
-            hint="Look at the disk: is it full, or mounted read-only?",
+            hint="Check whether the disk is full or mounted read-only.",
         )
 
 
 class TokenFile:
-    """Implements `ports.BootstrapToken`: the playbook puts a file there once (L6).
+    """Implements `ports.BootstrapToken` with a file that the playbook writes once (L6).
 
-    One word is leave to run initdb; `adopt SYSTEM_IDENTIFIER WORD` is leave to begin with that data, and
-    with no other.
+    A single word permits initdb. `adopt SYSTEM_IDENTIFIER WORD` permits starting from that data only.
     """
 
     def __init__(self, path: Path) -> None:
@@ -151,5 +147,5 @@ class TokenFile:
             remove_durably(self._path)
         except OSError as error:
             raise FileNotWritten(
-                f"{self._path} could not be removed: {error.strerror or error}", hint="Remove it by hand."
+                f"{self._path} could not be removed: {error.strerror or error}", hint="Remove it manually."
             ) from error

@@ -1,8 +1,8 @@
-"""The kernel's say over who may talk to PostgreSQL (G1 to G7).
+"""The gate: an nftables table that controls who can reach PostgreSQL (G1 to G7).
 
-Invariant: at no instant does the table let a packet pass after the latest `deadline` given, even if
-this process is stopped between any two lines: the element's timeout counts from when the kernel took
-it, the absolute bound does not move at all, and afterwards the clock is read again.
+Invariant: no packet passes after the latest `deadline`, even if this process is suspended between any two
+lines. The element's timeout counts from when the kernel accepted it, the absolute bound never moves, and the
+clock is read again afterwards.
 """
 
 from __future__ import annotations
@@ -28,15 +28,15 @@ from failover_agent.errors import GateFailed
 from failover_agent.ports import Clock
 
 NFT_TIMEOUT_S = 5.0
-# How far the element may outlive its deadline before the wish is written anew (L5: gate latency).
+# If opening took longer, the element would outlive its deadline, so it is written again (L5: gate latency).
 LATENCY_S = 0.1
-LOOK_AGAIN_AFTER_S = 30.0  # the kernel tells of every change: this finds what it did not
+LOOK_AGAIN_AFTER_S = 30.0  # the kernel reports every change; this is the fallback
 
-_HINT_RELOAD = "Run `nft -f /etc/failover-agent/gate.nft`, and look at `nft list table inet failover_gate`."
+_HINT_RELOAD = "Run `nft -f /etc/failover-agent/gate.nft`, and check `nft list table inet failover_gate`."
 
 
 class Kernel(Protocol):
-    """What of the kernel a refresh needs: GateKernel's netlink, or a simulation's table."""
+    """The kernel operations that a refresh needs: GateKernel's netlink, or a simulated table."""
 
     @property
     def port_id(self) -> int: ...
@@ -68,8 +68,7 @@ class NftGate:
                 self.shut()
                 raise GateFailed(
                     "the gate was opened too late and is closed again",
-                    hint="This host stood still for longer than the lease, or was too busy: look at its"
-                    " load.",
+                    hint="This host stalled for longer than the lease, or was overloaded: check its load.",
                 )
 
     def _put(self, deadline: float) -> None:
@@ -80,8 +79,8 @@ class NftGate:
             if left_ms <= 0:
                 self.shut()
                 raise GateFailed(
-                    f"the gate was not opened: the lease ended {-left_s:.3f} s ago",
-                    hint="This host stood still, or was too busy: look at its load.",
+                    f"the gate was not opened: the lease expired {-left_s:.3f} s ago",
+                    hint="This host stalled or was overloaded: check its load.",
                 )
             until_wall_ns = int((self._clock.wall() + left_s) * 1e9)
             try:
@@ -98,7 +97,7 @@ class NftGate:
             try:
                 self._kernel.shut()
             except OSError:
-                # The table may be gone: then everything is open, and putting it back shut is the cure.
+                # If the table is gone, everything is open: restore it in its closed form.
                 self.restore()
 
     def end_sessions(self) -> int:
@@ -112,12 +111,12 @@ class NftGate:
             return sockets.destroy(self._plan.port, spare=spare)
         except sockets.NotDestroyable as error:
             raise GateFailed(
-                f"sessions on port {self._plan.port} cannot be ended, the gate stays shut: {error.strerror}",
+                f"cannot terminate sessions on port {self._plan.port}, gate stays closed: {error.strerror}",
                 hint="Use a kernel with CONFIG_INET_DIAG_DESTROY=y (Debian's and Amazon's have it).",
             ) from error
         except OSError as error:
             raise GateFailed(
-                f"sessions on port {self._plan.port} could not be ended: {error}",
+                f"sessions on port {self._plan.port} could not be terminated: {error}",
                 hint="The agent needs CAP_NET_ADMIN and AF_NETLINK.",
             ) from error
 
@@ -127,10 +126,7 @@ class NftGate:
         return self._destroys
 
     def intact(self) -> bool:
-        """Whether the table stands as written.
-
-        While nobody touches it, nft is asked only every LOOK_AGAIN_AFTER_S.
-        """
+        """True if the table is as written. Without a change event, nft runs only every LOOK_AGAIN_AFTER_S."""
         with self._lock:
             now = self._clock.now()
             if self._whole and now - self._looked_at < LOOK_AGAIN_AFTER_S:
@@ -149,8 +145,8 @@ class NftGate:
             self._looked_at = self._clock.now()
 
     def watch(self, disturbed: Callable[[], None]) -> None:
-        # A member or an address more since this agent's earlier life: a new table would be shut for a moment.
-        with contextlib.suppress(GateFailed):  # no table, or one of another form: `intact` finds out
+        # Apply members and addresses added since the previous run. Reloading would close the gate briefly.
+        with contextlib.suppress(GateFailed):  # the table is missing or different: `intact` detects that
             self._load(changes_text(self._plan))
         changes = GateWatch(but_by=self._kernel.port_id).changes()
 
@@ -170,13 +166,13 @@ class NftGate:
         except (programs.TookTooLong, OSError) as error:
             raise GateFailed(
                 f"nft could not be run: {error}",
-                hint="Check that nftables is installed. If it is, this host stood still for too long.",
+                hint="Check that nftables is installed. If it is, this host stalled for too long.",
             ) from error
         if not done.ok:
             raise GateFailed(f"nft refused the gate's table: {done.last_words()}", hint=_HINT_RELOAD)
 
 
-# The first needs no right that the unit takes away; the second is for kernels that forbid it to everybody.
+# The first needs no capability that the unit drops; the second is for kernels without user namespaces.
 _ASIDE: tuple[tuple[str, ...], ...] = (
     ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "unshare", "-Ur", "--net"),
     ("unshare", "--net"),
@@ -189,25 +185,25 @@ def _nft(argv: tuple[str, ...], stdin: str = "") -> str | None:
     except (programs.TookTooLong, OSError) as error:
         raise GateFailed(
             f"nft could not be run: {error}",
-            hint="Check that nftables is installed. If it is, this host stood still for too long.",
+            hint="Check that nftables is installed. If it is, this host stalled for too long.",
         ) from error
     return done.out if done.ok else None
 
 
 def _spelled_by_nft(text: str) -> str:
-    """Our text as this host's nft lists it, learnt in a network namespace of its own."""
+    """Return `text` as this host's nft lists it, by loading it in a temporary network namespace."""
     for aside in _ASIDE:
         listing = _nft((*aside, "sh", "-c", f"nft -f - && nft -sn list table {TABLE}"), stdin=text)
         if listing is not None:
             return _without_opening(listing)
     raise GateFailed(
-        "nft does not take the gate's table in a network namespace of its own",
-        hint="Use nftables 1.0.6 or later; the agent's unit must leave it user and network namespaces.",
+        "nft cannot load the gate's table in a temporary network namespace",
+        hint="Use nftables 1.0.6 or later; the agent's unit must allow user and network namespaces.",
     )
 
 
 def _without_opening(listing: str) -> str:
-    """The listing less what each refresh changes: the element of `open` and the rule of `passing`."""
+    """Strip what each refresh changes from a listing: the element of `open` and the rule of `passing`."""
     listing = re.sub(
         rf"(\tset {OPEN_SET} \{{\n.*?\n\t\}})", _without_elements, listing, count=1, flags=re.DOTALL
     )

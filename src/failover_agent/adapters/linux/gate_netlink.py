@@ -1,8 +1,8 @@
-"""Opening, shutting and watching the gate's table by netlink, without starting a program.
+"""Opens, closes and watches the gate's table through netlink, without starting a program.
 
-A refresh runs every beat and must also work on a host that is starved or whose disk hangs, where
-`nft` could not be started; and nft's own syntax takes `meta time` in whole seconds only.
-Numbers below are those of linux/netfilter/nf_tables.h, a stable kernel interface.
+The gate is refreshed with every lease renewal, even on a starved host or with a hung disk, where `nft` could
+not start. Also, nft's syntax accepts `meta time` only in whole seconds. The constants are from
+linux/netfilter/nf_tables.h, a stable kernel interface.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _OP_HTON = 1
 _SO_ATTACH_FILTER = 26
 _BY_OFFSET = 12  # of the port id in a message's header
 
-# What stands in a template where a refresh puts its numbers; they occur nowhere else.
+# Placeholders for the values that each refresh fills in; these bytes occur nowhere else in the template.
 _TIMEOUT_MS, _UNTIL_NS = 0x7E57_0001_5AFE_0001, 0x7E57_0002_5AFE_0002
 _NUMBER = struct.Struct(">Q")
 
@@ -58,9 +58,9 @@ _SHUTTING = nft.batch((_ALL_OPEN, _ALL_PASSING))
 
 
 class _Opening:
-    """Element and bound in one transaction. add, delete, add: adding what is there renews nothing.
+    """A transaction template that sets element and bound, built once: refreshes are frequent.
 
-    Put together once, as a refresh comes several times a second.
+    The element is added, deleted and added again, because adding an existing one does not renew its timeout.
     """
 
     def __init__(self, port: int) -> None:
@@ -87,35 +87,35 @@ class _Opening:
 
 
 class GateKernel(nft.Nftables):
-    """The socket that owns this process's changes to the table."""
+    """The netlink socket for all of this process's changes to the gate's table."""
 
     def __init__(self, timeout_s: float = 1.0) -> None:
         super().__init__(timeout_s)
         self._openings: dict[int, _Opening] = {}  # by port
 
     def open(self, port: int, timeout_ms: int, until_wall_ns: int) -> None:
-        """Raises OSError when the kernel refused; nothing of the transaction has happened then."""
+        """Open the gate. Raises OSError if the kernel rejects the transaction, which then has no effect."""
         opening = self._openings.get(port)
         if opening is None:
             opening = self._openings[port] = _Opening(port)
         self.commit(opening.lasting(timeout_ms, until_wall_ns))
 
     def shut(self) -> None:
-        """End every opening in one transaction. Raises OSError."""
+        """Close the gate in one transaction. Raises OSError."""
         self.commit(_SHUTTING)
 
 
 @dataclass(frozen=True, slots=True)
 class TableTouched:
-    """A transaction changed something of our table."""
+    """A transaction changed the gate's table."""
 
-    by: int  # the netlink port id of whoever did it: usually its process id
+    by: int  # the sender's netlink port ID, usually its process ID
 
 
 class GateWatch:
-    """Hears every change of nftables in this network namespace (G5), but for those of one port id.
+    """Receives every nftables change in this network namespace (G5), except those of one port ID.
 
-    The kernel leaves these out: refreshes would wake us several times a second.
+    The kernel filters those out, because our own refreshes would wake us several times a second.
     """
 
     def __init__(self, but_by: int) -> None:
@@ -123,7 +123,7 @@ class GateWatch:
         _leave_out(self._socket, but_by)
 
     def changes(self) -> Iterator[TableTouched]:
-        """For ever: one value per transaction message that touches our table; by 0 when we lost count."""
+        """Yield each change to the gate's table, forever. `by` is 0 if events were lost."""
         while True:
             try:
                 data = self._socket.recv(netlink.RECEIVE_BYTES)
@@ -138,7 +138,7 @@ class GateWatch:
 
 
 def _leave_out(listener: socket.socket, port_id: int) -> None:
-    """The kernel tells of one transaction at a time: the port id of the first message is that of all."""
+    """Filter out the events of `port_id`. A datagram has one transaction, so its first message decides."""
     as_loaded = int.from_bytes(port_id.to_bytes(4, sys.byteorder), "big")
     program = array(
         "B",
@@ -163,6 +163,6 @@ def _events(data: bytes) -> Iterator[tuple[int, bytes]]:
 
 
 def _names_our_table(payload: bytes) -> bool:
-    """In tables, chains, rules, sets and elements alike the first attribute type is the table's name."""
+    """True if the event is about the gate's table, whose name is attribute 1 of every kind of object."""
     named = next((data for kind, data in netlink.attributes(payload[4:]) if kind == 1), b"")
     return named.rstrip(b"\0") == TABLE_NAME.encode()

@@ -1,13 +1,13 @@
-"""The text of the gate's nftables table: the one source of it, at boot and for the agent.
+"""Generates the gate's nftables table, for both the boot and the agent.
 
-    client ──▶ 5432 ──▶ input: let through while the gate is open, else refused with a reset
-    member ──▶ 5433 ──▶ redirected to 5432, told apart by the connection's original port
-    client ──▶ a virtual address that is not bound here ──▶ refused with a reset
-    PostgreSQL ──▶ sport 5432 ──▶ output: let through while open; else dropped, bare resets excepted
+    client ──▶ 5432 ──▶ input: accepted while the gate is open, otherwise rejected with a reset
+    member ──▶ 5433 ──▶ redirected to 5432, recognized by the connection's original port
+    client ──▶ a virtual IP that is not bound here ──▶ rejected with a reset
+    PostgreSQL ──▶ sport 5432 ──▶ output: accepted while open, otherwise dropped, except for bare resets
 
-The table is shut as written here. What opens it is one element with a timeout in the set `open`
-*and* a rule with an absolute bound in the chain `passing`; gate_kernel replaces both at each refresh (G4).
-Who may replicate: G2. Why reject on the way in but drop on the way out, and why a reset may leave: G3.
+As written here, the gate is closed. Opening it takes both an element with a timeout in the set `open` and a
+rule with an absolute bound in the chain `passing`; `gate_netlink` replaces both at each refresh (G4). G2 says
+who may replicate; G3 explains why input is rejected, output is dropped, and resets may leave.
 """
 
 from __future__ import annotations
@@ -28,17 +28,17 @@ _IPV4_HEADER_BYTES = 20
 
 @dataclass(frozen=True, slots=True)
 class GatePlan:
-    """What the gate guards on this node."""
+    """The ports and addresses that the gate guards on this node."""
 
     port: int
     replication_port: int
     members: tuple[str, ...]  # addresses that may replicate
-    replication_uids: tuple[int, ...]  # who on this host may open a connection to a replication port
+    replication_uids: tuple[int, ...]  # local users that may connect to a replication port
     vips: tuple[str, ...] = ()  # virtual addresses of the cluster, bound here or not
 
 
 def table_text(plan: GatePlan) -> str:
-    """The whole table, shut, as one transaction that may be loaded over any older form of it."""
+    """Return the entire table, closed, as one transaction that replaces any earlier version."""
     return _HEAD + _body(plan)
 
 
@@ -50,7 +50,7 @@ delete table {TABLE}
 
 
 def changes_text(plan: GatePlan) -> str:
-    """Members and virtual addresses, as one transaction over the table as it stands, open or shut."""
+    """Return a transaction that updates members and virtual IPs in the live table, open or closed."""
     lines = []
     for version in (4, 6):
         lines.append(f"flush set {TABLE} members{version}")
@@ -106,10 +106,10 @@ table {TABLE} {{
 
 
 def _strays(plan: GatePlan) -> str:
-    """Refuses what still comes for a virtual address that is bound elsewhere by now, to a pooler's port, too.
+    """Return the chain that rejects packets for a virtual IP that has moved, on a pooler's port, too.
 
-    A route may point here for a moment longer than the address stands here. The kernel would drop such
-    packets without a word, and every client would wait a second for its retransmission.
+    A route may point here slightly longer than the address is bound. The kernel would drop such packets
+    silently, and every client would wait a second to retransmit.
     """
     rules = "".join(f"        {rule}\n" for rule in _stray_rules(plan))
     hook = "        type filter hook prerouting priority raw; policy accept;\n"
@@ -126,7 +126,7 @@ def _stray_rules(plan: GatePlan) -> list[str]:
 
 
 def _of_version(addresses: Iterable[str], version: int) -> list[str]:
-    """In order, each once."""
+    """Return the addresses of one IP version, sorted and without duplicates."""
     found = {ip for ip in map(ipaddress.ip_address, addresses) if ip.version == version}
     return [str(ip) for ip in sorted(found, key=lambda ip: ip.packed)]
 
@@ -137,7 +137,7 @@ def _elements(members: Iterable[str], version: int) -> str:
 
 
 def _bare_resets(port: int) -> str:
-    """One rule per header length: nft has no arithmetic to say "nothing after the header"."""
+    """Return one rule per TCP header length, because nft has no arithmetic to match an empty payload."""
     rules = []
     for words in _HEADER_WORDS:
         rst = f"        tcp sport {port} tcp flags & rst == rst tcp doff {words}"

@@ -1,4 +1,4 @@
-"""What every talk with the kernel over netlink has in common (linux/netlink.h, a stable interface)."""
+"""Netlink basics: sockets, messages and attributes (linux/netlink.h, a stable interface)."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ REQUEST, ACK, DUMP, REPLACE, CREATE = 0x1, 0x4, 0x300, 0x100, 0x400
 
 RECEIVE_BYTES = 1 << 16
 
-_HEADER = struct.Struct("=IHHII")  # struct nlmsghdr: length, kind, flags, sequence, by whom
+_HEADER = struct.Struct("=IHHII")  # struct nlmsghdr: length, kind, flags, sequence, sender
 _ATTRIBUTE = struct.Struct("=HH")  # struct nlattr: length, kind
 _KIND = 0x3FFF  # without the flags "nested" and "network byte order"
 
 
 def kernel(protocol: int, timeout_s: float | None, groups: int = 0) -> socket.socket:
-    """A socket to this part of the kernel, for use in a `with`, that hears these groups. Raises OSError."""
+    """Open a netlink socket for `protocol`, subscribed to `groups`. Raises OSError."""
     made = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, protocol)
     made.bind((0, groups))
     made.settimeout(timeout_s)
@@ -29,23 +29,23 @@ def message(kind: int, flags: int, body: bytes, sequence: int = 0) -> bytes:
 
 
 def send(to: socket.socket, kind: int, flags: int, body: bytes) -> None:
-    """Raises OSError."""
+    """Send one request to the kernel. Raises OSError."""
     to.sendto(message(kind, flags, body), (0, 0))
 
 
 def answers(of: socket.socket) -> Iterator[tuple[int, bytes]]:
-    """Kind and payload of every answer, without end: who asked knows which is the last. Raises OSError."""
+    """Yield the kind and payload of every reply until the caller stops. Raises OSError."""
     while True:
         yield from ((kind, payload) for kind, _by, payload in messages(of.recv(RECEIVE_BYTES)))
 
 
 def error_number(payload: bytes) -> int:
-    """What an answer of kind MSG_ERROR says; 0: no error, an acknowledgement."""
+    """Return the errno of a MSG_ERROR reply; 0 is an acknowledgement."""
     return -int(struct.unpack_from("=i", payload)[0])
 
 
 def messages(data: bytes) -> Iterator[tuple[int, int, bytes]]:
-    """Kind, by whom (a port id), and payload of each message in what was received."""
+    """Yield the kind, sender's port ID and payload of each message in `data`."""
     offset = 0
     while offset + _HEADER.size <= len(data):
         length, kind, _flags, _sequence, by = _HEADER.unpack_from(data, offset)
@@ -56,7 +56,7 @@ def messages(data: bytes) -> Iterator[tuple[int, int, bytes]]:
 
 
 def attributes(data: bytes) -> Iterator[tuple[int, bytes]]:
-    """Kind and payload of each."""
+    """Yield the kind and payload of each attribute in `data`."""
     offset = 0
     while offset + _ATTRIBUTE.size <= len(data):
         length, kind = _ATTRIBUTE.unpack_from(data, offset)

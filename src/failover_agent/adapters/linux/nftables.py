@@ -1,6 +1,6 @@
-"""Transactions of nftables by netlink: to start `nft` takes 20 ms, and needs a disk that answers.
+"""nftables transactions through netlink, because starting `nft` takes 20 ms and a responsive disk.
 
-Numbers are those of linux/netfilter/nf_tables.h, a stable kernel interface. All tables are of family `inet`.
+The constants are from linux/netfilter/nf_tables.h, a stable kernel interface. All tables are `inet`.
 """
 
 from __future__ import annotations
@@ -45,17 +45,17 @@ def expression(kind: str, *data: bytes) -> bytes:
 
 
 def meta(key: int) -> bytes:
-    """Loads REGISTER."""
+    """Build an expression that loads packet metadata into REGISTER."""
     return expression("meta", u32(2, key), u32(1, REGISTER))
 
 
 def payload(header: int, offset: int, length: int) -> bytes:
-    """Loads REGISTER with bytes of a packet's header."""
+    """Build an expression that loads bytes of a packet's header into REGISTER."""
     return expression("payload", u32(1, REGISTER), u32(2, header), u32(3, offset), u32(4, length))
 
 
 def compare(how: int, value: bytes) -> bytes:
-    """The rule goes on only where REGISTER stands so to `value`."""
+    """Build an expression that compares REGISTER with `value`; the rule continues only on a match."""
     return expression("cmp", u32(1, REGISTER), u32(2, how), nest(3, netlink.attribute(1, value)))
 
 
@@ -68,7 +68,7 @@ def new_rule(table: str, chain: str, *expressions: bytes) -> Operation:
 
 
 def batch(operations: Sequence[Operation]) -> bytes:
-    """One transaction. The kernel answers to its last operation, and to each that it refuses before that."""
+    """Build one transaction. The kernel acknowledges the last operation, and reports any that fails."""
     parts = [_message(_BATCH_BEGIN, 0, 0, b"", family=0, resource=SUBSYSTEM)]
     for number, (kind, flags, attributes) in enumerate(operations, 1):
         asks = netlink.ACK if number == len(operations) else 0
@@ -84,19 +84,19 @@ def _message(
 
 
 class Nftables:
-    """A kept socket, for one thread at a time. Closing one waits until the kernel has freed old rules."""
+    """A persistent socket, for one thread at a time. Closing one waits until the kernel frees old rules."""
 
     def __init__(self, timeout_s: float = 1.0) -> None:
         self._socket = netlink.kernel(NETLINK_NETFILTER, timeout_s)
-        self._answers_left = False  # of a request that was refused, or took too long
+        self._answers_left = False  # from a request that failed or timed out
 
     @property
     def port_id(self) -> int:
-        """What the kernel writes into the events our own transactions cause."""
+        """The ID that identifies our own transactions in the kernel's events."""
         return int(self._socket.getsockname()[0])
 
     def commit(self, transaction: bytes) -> None:
-        """Raises OSError when the kernel refused; nothing of the transaction has happened then."""
+        """Run a transaction. Raises OSError if the kernel rejects it; it then has no effect."""
         self._send(transaction)
         while self._answers_left:
             for kind, _by, answer in netlink.messages(self._socket.recv(netlink.RECEIVE_BYTES)):
@@ -105,7 +105,7 @@ class Nftables:
                     self._answers_left = False
 
     def rules(self, table: str) -> list[bytes]:
-        """The attributes of each; none where there is no such table. Raises OSError."""
+        """Return the attributes of each rule; empty if the table does not exist. Raises OSError."""
         self._send(_message((SUBSYSTEM << 8) | GETRULE, netlink.DUMP, 0, name(1, table)))
         found = []
         for kind, answer in netlink.answers(self._socket):
@@ -127,7 +127,7 @@ class Nftables:
         self._socket.sendto(request, (0, 0))
 
     def _drop_old_answers(self) -> None:
-        """Whatever a timed-out transaction answered late must not be taken for this one's answer."""
+        """Discard late replies to an earlier transaction, which must not be mistaken for the next one's."""
         timeout = self._socket.gettimeout()
         self._socket.setblocking(False)
         try:

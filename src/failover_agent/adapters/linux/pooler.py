@@ -1,6 +1,6 @@
-"""Whether this node's connection pooler is well, by what systemd and the kernel know of it.
+"""Checks the health of this node's connection pooler through systemd and the kernel.
 
-Nobody connects: a pooler whose children are all busy answers no new client and is not dead.
+It does not connect: a pooler whose children are all busy answers no new client, but is not dead.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from failover_agent.ports import Clock
 
 UNITS = ("primacy-pgpool.service", "primacy-pgbouncer.service")
 SHOW_S = 1.0
-ABSENT_S = 10.0  # between two looks for a pooler where there was none
+ABSENT_S = 10.0  # between checks on a node without a pooler
 
 
 class UnitPooler:
@@ -23,7 +23,7 @@ class UnitPooler:
         self._port = port
         self._clock = clock
         self._units = tuple(units)
-        self._main: tuple[int, str] | None = None  # process, and when it began
+        self._main: tuple[int, str] | None = None  # process ID and start time
         self._look_at = 0.0
 
     def is_well(self) -> bool | None:
@@ -45,7 +45,7 @@ class UnitPooler:
         return self._main is not None and _began(self._main[0]) == self._main[1] != ""
 
     def _ask(self) -> tuple[bool, int]:
-        """Whether there is such a unit, and the main process of the one that runs; 0: none does."""
+        """Return whether a pooler unit exists, and the main PID of the running one, or 0."""
         asked = ("systemctl", "show", "--property=LoadState,MainPID", *self._units)
         try:
             lines = programs.run(asked, timeout_s=SHOW_S).out.split()
@@ -56,7 +56,7 @@ class UnitPooler:
 
 
 def _began(pid: int) -> str:
-    """When a process began, in the kernel's count; empty: it has ended."""
+    """Return a process's start time in clock ticks, or an empty string if it has exited."""
     try:
         stat = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     except OSError:

@@ -1,4 +1,4 @@
-"""Running other programs: always by argument list, always with an end in time."""
+"""Runs other programs, always with an argument list and a timeout."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ KILL_S = 1.0  # a killed program is gone by then, unless it hangs in the kernel
 
 @dataclass(frozen=True, slots=True)
 class Finished:
-    """What a program left behind. `status` is negative for a signal, as subprocess has it."""
+    """A program's exit status and output. As in subprocess, `status` is negative for a signal."""
 
     status: int
     out: str
@@ -28,17 +28,17 @@ class Finished:
         return self.status == 0
 
     def last_words(self) -> str:
-        """The line that most likely says why, for a message."""
+        """Return the output line that most likely explains a failure."""
         for text in (self.err, self.out):
             lines = [line.strip() for line in text.splitlines() if line.strip()]
             if lines:
-                # What PostgreSQL's programs say after it is about tidying up.
+                # After that line, PostgreSQL's programs only report their cleanup.
                 return next((line for line in lines if ": error: " in line), lines[-1])
         return f"exit status {self.status}"
 
 
 class TookTooLong(Exception):
-    """The program was killed because its time was over."""
+    """The program was killed because it timed out."""
 
 
 def run(
@@ -51,11 +51,10 @@ def run(
     user: str | None = None,
     on_line: Callable[[str], None] | None = None,
 ) -> Finished:
-    """Run to the end, or kill its process group after `timeout_s` and raise TookTooLong.
+    """Run a program. After `timeout_s`, kill its process group and raise TookTooLong.
 
-    With `on_line`, every line of standard error is handed over as it comes (programs of
-    PostgreSQL end their progress lines with a carriage return). `on_start` hears the process id before
-    the program has read anything.
+    `on_line` receives each line of standard error as it arrives (PostgreSQL's programs end progress lines
+    with a carriage return). `on_start` receives the process ID before the program has read any input.
     """
     if on_line is not None:
         return _run_with_lines(argv, timeout_s=timeout_s, env=env, user=user, on_line=on_line)
@@ -88,7 +87,7 @@ def _run_with_lines(
                 last = [*last[-19:], line]
                 on_line(line.strip())
         status = process.wait()
-    except BaseException:  # of who listens
+    except BaseException:  # raised by `on_line`
         _kill_group(process)
         raise
     finally:
@@ -102,7 +101,7 @@ def _run_with_lines(
 def _start(
     argv: Sequence[str], env: Mapping[str, str] | None, user: str | None, *, stdin: int, stdout: int
 ) -> subprocess.Popen[str]:
-    """A session of its own, so that all of it can be killed; no directory of ours is kept busy by it."""
+    """Start a program in its own session, to kill it as a group, and in /, to keep no directory busy."""
     return subprocess.Popen(
         (*become(user), *argv),
         stdin=stdin,
@@ -118,15 +117,14 @@ def _start(
 
 def _environment(extra: Mapping[str, str] | None) -> dict[str, str]:
     path = os.environ.get("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
-    # Messages are parsed here and there: they must be the untranslated ones.
+    # Some messages are parsed, so they must not be translated.
     return {"PATH": path, "LC_ALL": "C.UTF-8", "TZ": "UTC", **(extra or {})}
 
 
 def become(name: str | None) -> tuple[str, ...]:
-    """What runs the program as that user; nothing when none is said, or when we are that user already.
+    """Return the command prefix that runs a program as user `name`; empty if no switch is needed.
 
-    Not by Popen's `user`: for that Python copies all memory tables of this process, which then stands still
-    for milliseconds, in the middle of a promotion.
+    Popen's `user` would copy this process's page tables, and stall it for milliseconds during a promotion.
     """
     if name is None:
         return ()
@@ -140,5 +138,5 @@ def become(name: str | None) -> tuple[str, ...]:
 def _kill_group(process: subprocess.Popen[str]) -> None:
     with contextlib.suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGKILL)
-    with contextlib.suppress(subprocess.TimeoutExpired):  # who hangs on a volume does not even die
+    with contextlib.suppress(subprocess.TimeoutExpired):  # a process stuck on a volume cannot be killed
         process.wait(KILL_S)

@@ -1,6 +1,6 @@
-"""Addresses of interfaces, asked and changed in the kernel directly: programs would take ten times as long.
+"""Lists and changes interface addresses through rtnetlink, ten times faster than running a program.
 
-Numbers are those of linux/rtnetlink.h and linux/if_addr.h, a stable kernel interface.
+The constants are from linux/rtnetlink.h and linux/if_addr.h, a stable kernel interface.
 """
 
 from __future__ import annotations
@@ -34,13 +34,13 @@ class Bound:
 
 
 class AddressNews:
-    """Whether links or addresses changed: the kernel keeps that for us from the moment of a change on."""
+    """A subscription to link and address changes, which the kernel queues as they happen."""
 
     def __init__(self) -> None:
         self._socket = netlink.kernel(socket.NETLINK_ROUTE, 0, _GROUPS)
 
     def came(self) -> bool:
-        """Since this was asked last."""
+        """True if anything has changed since the last call."""
         found = False
         while True:
             try:
@@ -66,15 +66,15 @@ def addresses(timeout_s: float = 1.0) -> list[Bound]:
 
 
 def add(address: str, index: int, timeout_s: float = 1.0) -> None:
-    """Put a single address (/32, /128) on an interface; nothing happens when it is there. Raises OSError.
+    """Add a single address (/32, /128) to an interface, unless it has it already. Raises OSError.
 
-    An IPv6 address waits for no duplicate address detection: it must serve at once.
+    An IPv6 address skips duplicate address detection, because it must work immediately.
     """
     _change(_NEWADDR, netlink.REPLACE | netlink.CREATE, address, index, timeout_s)
 
 
 def remove(address: str, index: int, timeout_s: float = 1.0) -> None:
-    """Take a single address off; nothing happens when it is not there. Raises OSError."""
+    """Remove a single address from an interface, if it is there. Raises OSError."""
     try:
         _change(_DELADDR, 0, address, index, timeout_s)
     except OSError as error:
@@ -94,7 +94,7 @@ def _change(kind: int, flags: int, address: str, index: int, timeout_s: float) -
 
 
 def _ask(kind: int, flags: int, body: bytes, timeout_s: float) -> Iterator[tuple[int, bytes]]:
-    """The answers up to the last. Raises OSError for the kernel's refusal."""
+    """Send a request and yield its replies. Raises OSError if the kernel rejects it."""
     with netlink.kernel(socket.NETLINK_ROUTE, timeout_s) as kernel:
         netlink.send(kernel, kind, flags, body)
         for answer, payload in netlink.answers(kernel):

@@ -1,9 +1,9 @@
-"""Ending TCP sockets in the kernel, as `ss -K` does (G7).
+"""Destroys TCP sockets in the kernel, like `ss -K` (G7).
 
-A backend that was killed leaves its socket to the kernel, which sends the last acknowledgement again
-and again, and does so when the gate opens next. So before it opens in another epoch or role, every
-socket of the port is destroyed. Numbers below are those of linux/sock_diag.h and linux/inet_diag.h,
-a stable kernel interface; destroying needs CONFIG_INET_DIAG_DESTROY (in Debian's and Amazon's kernels).
+The socket of a killed backend lives on in the kernel, and would retransmit its last commit acknowledgement
+when the gate next opens. So all sockets of the port are destroyed before it opens in another epoch or role.
+The constants are from linux/sock_diag.h and linux/inet_diag.h, a stable kernel interface. Destroying needs
+CONFIG_INET_DIAG_DESTROY, which Debian's and Amazon's kernels have.
 """
 
 from __future__ import annotations
@@ -24,35 +24,34 @@ from failover_agent.adapters.linux import netlink
 _NETLINK_SOCK_DIAG = 4
 _SOCK_DIAG_BY_FAMILY, _SOCK_DESTROY = 20, 21
 _ESTABLISHED, _SYN_SENT, _TIME_WAIT, _LISTEN, _LAST_STATE = 1, 2, 6, 10, 12
-# All but listeners, which answer nobody, and TIME_WAIT, which has nothing left to send.
+# All states except LISTEN and TIME_WAIT, which have nothing to send.
 _STATES = ((1 << (_LAST_STATE + 1)) - 1) & ~(1 << _LISTEN) & ~(1 << _TIME_WAIT) & ~1
 
 _ID_BYTES = 48  # struct inet_diag_sockid: ports, addresses, interface, cookie
 _HERE_AT, _PEER_AT = 4, 20  # in it: the addresses, after two ports
 _IPV4_MAPPED = bytes(10) + b"\xff\xff"
-_ID_AT = 4  # where it stands in struct inet_diag_msg
-_QUEUE_AT = _ID_AT + _ID_BYTES + 4  # after when its timer expires; of a listener: who waits to be accepted
+_ID_AT = 4  # its offset in struct inet_diag_msg
+_QUEUE_AT = _ID_AT + _ID_BYTES + 4  # after the timer's expiry; for a listener, the accept queue
 _INODE_AT = _QUEUE_AT + 12  # after two queues and the owner
 
 
 class NotDestroyable(OSError):
-    """There are sockets to end and this kernel cannot: CONFIG_INET_DIAG_DESTROY is off."""
+    """The kernel cannot destroy sockets, because CONFIG_INET_DIAG_DESTROY is off."""
 
 
 @dataclass(frozen=True, slots=True)
 class Connection:
-    """One of this host's. Its identity is the kernel's, and no later connection gets the same."""
+    """A local TCP connection, with a kernel identity that no later connection reuses."""
 
     family: int
     identity: bytes
 
 
 def destroy(port: int, timeout_s: float = 1.0, *, spare: frozenset[str] = frozenset()) -> int:
-    """End every TCP socket whose local port is `port`, listeners excepted; how many there were.
+    """Destroy the TCP sockets on local `port`, except listeners and peers in `spare`. Returns the count.
 
-    Those whose other end is an address of `spare` are left alone.
-    The other side gets a reset, waiting data is thrown away. Raises NotDestroyable, or OSError
-    (most likely: not allowed without CAP_NET_ADMIN).
+    The peer gets a reset, and queued data is discarded. Raises NotDestroyable, or OSError (usually for lack
+    of CAP_NET_ADMIN).
     """
     ended = 0
     with netlink.kernel(_NETLINK_SOCK_DIAG, timeout_s) as kernel:
@@ -64,14 +63,14 @@ def destroy(port: int, timeout_s: float = 1.0, *, spare: frozenset[str] = frozen
 
 
 def listens(port: int, timeout_s: float = 1.0) -> bool:
-    """Whether anybody listens on `port`; it is not disturbed. Raises OSError."""
+    """True if any socket listens on `port`, checked without connecting. Raises OSError."""
     with netlink.kernel(_NETLINK_SOCK_DIAG, timeout_s) as kernel:
         families = (socket.AF_INET, socket.AF_INET6)
         return any(list(_sockets(kernel, family, port, 1 << _LISTEN)) for family in families)
 
 
 def waiting(port: int, timeout_s: float = 1.0) -> int:
-    """Clients whose connection nobody has accepted yet on `port`. Raises OSError."""
+    """Count the connections in the accept queue of `port`. Raises OSError."""
     with netlink.kernel(_NETLINK_SOCK_DIAG, timeout_s) as kernel:
         found = [
             message
@@ -82,7 +81,7 @@ def waiting(port: int, timeout_s: float = 1.0) -> int:
 
 
 def leading_to(address: str, port: int, timeout_s: float = 1.0) -> frozenset[Connection]:
-    """Connections of this host that are open, or on their way, to a port elsewhere. Raises OSError."""
+    """Return this host's established and pending connections to a remote port. Raises OSError."""
     wanted = ipaddress.ip_address(address)
     family = socket.AF_INET if wanted.version == 4 else socket.AF_INET6
     states = 1 << _ESTABLISHED | 1 << _SYN_SENT
@@ -92,7 +91,7 @@ def leading_to(address: str, port: int, timeout_s: float = 1.0) -> frozenset[Con
 
 
 def ends_at(addresses: frozenset[str], timeout_s: float = 1.0) -> list[tuple[str, int, str, int]]:
-    """Address and port of both ends, this one first, of open connections at `addresses`. Raises OSError."""
+    """Return local and remote address and port of each open connection at `addresses`. Raises OSError."""
     wanted = {ipaddress.ip_address(address).packed: address for address in addresses}
     found = []
     with netlink.kernel(_NETLINK_SOCK_DIAG, timeout_s) as kernel:
@@ -105,10 +104,10 @@ def ends_at(addresses: frozenset[str], timeout_s: float = 1.0) -> list[tuple[str
 
 
 def end(connections: Collection[Connection], timeout_s: float = 1.0) -> int:
-    """How many were still there. Raises as `destroy` does, but for want of CAP_NET_ADMIN.
+    """Destroy these connections, and return how many still existed. Raises like `destroy`.
 
-    Without it, as in most containers, our own user's processes that hold them are killed: pgpool's children,
-    which it replaces.
+    Without CAP_NET_ADMIN, as in most containers, it kills our own user's processes that hold them instead.
+    These are pgpool's children, which pgpool replaces.
     """
     with netlink.kernel(_NETLINK_SOCK_DIAG, timeout_s) as kernel:
         try:
@@ -118,7 +117,7 @@ def end(connections: Collection[Connection], timeout_s: float = 1.0) -> int:
 
 
 def can_destroy(timeout_s: float = 1.0) -> bool:
-    """Whether this kernel can and we may. Method: ask for a socket that cannot be, of port 0."""
+    """True if this process can destroy sockets, tested on an impossible socket of port 0."""
     try:
         with netlink.kernel(_NETLINK_SOCK_DIAG, timeout_s) as kernel:
             _end(kernel, socket.AF_INET, b"\0" * _ID_BYTES)
@@ -128,7 +127,7 @@ def can_destroy(timeout_s: float = 1.0) -> bool:
 
 
 def _inodes(kernel: socket.socket, connections: Collection[Connection]) -> set[int]:
-    """By which /proc names them."""
+    """Return the inodes by which /proc identifies these connections."""
     wanted = {one.identity for one in connections}
     return {
         struct.unpack_from("=I", message, _INODE_AT)[0]
@@ -139,11 +138,11 @@ def _inodes(kernel: socket.socket, connections: Collection[Connection]) -> set[i
 
 
 def _kill_holders(inodes: set[int], processes: Path = Path("/proc")) -> int:
-    """How many of these sockets another process had that we may signal."""
+    """Kill the other processes that hold these sockets, where permitted. Returns the number of sockets."""
     names = {f"socket:[{inode}]" for inode in inodes}
     found = 0
     for folder in processes.glob("[0-9]*"):
-        with contextlib.suppress(OSError):  # it is another user's, or has ended meanwhile
+        with contextlib.suppress(OSError):  # it belongs to another user, or has exited
             held = names & {str(file.readlink()) for file in (folder / "fd").iterdir()}
             if held and int(folder.name) != os.getpid():
                 os.kill(int(folder.name), signal.SIGKILL)
@@ -154,7 +153,7 @@ def _kill_holders(inodes: set[int], processes: Path = Path("/proc")) -> int:
 def _sockets(
     kernel: socket.socket, family: int, port: int, states: int = _STATES, peer_port: int = 0
 ) -> Iterator[bytes]:
-    """Identities of those with this local port and this other end's port; 0 is any."""
+    """Yield the identities of the sockets with this local and remote port; 0 matches any."""
     for message in _messages(kernel, family, port, states, peer_port):
         yield message[_ID_AT : _ID_AT + _ID_BYTES]
 
@@ -162,7 +161,7 @@ def _sockets(
 def _messages(
     kernel: socket.socket, family: int, port: int, states: int, peer_port: int = 0
 ) -> Iterator[bytes]:
-    """One struct inet_diag_msg for each."""
+    """Yield one struct inet_diag_msg per matching socket."""
     wanted = struct.pack(">HH", port, peer_port).ljust(_ID_BYTES, b"\0")
     _send(kernel, _SOCK_DIAG_BY_FAMILY, netlink.DUMP, family, wanted, states)
     for kind, payload in netlink.answers(kernel):
@@ -179,12 +178,12 @@ def _other_end(family: int, identity: bytes) -> str:
 
 
 def _address(family: int, identity: bytes, at: int) -> bytes:
-    """An IPv4 one also where the socket is of IPv6."""
+    """Extract a packed address, unwrapping an IPv4-mapped one."""
     return identity[at : at + (4 if family == socket.AF_INET else 16)].removeprefix(_IPV4_MAPPED)
 
 
 def _end(kernel: socket.socket, family: int, identity: bytes) -> bool:
-    """Whether it was still there."""
+    """Destroy one socket. True if it still existed."""
     _send(kernel, _SOCK_DESTROY, netlink.ACK, family, identity)
     answer = next(payload for kind, payload in netlink.answers(kernel) if kind == netlink.MSG_ERROR)
     return _raise(answer, but=errno.ENOENT) == 0
@@ -198,7 +197,7 @@ def _send(
 
 
 def _raise(payload: bytes, but: int = 0) -> int:
-    """The error number of an answer: 0 for none, `but` where it is that one. Raises OSError for others."""
+    """Return the reply's errno if it is 0 or `but`; otherwise raise OSError."""
     number = netlink.error_number(payload)
     if number in (0, but):
         return number

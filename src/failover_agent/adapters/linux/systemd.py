@@ -1,4 +1,4 @@
-"""systemd: the supervisor we report to, and the units we command."""
+"""Notifies systemd of the agent's state, and controls units."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from failover_agent.errors import PostgresFailed
 
 CGROUP_ROOTS = (Path("/sys/fs/cgroup"), Path("/sys/fs/cgroup/unified"))
 SHOW_TIMEOUT_S = 5.0
-SCANS = 100  # of cgroups that come and go meanwhile
+SCANS = 100  # retries while cgroups appear and disappear
 JOBS_S = 1.0  # a restart waits for it
 
 
 class NotifySupervisor:
-    """Implements `ports.Supervisor` by sd_notify(3); silent where systemd did not start us."""
+    """Implements `ports.Supervisor` with sd_notify(3). Does nothing if systemd did not start the agent."""
 
     def __init__(self) -> None:
         self._address = os.environ.get("NOTIFY_SOCKET", "")
@@ -32,7 +32,7 @@ class NotifySupervisor:
         self._tell(f"WATCHDOG=1\nSTATUS={status}")
 
     def ends_for_good(self) -> bool:
-        """By the job that systemd has for us: `restart` brings us back, without one Restart= does."""
+        """True if systemd has a stop job for us. After a restart job, or without a job, the agent returns."""
         unit = _own_unit()
         if not self._address or not unit:
             return False
@@ -50,7 +50,7 @@ class NotifySupervisor:
         address = "\0" + self._address[1:] if self._address.startswith("@") else self._address
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as out:
             out.settimeout(1.0)
-            with contextlib.suppress(OSError):  # a full queue of systemd is no reason to stumble
+            with contextlib.suppress(OSError):  # a full queue in systemd must not disturb the agent
                 out.sendto(message.encode(), address)
 
 
@@ -67,15 +67,15 @@ class Unit(Protocol):
 
 
 class SystemdUnit:
-    """One unit, by systemctl and by its cgroup directly where that is quicker and surer."""
+    """A unit, controlled with systemctl, or directly through its cgroup where that is faster and safer."""
 
     def __init__(self, name: str) -> None:
         self._name = name
         self._is_starting = False
 
     def start(self, timeout_s: float) -> None:
-        """Start and wait until the service says that it is ready. Raises PostgresFailed."""
-        # A unit that failed too often is refused by systemd; who may start is our decision alone.
+        """Start the unit and wait until it reports that it is ready. Raises PostgresFailed."""
+        # systemd refuses to start a unit that failed too often, but only the agent decides that.
         self._systemctl("reset-failed", timeout_s=SHOW_TIMEOUT_S, must=False)
         self._is_starting = True
         try:
@@ -84,11 +84,11 @@ class SystemdUnit:
             self._is_starting = False
 
     def stop(self, timeout_s: float) -> None:
-        """Ask it to stop and wait for the end. Raises PostgresFailed when that takes too long."""
+        """Stop the unit and wait for it. Raises PostgresFailed on a timeout."""
         self._systemctl("stop", timeout_s=timeout_s)
 
     def kill(self, timeout_s: float) -> None:
-        """Kill every process of the cgroup in the kernel, then see them gone. Raises PostgresFailed."""
+        """Kill every process of the cgroup and wait until all are gone. Raises PostgresFailed."""
         cgroup = self._cgroup()
         if cgroup is not None:
             try:
@@ -101,11 +101,11 @@ class SystemdUnit:
             else:
                 raise PostgresFailed(
                     f"processes of {self._name} survive SIGKILL: {self.processes()}",
-                    hint="They hang in the kernel, most likely on a stuck disk; look at `dmesg`.",
+                    hint="They are stuck in the kernel, probably on a hung disk: check `dmesg`.",
                 )
         elif not self._is_starting:
-            return  # systemd has seen them end, and has no start to take back
-        # systemd learns of it on its own; stopping settles what the unit is called afterwards.
+            return  # systemd has seen them exit, and there is no start to cancel
+        # systemd notices the kill anyway; stopping the unit settles the state that it reports.
         self._systemctl("stop", timeout_s=SHOW_TIMEOUT_S, must=False)
 
     def processes(self) -> list[int]:
@@ -117,7 +117,7 @@ class SystemdUnit:
         return found
 
     def cpu_s(self) -> float | None:
-        """The CPU time of its processes since it started; None where the kernel does not tell."""
+        """Return the CPU time used since the unit started, or None if the kernel does not report it."""
         if (cgroup := self._cgroup()) is not None:
             with contextlib.suppress(OSError):
                 stat = dict(map(str.split, (cgroup / "cpu.stat").read_text().splitlines()))
@@ -125,21 +125,21 @@ class SystemdUnit:
         return None
 
     def _listings(self) -> list[Path]:
-        """Of the unit's cgroup and those below it; none where the unit has none."""
+        """Return the cgroup.procs files of the unit's cgroup and its descendants, if it has one."""
         scans = 0
         while (cgroup := self._cgroup()) is not None:
             try:
                 return list(cgroup.rglob("cgroup.procs"))
-            except OSError as error:  # systemd removed one of them meanwhile: what it held has ended
+            except OSError as error:  # systemd removed a cgroup meanwhile, so its processes have exited
                 scans += 1
                 if scans == SCANS:
                     raise PostgresFailed(
-                        f"{cgroup} cannot be read: {error}", hint="Look at `dmesg`."
+                        f"{cgroup} cannot be read: {error}", hint="Check `dmesg`."
                     ) from error
         return []
 
     def _cgroup(self) -> Path | None:
-        """Services of the system live under system.slice; found by path, without asking systemd."""
+        """Find the unit's cgroup under system.slice, without asking systemd."""
         own = _own_cgroup_root()
         for root in CGROUP_ROOTS:
             for base in (root / own.lstrip("/"), root):
@@ -166,18 +166,18 @@ class SystemdUnit:
 
 
 def looks(timeout_s: float, every_s: float = 0.01) -> Iterator[float]:
-    """Look again and again until the time is over; the last look comes after it. Yields the time left."""
+    """Yield the remaining time every `every_s`, for polling. The last value comes after the timeout."""
     end = time.clock_gettime(time.CLOCK_BOOTTIME) + timeout_s
     while True:
         left = end - time.clock_gettime(time.CLOCK_BOOTTIME)
         yield left
         if left <= 0:
             return
-        time.sleep(min(every_s, max(left, 0.0)))  # the world has no condition variable for this
+        time.sleep(min(every_s, max(left, 0.0)))  # there is no event to wait for
 
 
 def _own_cgroup_root() -> str:
-    """Where init's cgroup is seen from here; "/" nearly always."""
+    """Return init's cgroup as seen from this process, nearly always "/"."""
     with contextlib.suppress(OSError):
         for line in Path("/proc/1/cgroup").read_text().splitlines():
             if line.startswith("0::"):
@@ -186,7 +186,7 @@ def _own_cgroup_root() -> str:
 
 
 def _own_unit() -> str:
-    """The service that this process runs in; empty where it is none."""
+    """Return the service that this process runs in, or an empty string."""
     with contextlib.suppress(OSError):
         for line in Path("/proc/self/cgroup").read_text().splitlines():
             if (name := Path(line).name).endswith(".service"):
@@ -195,7 +195,7 @@ def _own_unit() -> str:
 
 
 def unit_states(names: Sequence[str]) -> dict[str, str]:
-    """What systemd says of each: active, inactive, failed, …; empty where it says nothing."""
+    """Return the state of each unit (active, inactive, failed, …); empty if systemd does not answer."""
     try:
         done = programs.run(("systemctl", "is-active", *names), timeout_s=SHOW_TIMEOUT_S)
     except (programs.TookTooLong, OSError):

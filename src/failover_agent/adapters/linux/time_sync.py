@@ -1,4 +1,4 @@
-"""Which service sets this host's clock, and by what limits. Nothing is changed."""
+"""Finds the service that synchronizes this host's clock, and its rate limits. Read-only."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ TIMEOUT_S = 5.0
 
 
 def look(files: Path = CHRONY_FILES) -> TimeSync:
-    """Raises AgentError where chronyd does not say what its configuration is."""
+    """Return the active time service. Raises AgentError if chronyd cannot print its configuration."""
     states = unit_states((CHRONY, *OTHERS))
     unit = next((name for name, state in states.items() if state == "active"), "")
     if unit != CHRONY:
@@ -29,7 +29,7 @@ def look(files: Path = CHRONY_FILES) -> TimeSync:
 
 
 def last_change(files: Path) -> float:
-    """Of what chronyd reads once, at its start; it reads sources.d again when it is told to."""
+    """Return the last change of the files that chronyd reads only at startup, unlike sources.d."""
     read = [files / "chrony.conf", files / "conf.d", *(files / "conf.d").glob("*.conf")]
     return max(path.stat().st_mtime for path in read if path.exists())
 

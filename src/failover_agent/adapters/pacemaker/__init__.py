@@ -1,1 +1,1 @@
-"""What the agent tells Pacemaker, by Pacemaker's own programs."""
+"""Adapters for Pacemaker's command-line tools."""

@@ -1,4 +1,4 @@
-"""Promotion scores, maintenance mode and a person's word for a fence, through Pacemaker's programs."""
+"""Sets promotion scores and maintenance mode, and confirms manual fencing, with Pacemaker's tools."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ NEVER = "-INFINITY"
 
 
 class PacemakerTools:
-    """Implements `ports.Pacemaker` on a node that has it; elsewhere each call raises PacemakerSilent."""
+    """Implements `ports.Pacemaker`. On a node without Pacemaker, each call raises PacemakerSilent."""
 
     def offer(self, score: int, node: str = "") -> None:
         value = NEVER if score < 0 else str(score)
@@ -33,7 +33,7 @@ class PacemakerTools:
         return inspect.standing(node)
 
     def confirm_off(self, node: str) -> None:
-        self._run(f"the word that {node} is off", ("stonith_admin", "--confirm", node))
+        self._run(f"confirmation that {node} is off", ("stonith_admin", "--confirm", node))
 
     def _run(self, about: str, argv: Sequence[str]) -> None:
         try:
@@ -45,6 +45,6 @@ class PacemakerTools:
             raise PacemakerSilent.about(
                 about,
                 value=why,
-                expected="a Pacemaker that takes it",
-                hint="Look at `systemctl status corosync pacemaker` on this node, and at `crm_mon -1`.",
+                expected="Pacemaker to accept it",
+                hint="Check `systemctl status corosync pacemaker` and `crm_mon -1` on this node.",
             )

@@ -1,4 +1,4 @@
-"""What Pacemaker on this node shows of itself and of the others."""
+"""Reads the cluster's state from the local Pacemaker."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ NOTHING_FOUND = 105  # cibadmin's exit status
 
 
 def look() -> PacemakerSeen | Unknown:
-    """Unknown: there is none, or it does not run."""
+    """Return Pacemaker's state, or Unknown if it is not installed or not running."""
     shown = _run(STATUS)
     if isinstance(shown, Unknown):
         return shown
@@ -27,7 +27,7 @@ def look() -> PacemakerSeen | Unknown:
     try:
         return _read(shown.out, left.out if left.ok else "")
     except ET.ParseError as error:
-        return Unknown(f"what it prints cannot be read: {error}")
+        return Unknown(f"its output cannot be parsed: {error}")
 
 
 def standing(node: str) -> Membership | Unknown:
@@ -37,11 +37,11 @@ def standing(node: str) -> Membership | Unknown:
 
 
 def standing_in(status: str, node: str) -> Membership | Unknown:
-    """By crm_mon's XML."""
+    """Return the membership of `node` according to crm_mon's XML."""
     try:
-        tree = ET.fromstring(status)  # noqa: S314  # of root's own programs
+        tree = ET.fromstring(status)  # noqa: S314  # output of root's own programs
     except ET.ParseError as error:
-        return Unknown(f"what it prints cannot be read: {error}")
+        return Unknown(f"its output cannot be parsed: {error}")
     if tree.find("summary/current_dc[@with_quorum='true']") is None:
         return Unknown("it has no quorum")
     found = next((n for n in tree.iterfind("nodes/node") if n.get("name") == node), None)
@@ -51,9 +51,9 @@ def standing_in(status: str, node: str) -> Membership | Unknown:
         return "lost"
     if found.get("online") != "false" or found.get("pending") == "true":
         return "member"
-    # Where it would not fence, it shows a lost node like one that is off.
+    # With fencing disabled, Pacemaker shows a lost node like one that is powered off.
     fences = "summary/cluster_options[@stonith-enabled='true'][@maintenance-mode='false']"
-    return "off" if tree.find(fences) is not None else Unknown("it fences nobody at present")
+    return "off" if tree.find(fences) is not None else Unknown("fencing is currently disabled")
 
 
 def _run(argv: Sequence[str], also: int = 0) -> Finished | Unknown:
@@ -65,8 +65,8 @@ def _run(argv: Sequence[str], also: int = 0) -> Finished | Unknown:
 
 
 def _read(status: str, constraints: str) -> PacemakerSeen:
-    """Raises ParseError."""
-    tree = ET.fromstring(status)  # noqa: S314  # of root's own programs
+    """Parse the output of crm_mon and cibadmin. Raises ParseError."""
+    tree = ET.fromstring(status)  # noqa: S314  # output of root's own programs
     left = ET.fromstring(constraints) if constraints.strip() else None  # noqa: S314
     dc, options = tree.find("summary/current_dc"), tree.find("summary/cluster_options")
     devices = tree.iterfind(".//resource[@resource_agent='stonith:fence_primacy'][@role='Started']")

@@ -1,4 +1,4 @@
-"""The PostgreSQL of this node, one room per concern."""
+"""The adapter for this node's PostgreSQL, with one subpackage per concern."""
 
 from __future__ import annotations
 
@@ -102,7 +102,7 @@ class LocalPostgres:
         initdb_and_clone.clone(self._plan, upstream, progress)
 
     def copies(self, *, always: bool, settings_file: str = "") -> BackupCopies:
-        """Of the backups of this cluster; `always`: also where the primary would be quicker."""
+        """Return the cloner that restores from backups. `always`: even if copying the primary is faster."""
         forget = self._observer.seen_timeline.forget
         return BackupCopies(self._plan, forget, always=always, settings_file=settings_file)
 
@@ -136,10 +136,10 @@ class LocalPostgres:
         seen = self._observer.look()
         position = self._sealing.seal(name, seen.timeline if isinstance(seen, Server) else 0)
         if isinstance(seen, Unknown):
-            # The control file may name an older one, and who is asked again tells what it told first.
+            # The control file may name an older timeline, and a repeated request gets the first answer.
             raise PostgresFailed(
                 f"the timeline of this server is not known: {seen.why}",
-                hint="Nothing to do: the agent asks again.",
+                hint="Nothing to do: the agent retries.",
             )
         return position
 

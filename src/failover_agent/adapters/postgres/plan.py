@@ -1,4 +1,4 @@
-"""Where PostgreSQL's parts are on this node, and how it reaches the other members."""
+"""The paths of PostgreSQL on this node, and its connections to the other members."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ SUPERUSER = "postgres"
 REPLICATOR = "replicator"
 REWINDER = "rewinder"
 
-# Of what sends nothing: a copy in the making. No tcp_user_timeout: Linux counts it while the other side only
-# rests, and a WAL receiver has wal_receiver_timeout.
+# Keepalives for connections that send nothing, such as a clone. No tcp_user_timeout: Linux also counts it
+# while the peer merely pauses, and a WAL receiver has wal_receiver_timeout.
 _KEEPALIVE = "keepalives=1 keepalives_idle=3 keepalives_interval=1 keepalives_count=3 connect_timeout=3"
 
 
@@ -46,45 +46,47 @@ class PostgresPlan:
 
     @property
     def slots_config_file(self) -> Path:
-        """Read through agent.conf. A file of its own: whoever changes slots cannot bring an upstream back."""
+        """Included by agent.conf, but separate, so that changing slots cannot bring an upstream back."""
         return self.agent_config_file.with_name("slots.conf")
 
     @property
     def brings_logical_slots(self) -> bool:
-        """Since 17 a standby takes over the primary's logical slots that ask for it (`failover`)."""
+        """True from PostgreSQL 17, whose standbys synchronize the logical slots marked `failover`."""
         return self.version >= 17
 
     @property
     def passfile(self) -> Path:
-        """Beside agent.conf: PostgreSQL's user can reach it there, and a restart of the host keeps it."""
+        """The password file, next to agent.conf: PostgreSQL's user can read it, and it survives a reboot."""
         return self.agent_config_file.with_name("pgpass")
 
     @property
     def may_start(self) -> Path:
-        """PostgreSQL's unit starts only while this file is there (N1)."""
+        """The file without which PostgreSQL's unit does not start (N1)."""
         return self.run_dir / "may-start"
 
     @property
     def nothing_to_restore(self) -> Path:
-        """While it is there, PostgreSQL's restore_command ends at once (roles/postgresql)."""
+        """The file that makes restore_command return immediately (roles/postgresql)."""
         return self.socket_dir / ".nothing-to-restore"
 
     @property
     def sync_option(self) -> tuple[str, ...]:
-        """How pg_rewind and pg_basebackup make their work durable: one call per file system since 17."""
+        """The sync option of pg_rewind and pg_basebackup: from PostgreSQL 17, one call per file system."""
         return ("--sync-method=syncfs",) if self.version >= 17 else ()
 
     @property
     def rewind_option(self) -> tuple[str, ...]:
-        """Where pg_rewind finds the settings. Before 15 it refuses the option, and needs none: it reads them
-        for crash recovery, which is done before, and for `--restore-target-wal`."""
+        """The option that gives pg_rewind the configuration file, which it rejects before PostgreSQL 15.
+
+        It needs the file only for crash recovery, which is done beforehand, and for `--restore-target-wal`.
+        """
         return (f"--config-file={self.config_file}",) if self.version >= 15 else ()
 
     def program(self, name: str) -> str:
         return str(self.bin_dir / name)
 
     def conninfo(self, upstream: str, *, user: str, application_name: str, database: str = "") -> str:
-        """libpq's string for another member's replication port; no password in it."""
+        """Return the connection string for another member's replication port, without a password."""
         address = self.members.get(upstream)
         if address is None:
             raise PostgresFailed(

@@ -1,1 +1,1 @@
-"""Child processes that test disk and sessions, and may hang."""
+"""Liveness probes for disks and sessions, isolated from the agent because they may hang."""

@@ -1,6 +1,6 @@
-"""One fresh session that says one thing and ends, by libpq's calls that never wait.
+"""Runs one statement in a new session, with libpq's non-blocking calls.
 
-Invariant: no method blocks for longer than it is told, whatever the server does or leaves undone.
+Invariant: no method blocks for longer than its timeout, whatever the server does.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ _FAILED = (pq.ExecStatus.FATAL_ERROR, pq.ExecStatus.BAD_RESPONSE)
 class Attempt:
     def __init__(self, conninfo: str, statement: str, started: float) -> None:
         self.started = started
-        self.words = ""  # why it did not go well, by the server or by libpq
+        self.words = ""  # the error message from the server or libpq
         self._statement = statement.encode()
         self._connection = pq.PGconn.connect_start(conninfo.encode())
         self._connected = False
         self._awaited = select.POLLOUT  # what libpq wants the socket to be ready for
 
     def has_ended(self, within_s: float) -> bool:
-        """Go on as far as the server lets us. It went well where it leaves no `words`."""
+        """Advance as far as the server allows. True when done; `words` is empty on success."""
         try:
             while self._connection.status != pq.ConnStatus.BAD:
                 ready = select.poll()
@@ -33,7 +33,7 @@ class Attempt:
                 if self._answered() if self._connected else self._refused():
                     return True
             self.words = self._connection.get_error_message()
-        except psycopg.Error as error:  # the session was ended
+        except psycopg.Error as error:  # the session was terminated
             self.words = str(error)
         return True
 
@@ -41,7 +41,7 @@ class Attempt:
         self._connection.finish()
 
     def _refused(self) -> bool:
-        """Connect a step further."""
+        """Advance the connection by one step. True if it failed."""
         match self._connection.connect_poll():
             case pq.PollingStatus.FAILED:
                 self.words = self._connection.get_error_message()
@@ -55,7 +55,7 @@ class Attempt:
         return False
 
     def _answered(self) -> bool:
-        """Take in what has come; whether that was all."""
+        """Consume the available input. True if the response is complete."""
         self._connection.consume_input()
         while not self._connection.is_busy():
             result = self._connection.get_result()

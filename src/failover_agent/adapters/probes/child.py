@@ -1,7 +1,6 @@
-"""A child process that tries something which may hang, and that nobody ever waits for.
+"""A child process for an operation that may hang. The agent never waits for it.
 
-Invariant: no method blocks. A child that hangs on a volume cannot even be killed; it is left behind,
-and its owner counts it.
+Invariant: no method blocks. A child stuck on a volume cannot be killed, so its owner abandons and counts it.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ _MOST_WORDS = 4096
 
 
 class Child:
-    """One try. Raises OSError when it could not be started, which says nothing about what it was to try."""
+    """One attempt. Raises OSError if it cannot be started, which says nothing about the probed object."""
 
     def __init__(self, argv: Sequence[str], started: float, env: Mapping[str, str] | None = None) -> None:
         self.started = started
@@ -37,7 +36,7 @@ class Child:
         return self._process.poll()
 
     def words(self) -> str:
-        """What it said on standard error, once; to be asked when it has ended."""
+        """Return its standard error. Call this once, after it has exited."""
         said: IO[bytes] | None = self._process.stderr
         if said is None or said.closed:
             return ""
@@ -48,6 +47,6 @@ class Child:
         return text.decode(errors="replace").strip()
 
     def kill(self) -> None:
-        """Ask the kernel for its end; it may come late, or never."""
+        """Send SIGKILL, which may take effect late or never."""
         with contextlib.suppress(ProcessLookupError):
             self._process.kill()

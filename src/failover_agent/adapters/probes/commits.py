@@ -1,8 +1,7 @@
-"""Reads how many transactions were committed, with all the patience in the world (N4).
+"""Reads the number of committed transactions, without a timeout (N4).
 
-A look of the decision round is given up after a second, and a loaded server may miss every one of
-them while its clients commit. This reader keeps a session open, so that it goes on when no new one can
-be had, and waits as long as an answer takes.
+The decision round's status query times out after a second, and a loaded server may miss every one while its
+clients still commit. This reader keeps its session open, so it also works when no new one is accepted.
 """
 
 from __future__ import annotations
@@ -15,14 +14,14 @@ import psycopg
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
 
-EVERY_S = 2.0  # silence counts after many seconds
-# PostgreSQL counts a transaction when it has touched a table; a client that only says SELECT 1 shows
-# itself by its session. What our looks do is rolled back and not counted here (sql.LocalSql).
+EVERY_S = 2.0  # only many seconds without a commit matter
+# PostgreSQL counts a transaction once it has touched a table; a client that only runs SELECT 1 shows up
+# through its session. The agent's own queries are rolled back and not counted (sql.LocalSql).
 _COUNT = "SELECT coalesce(sum(xact_commit), 0)::bigint FROM pg_stat_database"
 
 
 class CommitReader:
-    """Reads on a thread of its own while told to; a read that hangs holds nobody."""
+    """Reads on its own thread while enabled, so a hung query blocks nothing else."""
 
     def __init__(self, plan: PostgresPlan) -> None:
         self._plan = plan

@@ -1,7 +1,7 @@
-"""Writes and syncs one block on each volume of PostgreSQL, and keeps the ballast; all in children.
+"""Writes and syncs one block on each PostgreSQL volume, and maintains the ballast, in child processes.
 
-Invariant: this process itself never writes to these volumes, nor waits for somebody who does. It asks
-for their room only right after a write came back.
+Invariant: the agent itself never writes to these volumes or waits for a process that does. It checks their
+free space only right after a write has returned.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ from failover_agent.core.monitoring.liveness import FSYNC_EVERY_S, Volume
 
 PROBE = ".failover-agent-probe"
 BALLAST = "ballast"
-DD = shutil.which("dd") or "dd"  # with its folder: who starts it every second need not search each time
+DD = shutil.which("dd") or "dd"  # resolved once, because it runs every second
 
 
 @dataclass(slots=True)
 class _Write:
-    """The write to one volume that is out, if any. Never more than one: it may hang for ever."""
+    """The pending write to one volume, if any. There is at most one, because it may hang forever."""
 
     where: str
     folder: Path
@@ -34,7 +34,7 @@ class _Write:
     fsyncs: int = 0
 
     def round(self, now: float) -> bool:
-        """Whether one came back just now; also an answer like `no space` is one."""
+        """Start or poll the write. True if it has just returned, even with an error such as `no space`."""
         if self.child is not None:
             if self.child.status() is None:
                 return False
@@ -47,7 +47,7 @@ class _Write:
             self.next = now + FSYNC_EVERY_S
             target = f"of={self.folder / PROBE}"
             argv = (DD, "if=/dev/zero", target, "bs=512", "count=1", "conv=notrunc,fsync", "status=none")
-            with contextlib.suppress(OSError):  # no process to be had says nothing about the volume
+            with contextlib.suppress(OSError):  # a failed fork says nothing about the volume
                 self.child = Child(argv, now)
         return False
 
@@ -60,7 +60,7 @@ class DiskProbe:
         self._data_dir = data_dir
         self._limits = limits
         self._ballast = data_dir.parent / BALLAST
-        self._keeper: Child | None = None  # makes the ballast, or removes it
+        self._keeper: Child | None = None  # creates or removes the ballast
         self._writes = [_Write("data", data_dir.parent, has_wal=True)]
         self._wal_looked_for = False
         self.free_bytes = -1
@@ -82,13 +82,13 @@ class DiskProbe:
                 self._keep_ballast(now)
 
     def _look_for_wal(self) -> None:
-        """WAL on a volume of its own is found once there is a data directory; it does not move then."""
+        """Detect a separate WAL volume, once the data directory exists. It does not move afterwards."""
         if self._wal_looked_for or not (self._data_dir / "pg_wal").is_dir():
             return
         self._wal_looked_for = True
         wal = (self._data_dir / "pg_wal").resolve()
         if wal.stat().st_dev != self._data_dir.parent.stat().st_dev:
-            # Not inside pg_wal where it can be helped: that folder is PostgreSQL's.
+            # Avoid writing inside pg_wal if possible: that directory belongs to PostgreSQL.
             folder = wal.parent if wal.parent.stat().st_dev == wal.stat().st_dev else wal
             self._writes[0].has_wal = False
             self._writes.append(_Write("WAL", folder, has_wal=True))
@@ -109,7 +109,7 @@ class DiskProbe:
         if self._keeper is not None:
             return
         if liveness.free_ballast(self.free_bytes, self._ballast.exists()):
-            # Synced: a file system gives room back only with its next commit.
+            # Sync, because a file system releases the space only with its next commit.
             self._keeper = self._shell(now, 'rm -f -- "$1" && sync -f -- "$2"')
         elif liveness.make_ballast(self.free_bytes, self.ballast, self._limits):
             self._keeper = self._shell(now, 'fallocate -l "$3" -- "$1" || rm -f -- "$1"')

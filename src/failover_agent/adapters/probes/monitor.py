@@ -1,4 +1,4 @@
-"""All probes of one node on one thread that never blocks; the decision round only reads what they show."""
+"""Runs all probes of a node on one non-blocking thread. The decision round only reads the results."""
 
 from __future__ import annotations
 

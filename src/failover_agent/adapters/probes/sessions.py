@@ -1,7 +1,7 @@
-"""Tries fresh sessions of this node's PostgreSQL, as a client would, and never waits for one (N4).
+"""Probes the local PostgreSQL with new sessions, like a client, without blocking (N4).
 
-A fresh one each time: a session that lives goes on when the postmaster stands still. It comes in by the
-slots that PostgreSQL keeps for superusers, so clients that take all theirs do not look like a death.
+Each probe is a new session, because existing ones keep working when the postmaster hangs. It uses the
+connections reserved for superusers, so that exhausted client connections do not look like a failure.
 """
 
 from __future__ import annotations
@@ -12,12 +12,12 @@ from failover_agent.adapters.probes.attempt import Attempt
 from failover_agent.core.monitoring.liveness import PROBE_EVERY_S
 
 MOST_OUT = 2
-PROMPT_S = 0.1  # a round waits so long for what a server in good health answers at once
-PATIENCE_S = 30.0  # then it is given up, so that another can be tried
+PROMPT_S = 0.1  # a round waits this long for the prompt response of a healthy server
+PATIENCE_S = 30.0  # then the attempt is abandoned, to make room for another
 # Rolled back, so that it does not look like a client's commit.
 _STATEMENT = "BEGIN; SELECT 1; ROLLBACK"
-# A server that answers, be it with a refusal (all slots taken, a wrong pg_hba.conf), is alive; unless
-# what it says is that it is on its way down or up.
+# A server that responds is alive, even with a refusal (too many connections, a wrong pg_hba.conf), unless it
+# says that it is shutting down or starting up.
 _ANSWERS = ("FATAL:", "ERROR:")
 _NOT_THERE = ("shutting down", "starting up", "recovery mode", "not yet accepting", "terminating connection")
 
@@ -36,7 +36,7 @@ class SessionProbe:
         return bool(self._out) or self._refused
 
     def round(self, now: float) -> None:
-        """Try anew when it is time, and take in what has ended."""
+        """Start an attempt if one is due, and collect those that have finished."""
         if now >= self._next and len(self._out) < MOST_OUT:
             self._next = now + PROBE_EVERY_S
             self._out.append(Attempt(self._conninfo, _STATEMENT, now))
@@ -46,10 +46,10 @@ class SessionProbe:
                 self._leave(attempt)
                 self._ended(attempt.words)
             elif now - attempt.started >= PATIENCE_S:
-                self._leave(attempt)  # stays among the unanswered: what it began may still happen
+                self._leave(attempt)  # still counts as unanswered: it may yet reach the server
 
     def rest(self) -> None:
-        """There is nothing to ask here now."""
+        """Stop probing, because this node is not the primary."""
         self._refused = False
         for attempt in list(self._out):
             self._leave(attempt)

@@ -1,1 +1,1 @@
-"""What is too frequent for HTTP."""
+"""UDP heartbeats, which are too frequent for HTTP."""

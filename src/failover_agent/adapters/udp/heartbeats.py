@@ -1,6 +1,6 @@
-"""Sends the holder's pulses, and answers others', on one thread and one socket.
+"""Sends the lease holder's heartbeats and answers those of other nodes, on one thread and one socket.
 
-Nothing here waits for anybody: a packet that is lost is made good by the next one.
+Nothing waits for a peer: the next heartbeat makes up for a lost one.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from failover_agent.adapters.udp.packets import SentHeartbeat
 from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer
 from failover_agent.ports import Clock
 
-IDLE_S = 2.0  # between two looks whether this node has the lease by now; `send` tells when it is renewed
-SILENT_S = 1.0  # without an answer for so long, a member may have started anew, with another secret
-MISSED = 3  # answers in a row: this way may be shut, and the gate rests on answers (F6)
-ASK_AGAIN_S = 2.0  # between two questions to one member for its key
+IDLE_S = 2.0  # between checks whether this node has acquired the lease; `send` signals a renewal
+SILENT_S = 1.0  # a member that is silent for this long may have restarted, with a new secret
+MISSED = 3  # replies in a row: UDP may be blocked, and the gate depends on replies (F6)
+ASK_AGAIN_S = 2.0  # between two requests for a member's key
 
 
 class UdpHeartbeats:
@@ -38,9 +38,9 @@ class UdpHeartbeats:
         ask_key: Callable[[str], bytes | None],
         ask_otherwise: Callable[[str], None] = lambda _name: None,
     ) -> None:
-        """`others`: addresses by name. `ask_key` has a member tell, over mTLS, the key for our pulses.
+        """`others` maps names to addresses. `ask_key` fetches a member's heartbeat key over mTLS.
 
-        `ask_otherwise` has one that stops answering them asked by HTTP at once.
+        `ask_otherwise` immediately polls, over HTTP, a member that has stopped replying.
         """
         self._me = me
         self._others = dict(others)
@@ -49,12 +49,12 @@ class UdpHeartbeats:
         self._clock = clock
         self._ask_key = ask_key
         self._ask_otherwise = ask_otherwise
-        self._secret = os.urandom(32)  # of this life: nothing recorded earlier is ever taken again
+        self._secret = os.urandom(32)  # new for each run, so that recorded packets cannot be replayed
         self._keys: dict[str, bytes] = {}
-        self._heard_at: dict[str, float] = {}  # or first asked
+        self._heard_at: dict[str, float] = {}  # or the time of the first heartbeat
         self._answered_at: dict[str, float] = {}
         self._asked_at: dict[str, float] = {}
-        self._newest: dict[str, tuple[int, float]] = {}  # of each sender: epoch and sending of its last pulse
+        self._newest: dict[str, tuple[int, float]] = {}  # epoch and time of each sender's last heartbeat
         self._stopped = threading.Event()
         self._here: socket.socket | None = None
         self._idle = False  # there was nothing to send
@@ -63,7 +63,7 @@ class UdpHeartbeats:
         self._answered: Callable[[HeartbeatAnswer, int, float], None]
 
     def key_for(self, asker: str) -> str:
-        """What `asker`, which proved its name by its certificate, has to sign its pulses to us with."""
+        """Return the key with which `asker`, authenticated by its certificate, must sign its heartbeats."""
         return packets.key_of(self._secret, asker).hex()
 
     def begin(
@@ -85,7 +85,7 @@ class UdpHeartbeats:
             try:
                 with self._open() as self._here:
                     self._exchange(self._here)
-            except OSError:  # the address is not there yet, or somebody has the port: members hear us by HTTP
+            except OSError:  # the address is not up yet, or the port is taken: members hear from us over HTTP
                 self._stopped.wait(ASK_AGAIN_S)
 
     def _open(self) -> socket.socket:
@@ -108,7 +108,7 @@ class UdpHeartbeats:
                 self._send()
             left_s = max(0.001, due - now)
             if not self._idle and self._all_answer(now):
-                # The gate rests on when members were asked: their answers may lie there until the next pulse.
+                # The gate depends on when heartbeats were sent, so replies can wait until the next one.
                 self._stopped.wait(left_s)
                 left_s = 0.0
             if self._take_all(here, left_s):
@@ -119,17 +119,13 @@ class UdpHeartbeats:
         return all(now - self._answered_at.get(name, -newest) < newest for name in self._others)
 
     def _take_all(self, here: socket.socket, wait_s: float) -> bool:
-        """Wait for a packet, and take with it what else has come; whether one was `send`'s to this thread."""
+        """Wait for a packet, then drain the socket. True if one was the wake-up packet from `send`."""
         here.settimeout(wait_s)
         woken = False
         while True:
             try:
                 packet, sender = here.recvfrom(packets.MOST_BYTES)
-            except (
-                TimeoutError,
-                BlockingIOError,
-                ConnectionError,
-            ):  # the last: one of ours met a closed port
+            except (TimeoutError, BlockingIOError, ConnectionError):  # the last: a peer's port was closed
                 return woken
             woken = woken or not packet
             self._take(here, packet, sender)
@@ -147,7 +143,7 @@ class UdpHeartbeats:
         self._send()
         if self._idle and self._here is not None:
             self._idle = False
-            with contextlib.suppress(OSError):  # the thread that waits for packets is to send the next ones
+            with contextlib.suppress(OSError):  # wake the receiving thread, which sends the next ones
                 self._here.sendto(b"", self._here.getsockname())
 
     def _send(self) -> None:
@@ -159,15 +155,15 @@ class UdpHeartbeats:
             key, silent_s = self._keys.get(name), now - self._heard_at.get(name, now)
             if key is None or silent_s > SILENT_S:
                 self._renew_key(name, now)
-            if MISSED * self._pulse_s < silent_s <= 2 * SILENT_S:  # later the decision rounds ask more often
+            if MISSED * self._pulse_s < silent_s <= 2 * SILENT_S:  # later, the decision rounds poll faster
                 self._ask_otherwise(name)
             if key is not None:
                 self._heard_at.setdefault(name, now)
-                with contextlib.suppress(OSError):  # no route, a full queue: as good as lost on the way
+                with contextlib.suppress(OSError):  # no route or a full queue: same as a lost packet
                     here.sendto(packets.heartbeat_packet(key, sent), (address, self._address[1]))
 
     def _renew_key(self, name: str, now: float) -> None:
-        """Beside the pulses to others: who is asked may be dead, or an agent that knows no pulses."""
+        """Fetch a member's key in the background: it may be dead, or too old to support heartbeats."""
         if now - self._asked_at.get(name, -ASK_AGAIN_S) < ASK_AGAIN_S:
             return
         self._asked_at[name] = now
@@ -179,7 +175,7 @@ class UdpHeartbeats:
         threading.Thread(target=ask, name=f"pulse-key-{name}", daemon=True).start()
 
     def _reply(self, here: socket.socket, sender: Any, sent: SentHeartbeat) -> None:
-        """A pulse that is not newer than the last one is somebody's record of it."""
+        """Answer a heartbeat, unless it is no newer than the last one, which means that it is a replay."""
         newest = (sent.heartbeat.epoch, sent.sent_at)
         if sent.by not in self._others or newest <= self._newest.get(sent.by, (0, 0.0)):
             return
@@ -191,9 +187,9 @@ class UdpHeartbeats:
 
 
 def _come_before_other_programs() -> None:
-    """The lowest real-time priority, for this thread and for nothing that it starts.
+    """Give this thread, but nothing that it starts, the lowest real-time priority.
 
-    Where the kernel refuses it, the thread keeps the agent's nice value: no rule rests on a timely pulse.
+    If the kernel refuses, it keeps the agent's nice value: no safety rule depends on a timely heartbeat.
     """
     with contextlib.suppress(PermissionError):
         os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(1))

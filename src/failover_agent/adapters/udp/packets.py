@@ -1,7 +1,7 @@
-"""Pulses and their answers on the wire: a few words, and a code that only the two nodes can make.
+"""The wire format of heartbeats and their replies: a few fields and an HMAC.
 
-Each node has a secret of its own. Of it and the asker's name it makes a key, which the asker is told over
-mTLS: so a packet proves as much as a certificate does, and a node needs no list of keys.
+Each node derives a key from its own secret and the sender's name, and gives it to the sender over mTLS. So a
+packet proves as much as a certificate does, and a node needs no list of keys.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _HEARTBEAT, _ANSWER = "pulse-1", "answer-1"
 @dataclass(frozen=True, slots=True)
 class SentHeartbeat:
     by: str
-    sent_at: float  # by the sender's clock, which never steps back while an epoch of its lasts
+    sent_at: float  # on the sender's clock, which never steps back within one of its epochs
     heartbeat: Heartbeat
 
 
@@ -33,7 +33,7 @@ def heartbeat_packet(key: bytes, sent: SentHeartbeat) -> bytes:
 
 
 def read_heartbeat(secret: bytes, packet: bytes) -> SentHeartbeat | None:
-    """None: it is no pulse of who it says it is."""
+    """Parse a heartbeat. Returns None if it is malformed or not authentic."""
     words = _words(packet, _HEARTBEAT, 5)
     if words is None or not _is_sealed(key_of(secret, words[1]), packet):
         return None
@@ -42,13 +42,13 @@ def read_heartbeat(secret: bytes, packet: bytes) -> SentHeartbeat | None:
 
 
 def answer_packet(key: bytes, to: SentHeartbeat, answer: HeartbeatAnswer) -> bytes:
-    """Repeats when the pulse was sent: so its sender has nothing to remember."""
+    """Build a reply. It echoes the heartbeat's send time, so that the sender needs no state."""
     said = (answer.noted, *answer.sealed, f"{answer.suspects_after_s:g}")
     return _sealed(key, _ANSWER, answer.name, f"{to.sent_at:.6f}", to.heartbeat.epoch, *said)
 
 
 def read_answer(keys: dict[str, bytes], packet: bytes) -> tuple[HeartbeatAnswer, int, float] | None:
-    """The answer, and of its pulse epoch and sending time. None: it is nobody's whose key is in `keys`."""
+    """Return the reply with its heartbeat's epoch and send time; None unless a key in `keys` signed it."""
     words = _words(packet, _ANSWER, 8)
     if words is None or words[1] not in keys or not _is_sealed(keys[words[1]], packet):
         return None
@@ -68,6 +68,6 @@ def _is_sealed(key: bytes, packet: bytes) -> bool:
 
 
 def _words(packet: bytes, kind: str, count: int) -> list[str] | None:
-    """Not trusted yet."""
+    """Split a packet into fields, which are not authenticated yet."""
     words = packet[_CODE_BYTES:].decode(errors="replace").split(" ")
     return words if len(words) == count and words[0] == kind else None

@@ -1,1 +1,1 @@
-"""Connections to PostgreSQL, and the roles that make them."""
+"""Connections to PostgreSQL, and the roles that they use."""

@@ -1,7 +1,7 @@
-"""The cluster's own roles, kept able to do what the standbys need them for.
+"""Repairs the cluster's own roles, which the standbys need for replication and pg_rewind.
 
-People take rights from everybody, limit a database, or play back the roles of another server
-(`pg_dumpall --globals-only`), and standbys find out when they next connect: after a failover.
+Users revoke privileges from PUBLIC, limit a database's connections, or load another server's roles
+(`pg_dumpall --globals-only`). Standbys would notice only when they reconnect: after a failover.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from failover_agent.adapters.postgres.rebuild.initdb_and_clone import REWIND_FUN
 from failover_agent.adapters.postgres.server import settings
 
 TIMEOUT_S = 5.0
-# What all members may need at once, with room for `failoverctl doctor` on each.
+# Enough connections for all members at once, plus `failoverctl doctor` on each.
 _SESSIONS = 20
 
 _LOOK = """
@@ -53,13 +53,13 @@ class OwnRoles:
         return tuple(needed.values())
 
     def _needed(self, roles: Mapping[str, Any], limit: int) -> Iterator[tuple[str, str]]:
-        """Each statement, and what it is for."""
+        """Yield each statement that is needed, with its description."""
         secrets = {REPLICATOR: self._plan.replication_secret, REWINDER: self._plan.rewind_secret}
         for role, path in secrets.items():
             secret, has = settings.read_secret(path), roles.get(role)
             may = "LOGIN REPLICATION" if role == REPLICATOR else "LOGIN"
             if has is None:
-                yield f"CREATE ROLE {role} {may} PASSWORD '{scram_verifier(secret)}'", f"made {role}"
+                yield f"CREATE ROLE {role} {may} PASSWORD '{scram_verifier(secret)}'", f"created {role}"
             elif not is_of(has["password"], secret):
                 yield f"ALTER ROLE {role} PASSWORD '{scram_verifier(secret)}'", f"password of {role}"
             if has and (
@@ -84,10 +84,9 @@ class OwnRoles:
 
 
 def _room(limit: int) -> Iterator[tuple[str, str]]:
-    """`CONNECTION LIMIT 0` lets in superusers alone. To let our roles in as well, and still nobody else, the
-    limit makes room and everybody loses CONNECT."""
+    """Raise the connection limit. A limit of 0 admits only superusers, so PUBLIC then loses CONNECT."""
     if limit == 0:
-        yield "REVOKE CONNECT ON DATABASE postgres FROM PUBLIC", "nobody else may connect to postgres"
+        yield "REVOKE CONNECT ON DATABASE postgres FROM PUBLIC", "no other role may connect to postgres"
         for role in (REPLICATOR, REWINDER):
             yield f"GRANT CONNECT ON DATABASE postgres TO {role}", f"{role} may connect to postgres"
     if 0 <= limit < _SESSIONS:

@@ -1,7 +1,7 @@
-"""Telling poolers that this primary is about to leave, so that their clients wait instead of being cut off.
+"""Notifies poolers before a switchover, so that their clients wait instead of being disconnected.
 
-Beside each PgBouncer that can be paused a watch listens (`failover_agent.pool_watch`). Nothing depends on it:
-who does not listen, or holds a transaction for too long, is cut off as without it.
+A watcher (`failover_agent.pool_watch`) listens next to each PgBouncer that can be paused. This is best
+effort: without a watcher, or with a transaction that runs too long, clients are disconnected as usual.
 """
 
 from __future__ import annotations
@@ -12,18 +12,18 @@ from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER
 
 CHANNEL, WATCH = "primacy_handover", "primacy_pool_watch"  # as in pool_watch/login.py
-TIMEOUT_S = 1.0  # of all statements, beside the time that transactions get
+TIMEOUT_S = 1.0  # for all statements, in addition to the time allowed for transactions
 LOOK_EVERY_S = 0.005
-# A pooler has stopped by then. Who is idle still is another client of its host, and has nothing to lose.
+# By then a pooler has paused. A remaining idle session is another client on its host, with nothing to lose.
 HEARD_S = 0.1
 
-# Each watch asks who this session is (`pool_watch/login.py`).
+# Each watcher queries the notifying session by its PID (`pool_watch/login.py`).
 _UNHEARD = f"""
 SELECT count(*) FROM pg_stat_activity
  WHERE usename = '{WATCH}' AND query NOT LIKE '%pid = ' || pg_backend_pid() || ' %'
 """  # noqa: S608
 _WATCHES = f"SELECT count(*) FROM pg_stat_activity WHERE usename = '{WATCH}'"  # noqa: S608  # names of ours
-# Standbys come from the same hosts, and stay.
+# Standbys connect from the same hosts, and stay connected.
 _SESSIONS = f"""
 SELECT count(*) AS every, count(*) FILTER (WHERE state <> 'idle') AS busy FROM pg_stat_activity
  WHERE backend_type = 'client backend' AND usename NOT IN ('{WATCH}', '{REPLICATOR}', '{REWINDER}')
@@ -45,6 +45,6 @@ def pause(sql: LocalSql, limit_s: float) -> int | None:
             left = int(busy if waited > HEARD_S else every + (ask(_UNHEARD) or (0,))[0])
             if not left or waited >= limit_s:
                 return left
-            time.sleep(LOOK_EVERY_S)  # PostgreSQL tells nobody that a session has ended
+            time.sleep(LOOK_EVERY_S)  # PostgreSQL sends no notification when a session ends
 
     return sql.together("pausing poolers", steps, limit_s + TIMEOUT_S)

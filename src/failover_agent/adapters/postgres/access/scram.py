@@ -1,4 +1,4 @@
-"""What PostgreSQL stores for a SCRAM password (RFC 5803); so no password is in any statement or log."""
+"""Computes SCRAM verifiers (RFC 5803), so that no password appears in a statement or a log."""
 
 from __future__ import annotations
 
@@ -15,11 +15,9 @@ _ITERATIONS = 4096  # PostgreSQL's own default
 
 
 def scram_verifier(password: str, salt: bytes | None = None, iterations: int = _ITERATIONS) -> str:
-    """For ASCII passwords; others would need SASLprep."""
+    """Return the verifier of an ASCII password; others would need SASLprep."""
     if not password.isascii():
-        raise PostgresFailed(
-            "a secret holds other than ASCII characters", hint="Make it anew by the playbook."
-        )
+        raise PostgresFailed("a secret has non-ASCII characters", hint="Regenerate it with the playbook.")
     salt = salt if salt is not None else secrets.token_bytes(16)
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, iterations)
     stored = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()
@@ -28,9 +26,9 @@ def scram_verifier(password: str, salt: bytes | None = None, iterations: int = _
     return f"SCRAM-SHA-256${iterations}:{one}${two}:{three}"
 
 
-@functools.lru_cache(maxsize=8)  # thousands of rounds each, asked again and again
+@functools.lru_cache(maxsize=8)  # called often, and each call takes thousands of rounds
 def is_of(verifier: str, password: str) -> bool:
-    """Whether `verifier`, as PostgreSQL stores it, lets `password` in; of another kind than SCRAM: no."""
+    """True if `verifier`, as PostgreSQL stores it, is a SCRAM verifier that matches `password`."""
     try:
         scheme, made, _keys = verifier.split("$")
         iterations, salt = made.split(":")

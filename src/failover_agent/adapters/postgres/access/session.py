@@ -1,8 +1,7 @@
-"""Opening every session of ours with all that it depends on.
+"""Opens the agent's sessions with every setting that they depend on.
 
-What people set for everybody (postgresql.conf), for a role or for a database would rule our sessions, too.
-What a client says when it connects wins over all three.
-→ `default_transaction_isolation = serializable`: a hot standby refused every query of its agent.
+Connection options override what users set in postgresql.conf, for a role or for a database. For example, with
+`default_transaction_isolation = serializable` a hot standby would reject every query of its agent.
 """
 
 from __future__ import annotations
@@ -35,17 +34,17 @@ _ALWAYS = {
     "idle_in_transaction_session_timeout": "0",
 }
 _SINCE = {14: {"idle_session_timeout": "0"}, 17: {"transaction_timeout": "0"}}
-# On this node, as superuser: the first is forbidden to others, and commits of ours wait for no standby.
+# For local superuser sessions: only they may set the first, and our commits must not wait for a standby.
 _SUPERUSERS = {"session_preload_libraries": "", "synchronous_commit": "local"}
 
 
-# After this long a walsender notices a dead standby. Said by the standbys alone: whoever else reads WAL
-# (subscribers, backups) may take PostgreSQL's own minute over a large transaction.
+# A walsender detects a dead standby after this long. Only standbys set it: other WAL readers (subscribers,
+# backups) may need PostgreSQL's default of one minute for a large transaction.
 _RECEIVERS = {"wal_sender_timeout": "5s", "statement_timeout": "0", "lock_timeout": "0"}
 
 
 def local(plan: PostgresPlan, more: Mapping[str, object] | None = None) -> str:
-    """The options of a session on this node, for the variable PGOPTIONS; `more`: settings that win."""
+    """Return PGOPTIONS for a local session. Settings in `more` take precedence."""
     return _options(_SUPERUSERS | _settings(plan.version, more))
 
 
@@ -58,7 +57,7 @@ def connect(
     more: Mapping[str, object] | None = None,
     **how: Any,
 ) -> psycopg.Connection[Any]:
-    """A session on this node, over its socket; `how`: psycopg's. Raises psycopg.Error."""
+    """Open a local session over the Unix socket, passing `how` to psycopg. Raises psycopg.Error."""
     where = conninfo(plan, name, database, more)
     return psycopg.connect(where, connect_timeout=connect_timeout_s, **how)
 
@@ -66,7 +65,7 @@ def connect(
 def conninfo(
     plan: PostgresPlan, name: str, database: str = "postgres", more: Mapping[str, object] | None = None
 ) -> str:
-    """libpq's string for a session on this node."""
+    """Return the libpq connection string for a local session."""
     return make_conninfo(
         host=str(plan.socket_dir),
         port=plan.port,
@@ -78,26 +77,26 @@ def conninfo(
 
 
 def elsewhere(plan: PostgresPlan, upstream: str, user: str, name: str, database: str = "") -> str:
-    """libpq's string for a session of `user` at another member. Raises PostgresFailed."""
+    """Return the connection string for a session of `user` on another member. Raises PostgresFailed."""
     where = plan.conninfo(upstream, user=user, application_name=name, database=database)
     return f"{where} options='{_quoted(_options(_settings(plan.version)))}'"
 
 
 def receiver(plan: PostgresPlan, upstream: str) -> str:
-    """The same for the WAL receiver of this node. Short: PostgreSQL cuts it after 1023 bytes.
+    """Return this node's primary_conninfo, kept short because PostgreSQL truncates it at 1023 bytes.
 
-    Streaming asks no database; who brings logical slots over logs in to one. Raises PostgresFailed.
+    Streaming needs no database, but synchronizing logical slots does. Raises PostgresFailed.
     """
     database = "postgres" if plan.brings_logical_slots else ""
     where = plan.conninfo(upstream, user=REPLICATOR, application_name=plan.node, database=database)
-    idle = {"idle_session_timeout": "0"} if plan.version >= 14 else {}  # it is, between two of its questions
+    idle = {"idle_session_timeout": "0"} if plan.version >= 14 else {}  # it idles between queries
     return f"{where} options='{_quoted(_options(_RECEIVERS | idle))}'"
 
 
 def single_user(
     plan: PostgresPlan, data_dir: Path, database: str, config_file: Path | None
 ) -> tuple[str, ...]:
-    """The command of a server without a socket, which reads statements: nobody else can be there."""
+    """Return the command line of a single-user server, which has no socket and reads standard input."""
     said = {"config_file": str(config_file)} if config_file else {}
     said |= _SUPERUSERS | _settings(plan.version)
     words = (word for name, value in said.items() for word in ("-c", f"{name}={value}"))
@@ -117,5 +116,5 @@ def _options(said: Mapping[str, str]) -> str:
 
 
 def _quoted(value: str) -> str:
-    """Inside single quotes of libpq's string."""
+    """Escape a value for single quotes in a libpq connection string."""
     return value.replace("\\", "\\\\").replace("'", "\\'")

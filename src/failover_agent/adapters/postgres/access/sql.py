@@ -1,4 +1,4 @@
-"""Talking SQL to the server of this node, over its Unix socket, never longer than told."""
+"""Runs SQL on the local server over its Unix socket, always with a timeout."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ T = TypeVar("T")
 Ask = Callable[[str], "tuple[Any, ...] | None"]
 
 CONNECT_TIMEOUT_S = 2
-# Looking must not wait behind a lock, nor for a standby's acknowledgement, nor grow old.
+# A status query must not wait for a lock or a standby's acknowledgement, and must not return stale data.
 _LOOK_TIMEOUT_MS = 700
 
 LOOK = """
@@ -50,13 +50,13 @@ SELECT s.system_identifier::text AS system_identifier, r.yes AS in_recovery,
 
 @dataclass(frozen=True, slots=True)
 class NotYet:
-    """The server runs and does not take connections yet."""
+    """The server is running but does not accept connections yet."""
 
     why: str
 
 
 class LocalSql:
-    """Kept connections for what is asked all the time, fresh ones for commands."""
+    """Runs frequent queries on persistent connections, and commands on new ones."""
 
     def __init__(self, plan: PostgresPlan) -> None:
         self._plan = plan
@@ -66,11 +66,11 @@ class LocalSql:
         self._asked_again: psycopg.Connection[Any] | None = None
 
     def look(self, timeout_s: float) -> Any:  # a row of LOOK, or NotYet
-        """One row of LOOK. Raises GaveUp when the server hangs, psycopg.Error when it says no."""
+        """Return one row of LOOK. Raises GaveUp if the server hangs, psycopg.Error on an error."""
         try:
             return self._bounded.call(self._look, timeout_s)
         except GaveUp:
-            self._kept = None  # the worker that hangs on it closes it when it comes back
+            self._kept = None  # the hung worker closes it when it returns
             raise
 
     def _look(self) -> Any:
@@ -79,7 +79,7 @@ class LocalSql:
             if connection is None or connection.closed:
                 connection = self._connect(_LOOK_TIMEOUT_MS, autocommit=False)
             row = connection.execute(self._look_at).fetchone()
-            connection.rollback()  # a look must not count as a commit: commits show that clients live (N4)
+            connection.rollback()  # must not count as a commit: commits show that clients are served (N4)
         except psycopg.Error as error:
             if connection is not None:
                 connection.close()
@@ -90,28 +90,28 @@ class LocalSql:
         return row
 
     def forget(self) -> None:
-        """The server is gone: so is the kept connection."""
+        """Close the persistent connection after the server has stopped."""
         connection, self._kept = self._kept, None
         if connection is not None:
             with contextlib.suppress(psycopg.Error):
                 connection.close()
 
     def do(self, statement: str, timeout_s: float) -> tuple[Any, ...] | None:
-        """Run one statement on a fresh connection; its first row. Raises PostgresFailed."""
+        """Run one statement on a new connection, and return its first row. Raises PostgresFailed."""
         return self.together(statement.split()[0], lambda ask: ask(statement), timeout_s)
 
     def together(self, what: str, steps: Callable[[Ask], T], timeout_s: float, *, commits: bool = True) -> T:
-        """Run several statements on one fresh connection in autocommit. Raises PostgresFailed.
+        """Run several statements on one new connection in autocommit. Raises PostgresFailed.
 
-        Where nothing `commits`, they are rolled back: what is asked all the time must not count as a client's
-        commit (N4). What a function does outside of transactions, as those of slots do, stays.
+        With `commits=False` they are rolled back, so that polling does not count as a client's commit (N4).
+        Non-transactional effects, such as those of the replication slot functions, persist.
         """
 
         def run() -> T:
             with contextlib.closing(self._connect(int(timeout_s * 1000), autocommit=commits)) as connection:
 
                 def ask(statement: str) -> tuple[Any, ...] | None:
-                    cursor = connection.execute(statement)  # only ever text of ours
+                    cursor = connection.execute(statement)  # never user input
                     return tuple(row) if cursor.description and (row := cursor.fetchone()) else None
 
                 return steps(ask)
@@ -119,10 +119,7 @@ class LocalSql:
         return self._in_time(what, run, timeout_s)
 
     def again(self, what: str, statement: str, timeout_s: float) -> tuple[Any, ...] | None:
-        """The first row of a statement that changes nothing, over a connection kept for the next time.
-
-        Raises PostgresFailed.
-        """
+        """Return the first row of a read-only query on a persistent connection. Raises PostgresFailed."""
 
         def run() -> tuple[Any, ...] | None:
             connection, self._asked_again = self._asked_again, None
@@ -144,11 +141,11 @@ class LocalSql:
             return self._bounded.call(run, timeout_s + CONNECT_TIMEOUT_S)
         except GaveUp as error:
             raise PostgresFailed(
-                f"{what}: PostgreSQL gave {error}", hint="Look at `journalctl -u primacy-postgresql`."
+                f"{what}: PostgreSQL gave {error}", hint="Check `journalctl -u primacy-postgresql`."
             ) from error
         except psycopg.Error as error:
             raise PostgresFailed(
-                f"{what}: {str(error).strip()}", hint="Look at `journalctl -u primacy-postgresql`."
+                f"{what}: {str(error).strip()}", hint="Check `journalctl -u primacy-postgresql`."
             ) from error
 
     def _connect(self, timeout_ms: int, *, autocommit: bool) -> psycopg.Connection[Any]:
@@ -163,7 +160,7 @@ class LocalSql:
 
 
 def _has_news(connection: psycopg.Connection[Any]) -> bool:
-    """Whether an idle connection was told something: nearly always that it has ended. Closes it then."""
+    """True if an idle connection has unread input, nearly always a termination notice. Closes it then."""
     try:
         unread = select.poll()
         unread.register(connection.fileno(), select.POLLIN)
@@ -176,7 +173,7 @@ def _has_news(connection: psycopg.Connection[Any]) -> bool:
 
 
 def _not_yet(error: psycopg.Error) -> NotYet | None:
-    """Starting up, or its socket is not there yet; not: shutting down, which is no beginning."""
+    """Recognize a server that is starting up or has no socket yet, but not one that is shutting down."""
     text = str(error)
     if isinstance(error, pg_errors.CannotConnectNow) or "starting up" in text or "not yet accepting" in text:
         return None if "shutting down" in text else NotYet(text.strip())

@@ -20,7 +20,7 @@ from failover_agent.killpoints import crash_point
 
 
 def discard(plan: PostgresPlan, upstream: str, half_restored: bool) -> None:
-    """PostgreSQL is stopped. Can be repeated after a crash. Raises PostgresFailed."""
+    """Remove the old data while PostgreSQL is stopped. Repeatable after a crash. Raises PostgresFailed."""
     data_dir = plan.data_dir
     try:
         if (data_dir / "base").exists() and (half_restored or _predates_restore(plan, upstream)):
@@ -36,12 +36,12 @@ def discard(plan: PostgresPlan, upstream: str, half_restored: bool) -> None:
             shutil.rmtree(base)
     except OSError as error:
         raise PostgresFailed(
-            f"the data from before the restore could not be removed: {error}", hint="Look at the volume."
+            f"the data from before the restore could not be removed: {error}", hint="Check the volume."
         ) from error
 
 
 def _predates_restore(plan: PostgresPlan, upstream: str) -> bool:
-    """False where that is not known: the data is kept then."""
+    """True if the local data is older than the restore. False if unknown, so that the data is kept."""
     with contextlib.suppress(AgentError):
         return on_disk.read_control(plan).timeline < restored_timeline(*rewind.history_of(plan, upstream))
     return False

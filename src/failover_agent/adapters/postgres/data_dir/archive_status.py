@@ -1,7 +1,7 @@
-"""Offers to the archive what a standby has received: PostgreSQL there takes it for archived (N8).
+"""Marks the WAL that a standby received as ready for archiving; PostgreSQL considers it archived (N8).
 
-It keeps a file for each segment, NAME.ready or NAME.done, and archives what is ready once it is primary.
-It has none for a segment at whose end the stream broke.
+PostgreSQL keeps a status file per segment, NAME.ready or NAME.done, and archives the ready ones once it is
+primary. A segment at whose end the stream broke has no status file.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ DONE, READY = ".done", ".ready"
 def offer(
     plan: PostgresPlan, unarchived: Unarchived, segment_bytes: int, offered: Collection[str] = ()
 ) -> list[str]:
-    """What is offered now, less those that were `offered` before. Raises PostgresFailed."""
+    """Mark unarchived segments as ready, except those in `offered`. Returns them. Raises PostgresFailed."""
     place = plan.wal_dir / "archive_status"
     try:
         marks = {path.name for path in place.iterdir()}
@@ -42,10 +42,9 @@ def offer(
 
 
 def leave_to_source(plan: PostgresPlan) -> None:
-    """After pg_rewind, which copies also the marks of the primary that it copies from. Raises PostgresFailed.
+    """Mark as done the .ready files that pg_rewind copied from its source. Raises PostgresFailed.
 
-    → that primary archived its segments; this node offered them again when it was promoted, and an archive
-    that refuses what it has got nothing more.
+    The source archives those segments. Archiving them again would block an archive that rejects duplicates.
     """
     place = plan.wal_dir / "archive_status"
     try:
@@ -56,11 +55,11 @@ def leave_to_source(plan: PostgresPlan) -> None:
 
 
 def _mark(place: Path, names: Iterable[str]) -> None:
-    """Ready, since now. Clients wait for this, and there may be a thousand. Raises OSError."""
+    """Mark segments as ready as of now. Clients wait, and there may be a thousand. Raises OSError."""
     fd = os.open(place, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         for name in names:
-            with contextlib.suppress(FileNotFoundError):  # recycled at this moment, with its segment
+            with contextlib.suppress(FileNotFoundError):  # just recycled, along with its segment
                 os.utime(name + DONE, dir_fd=fd)
                 os.rename(name + DONE, name + READY, src_dir_fd=fd, dst_dir_fd=fd)
         os.fsync(fd)
@@ -71,7 +70,7 @@ def _mark(place: Path, names: Iterable[str]) -> None:
 def offer_rest(
     plan: PostgresPlan, unarchived: Unarchived, segment_bytes: int, offered: Collection[str], timeline: int
 ) -> None:
-    """What came in after the first offer, now that it is known where `timeline` began."""
+    """Mark the segments that arrived after the first `offer`, once the start of `timeline` is known."""
     forks = on_disk.read_history(plan.wal_dir, timeline)
     line = replace(unarchived, ends=tuple((fork.timeline, fork.lsn) for fork in forks))
     offer(plan, line, segment_bytes, offered)
@@ -80,5 +79,5 @@ def offer_rest(
 def _failed(place: Path, error: OSError) -> PostgresFailed:
     return PostgresFailed(
         f"a file in {place} could not be renamed: {error.strerror or error}",
-        hint="Look at the disk: is it full, or mounted read-only?",
+        hint="Check whether the disk is full or mounted read-only.",
     )

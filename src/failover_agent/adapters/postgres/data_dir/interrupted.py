@@ -1,4 +1,4 @@
-"""The mark of a rewind that has begun to overwrite and not ended: such a directory must never start."""
+"""The marker of an unfinished rewind. A data directory with this marker must never start."""
 
 from __future__ import annotations
 
@@ -17,24 +17,24 @@ def _mark(plan: PostgresPlan) -> Path:
 
 
 def note_rewind(plan: PostgresPlan, upstream: str, kept: str) -> None:
-    """Durable before the first byte of the data directory changes. Raises PostgresFailed."""
+    """Write the marker durably, before the data directory is first changed. Raises PostgresFailed."""
     text = json.dumps({"data_dir": str(plan.data_dir), "upstream": upstream, "kept": kept})
     try:
         plan.state_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
         files.write_durably(_mark(plan), text)
     except OSError as error:
         raise PostgresFailed(
-            f"{_mark(plan)} could not be written: {error}", hint="Look at the disk: is it full?"
+            f"{_mark(plan)} could not be written: {error}", hint="Check whether the disk is full."
         ) from error
 
 
 def forget_rewind(plan: PostgresPlan) -> None:
-    """The data directory is whole again. Raises PostgresFailed."""
+    """Remove the marker, once the data directory is consistent again. Raises PostgresFailed."""
     try:
         files.remove_durably(_mark(plan))
     except OSError as error:
         raise PostgresFailed(
-            f"{_mark(plan)} could not be removed: {error}", hint="Remove it by hand."
+            f"{_mark(plan)} could not be removed: {error}", hint="Remove it manually."
         ) from error
 
 
@@ -43,6 +43,6 @@ def is_half_rewound(plan: PostgresPlan) -> bool:
 
 
 def refuse_half_rewound(plan: PostgresPlan) -> None:
-    """Raises PostgresFailed when a rewind was interrupted."""
+    """Raise PostgresFailed if a rewind was interrupted."""
     if is_half_rewound(plan):
-        raise PostgresFailed(f"a rewind of {plan.data_dir} was interrupted; it is not whole", hint=_HINT)
+        raise PostgresFailed(f"a rewind of {plan.data_dir} was interrupted; it is inconsistent", hint=_HINT)

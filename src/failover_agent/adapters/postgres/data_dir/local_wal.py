@@ -1,6 +1,6 @@
-"""How much WAL a standby has on its own disk, replayed or not, and on which timeline.
+"""Finds the end and the timeline of a standby's local WAL, replayed or not.
 
-PostgreSQL tells neither: its control file names the timeline of the last restartpoint, and after a restart
+PostgreSQL reports neither: its control file names the timeline of the last restartpoint, and after a restart
 it knows of no WAL beyond what it has replayed.
 """
 
@@ -16,10 +16,10 @@ from failover_agent.errors import DataDirectoryRefused
 
 
 def line_end(plan: PostgresPlan) -> on_disk.Flushed | Unknown:
-    """Where recovery of this directory would end by its local WAL alone, and on which timeline.
+    """Return the timeline and position at which recovery from the local WAL alone would end.
 
-    The control file may name a timeline that was left minutes ago: it learns of another by a restartpoint.
-    → a standby was restarted soon after a failover, and counted as all it had what it had replayed so far.
+    Soon after a failover the control file may still name the old timeline, until the next restartpoint.
+    Relying on it, a restarted standby would report only what it has replayed so far.
     """
     try:
         control = on_disk.read_control(plan)
@@ -30,18 +30,17 @@ def line_end(plan: PostgresPlan) -> on_disk.Flushed | Unknown:
             end = max(end, min(here, ended_at.get(timeline, here)))
             began_at = max((lsn for past, lsn in ended_at.items() if past < timeline), default=0)
             if end >= began_at or timeline <= control.timeline:
-                break  # else what lies on the timeline before, up to where it was left
+                break  # otherwise continue with the previous timeline, up to its fork
     except (DataDirectoryRefused, OSError, programs.TookTooLong) as error:
         return Unknown(f"the local WAL cannot be read: {error}")
     return on_disk.Flushed(newest, end) if end else Unknown(f"no readable WAL in {plan.wal_dir}")
 
 
 def _newest_line(wal_dir: Path, timeline: int) -> tuple[int, dict[int, int]]:
-    """The timeline a recovery that begins on `timeline` ends on, and where those before it ended.
+    """Return the timeline on which a recovery from `timeline` ends, and where its ancestors ended.
 
-    As PostgreSQL finds `latest` (timeline.c, findNewestTimeLine): the last number with a history file,
-    counted up without a gap. One that does not come from `timeline` is no line of this directory: another
-    node's, or a number passed over (`timelines`).
+    Like PostgreSQL's `latest` (timeline.c, findNewestTimeLine), it counts up while history files exist. It
+    skips those that do not descend from `timeline`: another node's, or a reserved ID (see `timelines`).
     """
     newest, past, number = timeline, on_disk.read_history(wal_dir, timeline), timeline + 1
     while (wal_dir / f"{number:08X}.history").exists():

@@ -1,7 +1,7 @@
-"""What a data directory says while nothing runs on it: control file, timeline history, WAL segments.
+"""Reads a data directory without a running server: control file, timeline history and WAL segments.
 
-Formats: pg_controldata's output (untranslated), xlog_internal.h for page headers, timeline.c for
-history files. All of them stand since PostgreSQL 9.3.
+The formats are pg_controldata's untranslated output, xlog_internal.h for page headers, and timeline.c for
+history files. All are unchanged since PostgreSQL 9.3.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ from failover_agent.core.replication.history import parse_history as parse_histo
 from failover_agent.errors import DataDirectoryDamaged, DataDirectoryRefused, HalfClonedDirectory
 
 PROGRAM_TIMEOUT_S = 5.0
-BRIEF_S = 1.0  # while somebody waits for a server to end
+BRIEF_S = 1.0  # while a caller waits for the server to stop
 WALDUMP_TIMEOUT_S = 30.0
 
-# What a standby must not have lower than its primary (`required`): pg_controldata's words, the setting.
+# Settings that must not be lower on a standby than on its primary, by pg_controldata's label.
 REQUIRED = {
     "max_connections setting": "max_connections",
     "max_worker_processes setting": "max_worker_processes",
@@ -43,22 +43,22 @@ _RECORD = re.compile(
 _SHORT_HEADER, _LONG_HEADER = 24, 40
 _ALIGN = 8
 _CONTROL_BYTES = 8192
-# A record longer than a segment makes us look back; this many segments hold the longest there can be (1 GB).
+# A record may span segments. This many hold the longest possible one (1 GB).
 _LOOK_BACK_SEGMENTS = 70
 
 
 @dataclass(frozen=True, slots=True)
 class ControlFile:
-    """The lines of the control file that matter to us."""
+    """The fields of the control file that the agent uses."""
 
     system_identifier: str
     state: str
     checkpoint_timeline: int
     recovery_timeline: int  # 0 when there is none
-    recovery_end: int  # a recovery is consistent only from there on; 0: from anywhere
+    recovery_end: int  # the minimum recovery point; 0 if there is none
     segment_bytes: int
     page_bytes: int
-    required: Mapping[str, int] = field(default_factory=dict)  # of a standby on this WAL, by setting
+    required: Mapping[str, int] = field(default_factory=dict)  # minimum settings for a standby of this WAL
 
     @property
     def clean(self) -> bool:
@@ -66,16 +66,16 @@ class ControlFile:
 
     @property
     def timeline(self) -> int:
-        """A freshly promoted server is on the recovery timeline until its first checkpoint."""
+        """The current timeline. Until the first checkpoint after a promotion, it is the recovery timeline."""
         return max(self.checkpoint_timeline, self.recovery_timeline)
 
 
-# By the file's content. A handover asks a dozen times, and so does each look at a stopped server.
+# Cached by the file's content: a switchover reads it a dozen times, as does each check of a stopped server.
 _last_read: dict[bytes, ControlFile] = {}
 
 
 def parse_control(text: str) -> ControlFile:
-    """Raises DataDirectoryRefused when a line is missing."""
+    """Parse pg_controldata's output. Raises DataDirectoryRefused if a line is missing."""
     lines = dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
     try:
         return ControlFile(
@@ -90,12 +90,12 @@ def parse_control(text: str) -> ControlFile:
         )
     except (KeyError, ValueError) as error:
         raise DataDirectoryRefused(
-            f"pg_controldata's answer cannot be read: {error}", hint="Run pg_controldata on it by hand."
+            f"cannot parse pg_controldata's output: {error}", hint="Run pg_controldata manually."
         ) from error
 
 
 def read_control(plan: PostgresPlan, data_dir: Path | None = None) -> ControlFile:
-    """Raises DataDirectoryRefused."""
+    """Read the control file. Raises DataDirectoryRefused."""
     where = data_dir or plan.data_dir
     refuse_half_cloned(where)
     content = _in_memory(where / "global/pg_control")
@@ -109,7 +109,7 @@ def read_control(plan: PostgresPlan, data_dir: Path | None = None) -> ControlFil
 
 
 def _in_memory(path: Path) -> bytes:
-    """What the kernel has of the file without asking a volume, which may hang; empty: nothing."""
+    """Read the file from the page cache only, because the volume may hang. Empty if it is not cached."""
     content = bytearray(_CONTROL_BYTES)
     with contextlib.suppress(OSError), path.open("rb", buffering=0) as file:
         if os.preadv(file.fileno(), [content], 0, os.RWF_NOWAIT) == len(content):
@@ -122,21 +122,21 @@ def _by_pg_controldata(plan: PostgresPlan, where: Path) -> ControlFile:
         done = programs.run((plan.program("pg_controldata"), "-D", str(where)), timeout_s=PROGRAM_TIMEOUT_S)
     except (programs.TookTooLong, OSError) as error:
         raise DataDirectoryRefused(
-            f"{where} cannot be read: {error}", hint="Look at `journalctl -k` for errors of the disk."
+            f"{where} cannot be read: {error}", hint="Check `journalctl -k` for disk errors."
         ) from error
-    # It warns of a wrong checksum on standard error and goes on: such a directory is not whole.
+    # pg_controldata only warns about a wrong checksum, but such a directory is damaged.
     if not done.ok or "WARNING" in done.err + done.out:
         raise DataDirectoryDamaged.about(
             f"the control file of {where}",
             value=f"damaged: {done.last_words()}",
-            expected="one whose checksum fits",
+            expected="a valid checksum",
             hint=f"Move {where} aside; the agent then clones this node.",
         )
     return parse_control(done.out)
 
 
 def is_shut_down(plan: PostgresPlan) -> bool:
-    """Whether the control file says so, asked briefly of a server that is on its way down; unread: no."""
+    """True if the control file shows a clean shutdown. False if it cannot be read within BRIEF_S."""
     argv = (plan.program("pg_controldata"), "-D", str(plan.data_dir))
     try:
         return parse_control(programs.run(argv, timeout_s=BRIEF_S).out).clean
@@ -145,23 +145,20 @@ def is_shut_down(plan: PostgresPlan) -> bool:
 
 
 def refuse_half_cloned(where: Path) -> None:
-    """pg_basebackup writes the control file last: without it, the copy never ended.
-
-    Raises HalfClonedDirectory.
-    """
+    """Raise HalfClonedDirectory if the control file, which pg_basebackup writes last, is missing."""
     if (where / "global/pg_control").exists() or not where.is_dir() or not any(where.iterdir()):
         return
     found = "PG_VERSION" if (where / "PG_VERSION").exists() else "files, no PG_VERSION"
     raise HalfClonedDirectory.about(
         f"data directory {where}",
         value=f"{found} and no global/pg_control",
-        expected="a whole data directory, or none",
+        expected="a complete data directory, or none",
         hint=f"A clone was interrupted here. Move {where} aside; the agent then clones the primary.",
     )
 
 
 def read_history(wal_dir: Path, timeline: int) -> tuple[Fork, ...]:
-    """Empty for timeline 1, and where the file is not there or cannot be read."""
+    """Return a timeline's forks. Empty for timeline 1, and if the history file is missing or unreadable."""
     try:
         return parse_history((wal_dir / f"{timeline:08X}.history").read_text())
     except (OSError, ValueError):
@@ -176,10 +173,9 @@ class Segment:
 
 
 def written_segments(wal_dir: Path, segment_bytes: int) -> list[Segment]:
-    """Segments that hold what their name says, by timeline and position.
+    """Return the segments whose content matches their name, sorted by timeline and position.
 
-    PostgreSQL keeps recycled segments under names of the future; their first page still carries the
-    address it was written for.
+    PostgreSQL renames recycled segments for future use, but their first page still has the old address.
     """
     found = []
     for path in wal_dir.iterdir():
@@ -201,10 +197,10 @@ def segment_name(timeline: int, position: int, segment_bytes: int) -> str:
 
 
 def beginning(plan: PostgresPlan, timeline: int) -> TimelineStart | Unknown:
-    """Where `timeline` left its parent, and a digest of its first record: nearly always END_OF_RECOVERY.
+    """Return where `timeline` forked, and a digest of its first record (nearly always END_OF_RECOVERY).
 
-    The record carries the moment of the promotion and its checksum; no two promotions share it. Where
-    it is recycled already (an older agent did not record it), the digest is empty.
+    That record has the time of the promotion and a checksum, so no two promotions share it. The digest is
+    empty if the segment has been recycled (and an older agent did not record it).
     """
     if timeline == 1:
         return TimelineStart(1, 0, "")
@@ -223,17 +219,17 @@ def beginning(plan: PostgresPlan, timeline: int) -> TimelineStart | Unknown:
 
 @dataclass(frozen=True, slots=True)
 class Flushed:
-    """A position that a primary on this timeline said was on its disk; 0: none is known."""
+    """A WAL position that a primary on this timeline reported as flushed; 0 if none is known."""
 
     timeline: int = 0
     lsn: int = 0
 
 
 def wal_end(plan: PostgresPlan, flushed: Flushed = Flushed()) -> int | Unknown:
-    """End of the last whole record on disk, read from the segments themselves (N3).
+    """Return the end of the last complete record on disk, read from the segments (N3).
 
-    What lies before `flushed` is not read again: of a busy server's last segment that is nearly all,
-    a hundred thousand records for which every client would wait.
+    WAL before `flushed` is skipped. That is nearly all of a busy server's last segment: a hundred thousand
+    records for which every client would wait.
     """
     try:
         control = read_control(plan)
@@ -245,7 +241,7 @@ def wal_end(plan: PostgresPlan, flushed: Flushed = Flushed()) -> int | Unknown:
 
 
 def end_on(plan: PostgresPlan, control: ControlFile, timeline: int, known: int = 0) -> int:
-    """End of the last whole record in segments of `timeline`; 0: none is found.
+    """Return the end of the last complete record on `timeline`, or 0 if there is none.
 
     Raises DataDirectoryRefused, OSError, TookTooLong.
     """
@@ -270,7 +266,7 @@ def _last_end(plan: PostgresPlan, control: ControlFile, segment: Segment, last: 
 
 
 def _records_from(plan: PostgresPlan, first: Segment, last: Segment, start: int) -> list[str]:
-    """The first and the last record that is found from `start`, in `first`, on; none where none is."""
+    """Return the first and the last record from position `start` in segment `first`; empty if none."""
     records = waldump(plan, plan.wal_dir, start, first.path.name, last.path.name)
     return [records[0], records[-1]] if records else []
 
@@ -285,11 +281,10 @@ def waldump(
     most: int = 0,
     timeout_s: float = WALDUMP_TIMEOUT_S,
 ) -> list[str]:
-    """pg_waldump's line of every record from `start`, in segment `first`, to the end of `last`.
+    """Return pg_waldump's line for each record from `start` in `first` to the end of `last`, up to `most`.
 
-    At most `most` of them, where it is given. Both segments are named, because otherwise pg_waldump asks
-    any file for the size of segments, and one made in advance says 0. It ends with an error at the end of
-    WAL: its exit status says nothing. Raises TookTooLong, OSError.
+    Both segments are named, or pg_waldump would read the segment size from any file, and a preallocated one
+    says 0. Its exit status is ignored, since it always fails at the end of WAL. Raises TookTooLong, OSError.
     """
     done = programs.run(
         (
@@ -306,7 +301,7 @@ def waldump(
 
 
 def record_start(line: str) -> int:
-    """Where the record that pg_waldump shows in `line` begins. Raises DataDirectoryRefused."""
+    """Return the start of the record in a pg_waldump line. Raises DataDirectoryRefused."""
     return lsn.parse(_record(line)["lsn"])
 
 
@@ -318,10 +313,7 @@ def _record(line: str) -> re.Match[str]:
 
 
 def record_end(line: str, page_bytes: int, segment_bytes: int) -> int:
-    """Where the record that pg_waldump shows in `line` ends; page headers on its way are counted in.
-
-    Raises DataDirectoryRefused when it is no such line.
-    """
+    """Return the end of the record in a pg_waldump line, with page headers. Raises DataDirectoryRefused."""
     found = _record(line)
     position = lsn.parse(found["lsn"])
     if found["desc"] == "SWITCH":  # the rest of the segment belongs to it

@@ -1,11 +1,11 @@
-"""The timeline on which this data directory's standby was seen to receive WAL, kept over restarts.
+"""Remembers, across restarts, the timeline on which this standby last received WAL.
 
-pg_control names the timeline of the last restartpoint, which may be minutes old, and the receiver's word is
-gone with the receiver. → the hosts lost power soon after a failover: every standby came back with all of the
-WAL, said that it was of the timeline before, and nobody could be chosen.
+pg_control names the timeline of the last restartpoint, which may be minutes old, and the WAL receiver's
+status ends with it. After a power loss soon after a failover, every standby would report the previous
+timeline despite having all WAL, and none could be elected.
 
-A standby that has flushed WAL of a timeline never leaves it but by a rewind or a copy, before which this is
-forgotten: whatever it has beyond the point where that timeline began is of it.
+A standby leaves a timeline whose WAL it has flushed only through a rewind or a clone, and both clear this
+record first. So all its WAL beyond the start of that timeline belongs to it.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ class SeenTimeline:
         self._known: tuple[str, int] | None = None  # system, timeline; None: not read yet
 
     def of(self, system_identifier: str) -> int:
-        """0: none was seen, or it cannot be read."""
+        """Return the recorded timeline, or 0 if there is none or it cannot be read."""
         if self._known is None:
             self._known = self._read()
         system, timeline = self._known
         return timeline if system == system_identifier else 0
 
     def note(self, system_identifier: str, timeline: int) -> None:
-        """Durable when it returns, or as before where the disk refuses it."""
+        """Record the timeline durably. If the write fails, the previous value remains."""
         if timeline == self.of(system_identifier):
             return
         try:
@@ -43,13 +43,13 @@ class SeenTimeline:
         self._known = (system_identifier, timeline)
 
     def forget(self) -> None:
-        """Before the data directory is replaced or rewound. Raises PostgresFailed."""
+        """Clear the record before the data directory is replaced or rewound. Raises PostgresFailed."""
         self._known = None
         try:
             files.remove_durably(self._path)
         except OSError as error:
             raise PostgresFailed(
-                f"{self._path} could not be removed: {error.strerror or error}", hint="Look at the disk."
+                f"{self._path} could not be removed: {error.strerror or error}", hint="Check the disk."
             ) from error
 
     def _read(self) -> tuple[str, int]:

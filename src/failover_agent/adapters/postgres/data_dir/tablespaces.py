@@ -1,14 +1,14 @@
-"""Tablespaces, which lie outside of the data directory: copied beside the old ones, put in place with it.
+"""Clones tablespaces next to the old ones, and swaps them in together with the data directory.
 
-A tablespace is a folder (`PG_17_…`) in the location that CREATE TABLESPACE names; the data directory links to
-the location, by `pg_tblspc/OID`. In each location:
+A tablespace is a directory (`PG_17_…`) in the location given to CREATE TABLESPACE, and `pg_tblspc/OID` links
+to that location. Each location may contain:
 
   PG_17_…                      the tablespace
-  primacy-clone-TIME/PG_17_…   a copy in the making; the copied data directory links to primacy-clone-TIME
-  primacy-kept-TIME/PG_17_…    what a data directory links to that is kept
+  primacy-clone-TIME/PG_17_…   a clone in progress; the cloned data directory links to primacy-clone-TIME
+  primacy-kept-TIME/PG_17_…    the tablespace of a data directory that was moved aside
 
-So the one step that makes a copied data directory count counts for its tablespaces, too. `settle` then gives
-them their places. It may be interrupted anywhere and repeated; nothing starts before it has ended.
+So the rename that activates a cloned data directory also activates its tablespaces. `settle` then moves them
+into place. It can be interrupted and repeated, and PostgreSQL does not start before it has finished.
 """
 
 from __future__ import annotations
@@ -35,22 +35,22 @@ _LOCATIONS = "SELECT pg_tablespace_location(oid) FROM pg_tablespace ORDER BY 1"
 
 
 def of_member(plan: PostgresPlan, name: str) -> tuple[Path, ...]:
-    """The locations of the tablespaces of the server at another member. Raises PostgresFailed."""
+    """Return the tablespace locations of another member's server. Raises PostgresFailed."""
     source = session.elsewhere(plan, name, REWINDER, f"tablespaces-{plan.node}", "postgres")
     try:
-        # root reads the passfile as well as PostgreSQL's user does
+        # root can read PostgreSQL's passfile, too
         with contextlib.closing(psycopg.connect(source, autocommit=True)) as connection:
             rows = connection.execute(_LOCATIONS).fetchall()
     except psycopg.Error as error:
         raise PostgresFailed(
             f"the tablespaces of {name} cannot be read: {str(error).strip()}",
-            hint=f"Run `failoverctl doctor`: it tries the login of role {REWINDER}.",
+            hint=f"Run `failoverctl doctor`: it tests the login of role {REWINDER}.",
         ) from error
     return tuple(Path(row[0]) for row in rows if row[0].startswith("/"))
 
 
 def refuse_missing(plan: PostgresPlan, locations: Iterable[Path]) -> None:
-    """Raises TablespaceFolderMissing for the first location where this node's PostgreSQL cannot write."""
+    """Raise TablespaceFolderMissing for the first location that the local PostgreSQL cannot write to."""
     uid = pwd.getpwnam(plan.user).pw_uid
     for location in locations:
         try:
@@ -60,31 +60,28 @@ def refuse_missing(plan: PostgresPlan, locations: Iterable[Path]) -> None:
         else:
             if stat.S_ISDIR(found.st_mode) and found.st_uid == uid:
                 continue
-            value = f"not a folder of {plan.user}"
+            value = f"not a directory owned by {plan.user}"
         raise TablespaceFolderMissing.about(
-            f"folder {location} of a tablespace",
+            f"tablespace directory {location}",
             value=f"{value} on {plan.node}",
-            expected=f"a folder that belongs to {plan.user}, as on the primary",
-            hint=f"If it is a volume of its own, mount it. Then run here: install -d -o {plan.user}"
+            expected=f"a directory owned by {plan.user}, as on the primary",
+            hint=f"If it is a separate volume, mount it. Then run here: install -d -o {plan.user}"
             f" -g {plan.user} -m 0700 {location}",
         )
 
 
 def to_copy(plan: PostgresPlan, upstream: str) -> tuple[Path, ...]:
-    """The locations for a copy of `upstream`; none where it does not tell: most servers have none.
-
-    Raises TablespaceFolderMissing.
-    """
+    """Return the tablespace locations to clone. Raises TablespaceFolderMissing."""
     try:
         locations = of_member(plan, upstream)
     except PostgresFailed:
-        return ()
+        return ()  # most servers have none
     refuse_missing(plan, locations)
     return locations
 
 
 def copy_options(locations: Iterable[Path], time: str) -> list[str]:
-    """For pg_basebackup: each tablespace beside the one that is there."""
+    """Return pg_basebackup's options that put each tablespace next to the existing one."""
     options = []
     for location in locations:
         old_name, new_name = (
@@ -95,26 +92,26 @@ def copy_options(locations: Iterable[Path], time: str) -> list[str]:
 
 
 def place_for_copy(location: Path, time: str) -> Path:
-    """Where the copy of a tablespace is made. Unfinished copies go first."""
+    """Return the directory for a tablespace's clone, after removing unfinished clones."""
     for old in location.glob(f"{_CLONE}*"):
         shutil.rmtree(old, ignore_errors=True)
     return location / f"{_CLONE}{time}"
 
 
 def kept_at(locations: Iterable[Path], time: str) -> list[Path]:
-    """Where those are that a copy of that time moved aside."""
+    """Return the directories to which the clone of `time` moves the old tablespaces."""
     return [location / f"{_KEPT}{time}" for location in locations]
 
 
 def settle(plan: PostgresPlan) -> None:
-    """Put the tablespaces of a copy in their places; what is there is kept. Raises PostgresFailed."""
+    """Move cloned tablespaces into place, keeping the old ones. Raises PostgresFailed."""
     try:
         for link, copied in _links(plan.data_dir):
             if copied.name.startswith(_CLONE):
                 _settle(plan, link, copied)
     except OSError as error:
         raise PostgresFailed(
-            f"a copied tablespace could not take its place: {error}", hint="Look at its volume."
+            f"cannot move a cloned tablespace into place: {error}", hint="Check its volume."
         ) from error
 
 
@@ -134,7 +131,7 @@ def _settle(plan: PostgresPlan, link: Path, copied: Path) -> None:
 
 
 def _keep(plan: PostgresPlan, place: Path, kept: Path) -> None:
-    """Move a tablespace aside, and have the kept data directories that link to it follow."""
+    """Move a tablespace aside, and update the links of the kept data directories that use it."""
     if not kept.exists():
         kept.mkdir()
         settings.give_to_postgres(plan, kept, 0o700)
@@ -146,7 +143,7 @@ def _keep(plan: PostgresPlan, place: Path, kept: Path) -> None:
 
 
 def _links(data_dir: Path) -> Iterator[tuple[Path, Path]]:
-    """Each link to a tablespace, and the folder to which it leads."""
+    """Yield each tablespace link and its target."""
     folder = data_dir / "pg_tblspc"
     for link in sorted(folder.iterdir()) if folder.is_dir() else ():
         if link.is_symlink():
@@ -154,7 +151,7 @@ def _links(data_dir: Path) -> Iterator[tuple[Path, Path]]:
 
 
 def _point(link: Path, target: Path) -> None:
-    """In one step; a link that was left half-way lies beside the data directory, where nobody reads it."""
+    """Repoint a link atomically. The temporary link is outside the data directory, where it is harmless."""
     new = link.parents[2] / ".primacy-link"
     new.unlink(missing_ok=True)
     new.symlink_to(target)

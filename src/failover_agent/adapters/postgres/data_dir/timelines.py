@@ -1,10 +1,9 @@
-"""Timeline numbers that a promotion passes over, so that none which a lease named is begun twice (N2).
+"""Reserves timeline IDs, so that a promotion never reuses one that a lease has named (N2).
 
-PostgreSQL takes the number after the last one that has a history file, counted up without a gap. A node
-that never saw the primary's last timeline has no file for it and would begin its twin: the same number,
-other rows, and neither streaming nor pg_rewind tells them apart. So the numbers are taken by history
-files that name no parent. They stay as long as a later timeline does: a follower asks its primary for
-every file in between, and cannot follow one that lacks it.
+PostgreSQL picks the first ID without a history file. A node that never saw the primary's last timeline would
+reuse its ID for different data, and neither streaming nor pg_rewind could tell the two apart. So IDs are
+reserved with history files that name no parent. These stay as long as a later timeline exists: a standby
+requests every file in between from its primary, and cannot follow one that lacks any.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ _HISTORY = re.compile(r"^([0-9A-F]{8})\.history$")
 
 
 def pass_over(plan: PostgresPlan, own: int, above: int) -> None:
-    """The next promotion here, from timeline `own`, gets a number greater than `above`. Raises AgentError."""
+    """Make the next promotion from timeline `own` choose an ID greater than `above`. Raises AgentError."""
     try:
         for timeline in range(own + 1, above + 1):
             path = plan.wal_dir / f"{timeline:08X}.history"
@@ -31,7 +30,7 @@ def pass_over(plan: PostgresPlan, own: int, above: int) -> None:
 
 
 def tell_archiver(plan: PostgresPlan) -> None:
-    """Who restores from the archive meets the same gap. Raises PostgresFailed."""
+    """Archive the reserving history files, which a restore needs, too. Raises PostgresFailed."""
     try:
         for timeline in _passed_over(plan):
             name = f"{timeline:08X}.history"
@@ -43,10 +42,7 @@ def tell_archiver(plan: PostgresPlan) -> None:
 
 
 def tidy(plan: PostgresPlan) -> None:
-    """Before a start: a number passed over with nothing after it would keep PostgreSQL from starting.
-
-    Raises PostgresFailed.
-    """
+    """Remove reservations after the last real timeline, which prevent startup. Raises PostgresFailed."""
     try:
         passed = _passed_over(plan)
         last = max(set(_with_history(plan)) - set(passed), default=0)
@@ -69,5 +65,5 @@ def _with_history(plan: PostgresPlan) -> list[int]:
 def _failed(plan: PostgresPlan, error: OSError) -> PostgresFailed:
     return PostgresFailed(
         f"a timeline history in {plan.wal_dir} could not be changed: {error.strerror or error}",
-        hint="Look at the disk: is it full, or mounted read-only?",
+        hint="Check whether the disk is full or mounted read-only.",
     )

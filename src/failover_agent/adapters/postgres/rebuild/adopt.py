@@ -1,7 +1,7 @@
-"""Making a data directory that exists ready to be a cluster's first (L6, N1).
+"""Prepares an existing data directory to become a cluster's first (L6, N1).
 
-Done before the agent is given leave to adopt it, while no server runs on it. Every step may be done twice.
-What is replaced is kept beside the data directory.
+This runs while the server is stopped, before the agent is permitted to adopt the data. Every step can be
+repeated. Replaced files are kept next to the data directory.
 """
 
 from __future__ import annotations
@@ -24,37 +24,36 @@ _SETTING = re.compile(r"^\s*[A-Za-z_]", re.MULTILINE)
 
 
 def prepare(plan: PostgresPlan, system_identifier: str) -> bool:
-    """Whether anything had to be done.
+    """Prepare the data directory. True if anything had to be done.
 
-    Raises DataDirectoryRefused for another directory or one that was not shut down, PostgresFailed when a
-    program fails.
+    Raises DataDirectoryRefused for the wrong directory or an unclean one, PostgresFailed if a program fails.
     """
     control = on_disk.read_control(plan)
     if control.system_identifier != system_identifier:
         raise DataDirectoryRefused(
-            f"{plan.data_dir} is of the system {control.system_identifier}, not of {system_identifier}",
-            hint="Nothing was changed. Look at postgresql_adopt_data_dir and at the host.",
+            f"{plan.data_dir} has system identifier {control.system_identifier}, not {system_identifier}",
+            hint="Nothing was changed. Check postgresql_adopt_data_dir and the host.",
         )
     if plan.standby_signal.exists():
-        return False  # the last step of this was done
+        return False  # the last step has already been done
     begun = plan.data_dir.with_name(f"{plan.data_dir.name}.adopting")
     if not control.clean and not begun.exists():
         raise DataDirectoryRefused(
-            f"{plan.data_dir} of the system {system_identifier} is {control.state!r}, not shut down",
-            hint="Nothing was changed. Start it as it was run before, and stop it by `pg_ctl stop -m fast`.",
+            f"{plan.data_dir} (system {system_identifier}) is {control.state!r}, not shut down",
+            hint="Nothing was changed. Start it as it ran before; stop it with `pg_ctl stop -m fast`.",
         )
-    # Where a power loss ends this, PostgreSQL's recovery in the next attempt is all that is needed.
+    # After a power loss from here on, crash recovery in the next attempt is all that is needed.
     files.write_durably(begun, system_identifier)
     _set_auto_config_aside(plan)
     initdb_and_clone.single_user(plan, plan.data_dir, _role_statements(plan), plan.config_file)
-    # From here on every start is a standby's: nobody writes to it without the lease.
+    # From here on it always starts as a standby, so nothing is written without the lease.
     settings.put_standby_signal(plan)
     files.remove_durably(begun)
     return True
 
 
 def _set_auto_config_aside(plan: PostgresPlan) -> None:
-    """ALTER SYSTEM's file is read last and would win over the agent's (S7)."""
+    """Move ALTER SYSTEM's settings aside: they are read last and would override the agent's (S7)."""
     path = plan.data_dir / AUTO_CONFIG
     try:
         text = path.read_text() if path.exists() else ""
@@ -66,12 +65,12 @@ def _set_auto_config_aside(plan: PostgresPlan) -> None:
             files.write_durably(path, _EMPTY_AUTO_CONFIG, owner=plan.user)
     except OSError as error:
         raise DataDirectoryRefused(
-            f"{path}: {error.strerror or error}", hint="Look at the disk of the data directory."
+            f"{path}: {error.strerror or error}", hint="Check the disk of the data directory."
         ) from error
 
 
 def _role_statements(plan: PostgresPlan) -> list[str]:
-    """The cluster's own roles; a role of that name that is there already gets our password and rights."""
+    """Return SQL that creates the cluster's own roles, or resets existing roles of the same name."""
     create, grants = initdb_and_clone.role_statements(plan)
     there = [
         f"DO $$ BEGIN {statement}; EXCEPTION WHEN duplicate_object THEN {_altered(statement)}; END $$"

@@ -1,7 +1,7 @@
-"""Gives this node the data from the cluster's last backup, where that is quicker than from the primary.
+"""Clones this node from the cluster's last backup, if that is faster than copying the primary.
 
-As with `clone`, the copy takes the data directory's place only when whole, and what stood there is kept (N5).
-PostgreSQL fetches the WAL since then from the archive when it starts, and streams the rest.
+As with `clone`, the copy replaces the data directory only when it is complete, and the old one is kept (N5).
+At startup, PostgreSQL fetches the later WAL from the archive and streams the rest.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from failover_agent.ports import Progress
 from failover_agent.restore.executor import Executor
 
 ASK_PRIMARY_S = 10
-CHOOSE_S = 60.0  # then the primary is copied: S3 may keep whoever asks it
+CHOOSE_S = 60.0  # S3 may stall; after this long, the primary is copied instead
 CHOOSE = (sys.executable, "-m", "failover_agent.restore.clone_source")
 _ABOUT_PRIMARY = """
 SELECT pg_walfile_name(pg_current_wal_insert_lsn()), pg_current_wal_insert_lsn()::text,
@@ -41,7 +41,7 @@ SELECT pg_walfile_name(pg_current_wal_insert_lsn()), pg_current_wal_insert_lsn()
 
 @dataclass(frozen=True, slots=True)
 class Primary:
-    """What it tells of itself."""
+    """The primary's position, tablespaces and system identifier."""
 
     timeline: int
     lsn: int
@@ -55,7 +55,7 @@ class BackupCopies:
     def __init__(
         self, plan: PostgresPlan, forget: Callable[[], None], *, always: bool, settings_file: str = ""
     ) -> None:
-        """`forget`: what was known of the data that is replaced. `settings_file`: of the backups."""
+        """`forget` clears what was known about the replaced data. `settings_file` has the backup settings."""
         self._plan, self._forget, self._always, self._settings_file = plan, forget, always, settings_file
 
     def take(self, upstream: str, progress: Progress) -> Source:
@@ -74,7 +74,7 @@ class BackupCopies:
         if not source.backup:
             return source
         if source.backup == self._last():
-            return Source("", f"a copy of backup {source.backup} was made here before, and is lost or no use")
+            return Source("", f"backup {source.backup} was restored here before, and is lost or unusable")
         order = Restoring(chosen["stanza"], chosen["config"], source.backup, "", primary.timeline)
         executor = Executor(order, plan.data_dir, plan.user, plan.socket_dir / ".pgbackrest")
         if executor.tablespaces() != primary.tablespaces:
@@ -84,9 +84,9 @@ class BackupCopies:
         place = fresh_place(plan, "clone", tuple(locations.values()))
         self._restore(replace(executor, data_dir=place), chosen["first_wal"], locations, progress)
         if on_disk.read_control(plan, place).system_identifier != primary.system_identifier:
-            raise _failed(f"backup {source.backup} is of another system than {upstream}")
+            raise _failed(f"backup {source.backup} has a different system identifier than {upstream}")
         if self._ask(upstream).timeline != primary.timeline:
-            raise _failed(f"{upstream} has gone on to another timeline meanwhile")
+            raise _failed(f"{upstream} has switched to another timeline meanwhile")
         settings.put_standby_signal(plan, place)
         files.write_durably(self._note, source.backup)
         self._forget()
@@ -95,18 +95,18 @@ class BackupCopies:
         return source
 
     def _ask(self, upstream: str) -> Primary:
-        """Raises PostgresFailed."""
+        """Query the primary. Raises PostgresFailed."""
         source = session.elsewhere(self._plan, upstream, REWINDER, f"copy-{self._plan.node}", "postgres")
         try:
             with psycopg.connect(source, connect_timeout=ASK_PRIMARY_S, autocommit=True) as connection:
                 row = connection.execute(_ABOUT_PRIMARY).fetchone()
         except psycopg.Error as error:
-            raise _failed(f"{upstream} cannot be asked: {str(error).strip()}") from error
-        assert row is not None, "a query of one row"
+            raise _failed(f"{upstream} cannot be queried: {str(error).strip()}") from error
+        assert row is not None, "the query returns one row"
         return Primary(int(row[0][:8], 16), lsn.parse(row[1]), row[2], row[3])
 
     def _choose(self, primary: Primary) -> dict[str, str]:
-        """Raises PostgresFailed."""
+        """Run `clone_source` to choose between backup and primary. Raises PostgresFailed."""
         asked: dict[str, object] = {"timeline": primary.timeline, "lsn": primary.lsn}
         asked |= {"always": self._always, "settings": self._settings_file}
         try:
@@ -121,7 +121,7 @@ class BackupCopies:
     def _restore(
         self, executor: Executor, first_wal: str, locations: Mapping[str, Path], progress: Progress
     ) -> None:
-        """Into an empty directory. Raises PostgresFailed and OSError."""
+        """Restore the backup into an empty directory. Raises PostgresFailed and OSError."""
         mapped = []
         for oid, location in locations.items():
             copied = tablespaces.place_for_copy(location, moment_of(executor.data_dir))
@@ -138,7 +138,7 @@ class BackupCopies:
 
     @property
     def _note(self) -> Path:
-        """Names the backup that was copied last: a copy that turns out to be no use is not made twice."""
+        """The state file that names the last restored backup, so that an unusable copy is not repeated."""
         return self._plan.state_dir / "copied-backup"
 
     def _last(self) -> str:

@@ -1,7 +1,7 @@
-"""What the WAL that only a deposed primary has holds: transactions, tables touched, bytes.
+"""Summarizes the diverged WAL of a former primary: transactions, affected tables and bytes.
 
-Read from pg_waldump over the kept copy, so that a person can tell what a failover in async mode cost.
-Invariant: a report never stands in the way of a rejoin; what cannot be told is left out and said.
+It runs pg_waldump on the kept copy, so that an operator can see what a failover in async mode lost.
+Invariant: the report never blocks a rejoin. It says so if it has to omit something.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from failover_agent.core.replication import lsn
 
 WALDUMP_TIMEOUT_S = 60.0
 CATALOG_TIMEOUT_S = 30.0
-MOST_DATABASES = 8  # each costs a start of a single-user server
+MOST_DATABASES = 8  # each one requires starting a single-user server
 
 _COMMIT = re.compile(r"^rmgr: Transaction .* tx:\s*(\d+),.* desc: COMMIT(?:_PREPARED)?\b")
 _ROW = re.compile(r"^rmgr: (?:Heap2?) .* desc: (?:INSERT|UPDATE|HOT_UPDATE|DELETE|MULTI_INSERT|TRUNCATE)\b")
@@ -34,11 +34,11 @@ Relation = tuple[int, int]  # database, relfilenode
 @dataclass(frozen=True, slots=True)
 class Summary:
     transactions: int
-    rows: Mapping[Relation, int]  # changes of rows, by table
+    rows: Mapping[Relation, int]  # row changes, by table
 
 
 def summarise(lines: Iterable[str]) -> Summary:
-    """Of pg_waldump's lines: transactions that committed, and changes of rows by table."""
+    """Count the committed transactions, and the row changes by table, in pg_waldump's output."""
     committed: set[str] = set()
     rows: Counter[Relation] = Counter()
     for line in lines:
@@ -50,9 +50,9 @@ def summarise(lines: Iterable[str]) -> Summary:
 
 
 def report(plan: PostgresPlan, place: Path, control: ControlFile, fork: int, end: int) -> dict[str, object]:
-    """As JSON values, for the note beside the kept WAL in `place`. `fork` 0: not known."""
+    """Return the summary of the WAL kept in `place`, as JSON values. `fork` is 0 if unknown."""
     if not fork:
-        return {"unreadable": "the fork is not known, so nothing can be told apart"}
+        return {"unreadable": "the fork is not known, so the diverged WAL cannot be identified"}
     told: dict[str, object] = {"from": lsn.show(fork), "bytes": max(0, end - fork)}
     try:
         kept = [
@@ -62,7 +62,7 @@ def report(plan: PostgresPlan, place: Path, control: ControlFile, fork: int, end
         ]
         first = on_disk.segment_name(control.timeline, fork, control.segment_bytes)
         if first not in (s.path.name for s in kept):
-            return told | {"unreadable": f"{first}, in which the fork lies, is not in {place}"}
+            return told | {"unreadable": f"{first}, which contains the fork, is not in {place}"}
         lines = on_disk.waldump(plan, place, fork, first, kept[-1].path.name, timeout_s=WALDUMP_TIMEOUT_S)
     except (programs.TookTooLong, OSError) as error:
         return told | {"unreadable": str(error)}
@@ -77,7 +77,7 @@ def report(plan: PostgresPlan, place: Path, control: ControlFile, fork: int, end
 
 
 def _names(plan: PostgresPlan, databases: set[int]) -> dict[Relation, str]:
-    """Of tables by database and relfilenode, as the catalogs of the stopped server say; {} if they do not."""
+    """Return table names by database and relfilenode, from the stopped server's catalogs; {} on failure."""
     found: dict[Relation, str] = {}
     known = _rows(plan, "template1", "SELECT oid::text AS a, datname::text AS b FROM pg_database")
     for oid, name in known[:MOST_DATABASES]:
@@ -95,7 +95,7 @@ def _names(plan: PostgresPlan, databases: set[int]) -> dict[Relation, str]:
 
 
 def _rows(plan: PostgresPlan, database: str, query: str) -> list[tuple[str, str]]:
-    """Pairs (a, b), from a server without a socket: nobody else can be there."""
+    """Run a query with the columns a and b on a single-user server, which has no socket."""
     argv = session.single_user(plan, plan.data_dir, database, plan.config_file)
     try:
         done = programs.run(argv, stdin=query + "\n", timeout_s=CATALOG_TIMEOUT_S, user=plan.user)

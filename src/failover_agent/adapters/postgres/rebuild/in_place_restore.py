@@ -1,6 +1,6 @@
 """Runs the restore executor on this node's own data directory and PostgreSQL unit (B1).
 
-While files are copied the mark of `interrupted` is set, so the directory never starts. Recovery pauses at the
+While files are copied, the marker of `interrupted` keeps the directory from starting. Recovery pauses at the
 planned record, and only the agent's promotion ends it. A delayed standby needs no files.
 """
 
@@ -49,24 +49,24 @@ class LocalRestore:
         self._plan, self._sql, self._control = plan, sql, control
 
     def archive_all(self, timeout_s: float) -> tuple[str, int]:
-        """A commit follows the time that is returned, which makes that time a valid target."""
+        """Archive all WAL. A commit follows the returned time, which makes that time a valid target."""
 
         def steps(ask: Ask) -> tuple[str, int]:
-            time.sleep(APART_S)  # what is told is rounded down, and shall have every commit until now
+            time.sleep(APART_S)  # the time is rounded down, and must include every commit so far
             told = ask('SELECT to_char(clock_timestamp(), \'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"\')')
             time.sleep(APART_S)
             end = ask("SELECT pg_current_wal_insert_lsn()::text, pg_current_xact_id()")
             last = ask("SELECT pg_walfile_name(pg_current_wal_insert_lsn())")
             ask("SELECT pg_switch_wal()")
-            assert told is not None, "a query of one row"
-            assert end is not None, "a query of one row"
-            assert last is not None, "a query of one row"
+            assert told is not None, "the query returns one row"
+            assert end is not None, "the query returns one row"
+            assert last is not None, "the query returns one row"
             until = time.monotonic() + timeout_s
             while ask(_SETTLED.format(last[0])) != (True,):
                 if time.monotonic() >= until:
                     raise PostgresFailed(
                         f"{last[0]} did not reach the archive within {timeout_s:g} s",
-                        hint="Nothing was changed. `failoverctl backup status` says whether S3 answers.",
+                        hint="Nothing was changed. `failoverctl backup status` shows if S3 is reachable.",
                     )
                 time.sleep(LOOK_S)
             return str(told[0]), lsn.parse(end[0])
@@ -80,13 +80,13 @@ class LocalRestore:
                 self._restore_files(executor, progress)
             executor.fetch_histories(max(named, order.highest_timeline))
         except OSError as error:
-            raise PostgresFailed(f"restore: {error}", hint="Look at the data volume.") from error
+            raise PostgresFailed(f"restore: {error}", hint="Check the data volume.") from error
         if order.backup:
             settings.put_standby_signal(self._plan)
             forget_rewind(self._plan)
 
     def _restore_files(self, executor: Executor, progress: Progress) -> None:
-        """ALTER SYSTEM is not in the WAL, so today's settings stay."""
+        """Restore the backup's files, but keep the ALTER SYSTEM settings, which are not in the WAL."""
         plan = self._plan
         own, saved = plan.data_dir / "postgresql.auto.conf", plan.state_dir / "postgresql.auto.conf"
         if not is_half_rewound(plan):
@@ -99,7 +99,7 @@ class LocalRestore:
             files.sync_file(own)
 
     def replay(self, order: Restoring, progress: Progress) -> None:
-        """A higher max_connections in the WAL, or its kin, needs a restart. That is no failed attempt."""
+        """Replay the WAL. A restart to raise max_connections or a similar setting is not a failed attempt."""
         while True:
             needed = on_disk.read_control(self._plan).required
             try:
@@ -117,7 +117,7 @@ class LocalRestore:
         try:
             control.start_recovery(executor.recovery_settings())
         except PostgresFailed:
-            if not control.is_running():  # else it is still on its way to a consistent state
+            if not control.is_running():  # otherwise it has not reached a consistent state yet
                 raise
         try:
             position = executor.await_recovery(
@@ -138,7 +138,7 @@ class LocalRestore:
 
     def replayed(self) -> Replayed:
         row = self._sql.do(_REPLAYED, ASK_S)
-        assert row is not None, "a query of one row"
+        assert row is not None, "the query returns one row"
         until, left, received, timeline, segment_bytes, replayed = row
         whole_before = on_disk.segment_name(timeline, received, segment_bytes) if timeline else ""
         return Replayed(float(until), max(0, int(left)), whole_before, replayed)

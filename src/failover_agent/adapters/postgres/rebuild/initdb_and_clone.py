@@ -1,7 +1,6 @@
-"""Making a data directory: initdb for the first node, a base backup for every other.
+"""Creates a data directory: with initdb on the first node, with pg_basebackup on the others.
 
-Both work in a directory beside the data directory and take its place only when whole; what stood
-there before is kept (N5).
+Both work next to the data directory and replace it only when complete. The old one is kept (N5).
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ INIT_TIMEOUT_S = 300.0
 CLONE_TIMEOUT_S = 24 * 3600.0
 _BUILTIN_LOCALES_SINCE = 17
 
-# What pg_rewind's documentation asks for, "Notes": a role of its own instead of a superuser.
+# The functions that pg_rewind needs to run without a superuser (see "Notes" in its documentation).
 REWIND_FUNCTIONS = (
     "pg_ls_dir(text, boolean, boolean)",
     "pg_stat_file(text, boolean)",
@@ -38,10 +37,10 @@ REWIND_FUNCTIONS = (
 
 
 def init(plan: PostgresPlan, progress: Progress) -> None:
-    """Raises DataDirectoryRefused over existing data, PostgresFailed when a program fails."""
+    """Run initdb. Raises DataDirectoryRefused if data exists, PostgresFailed if a program fails."""
     if plan.data_dir.exists() and any(plan.data_dir.iterdir()):
         raise DataDirectoryRefused(
-            f"{plan.data_dir} is not empty", hint="Move it away if this is to be a fresh cluster."
+            f"{plan.data_dir} is not empty", hint="Move it aside if you want a new cluster."
         )
     place = fresh_place(plan, "init")
     progress("initdb")
@@ -73,7 +72,7 @@ def init(plan: PostgresPlan, progress: Progress) -> None:
 
 
 def role_statements(plan: PostgresPlan) -> tuple[list[str], list[str]]:
-    """What makes the cluster's own roles, and what gives them their rights."""
+    """Return the statements that create the cluster's own roles, and those that grant their privileges."""
     replicator, rewinder = (
         scram_verifier(settings.read_secret(path)) for path in (plan.replication_secret, plan.rewind_secret)
     )
@@ -90,25 +89,25 @@ def role_statements(plan: PostgresPlan) -> tuple[list[str], list[str]]:
 def single_user(
     plan: PostgresPlan, data_dir: Path, statements: list[str], config_file: Path | None = None
 ) -> None:
-    """A server without a socket, reading statements from its standard input: nobody else can be there."""
+    """Run statements on a single-user server, to which no client can connect."""
     argv = session.single_user(plan, data_dir, "postgres", config_file)
     done = _run(plan, argv, stdin="".join(f"{statement};\n" for statement in statements))
-    # It exits with 0 also after a statement that failed.
+    # It exits with 0 even if a statement failed.
     wrong = [line for line in done.err.splitlines() if re.search(r"\b(ERROR|FATAL|PANIC):", line)]
     if not done.ok or wrong:
         raise PostgresFailed(
             f"single-user PostgreSQL: {wrong[0] if wrong else done.last_words()}",
-            hint="The message has the program's own words; look at the disk, too.",
+            hint="See the program's message above, and check the disk.",
         )
 
 
 def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
-    """Raises PostgresFailed; the data directory is then as it was."""
+    """Clone `upstream`. Raises PostgresFailed, leaving the data directory unchanged."""
     settings.write_passfile(plan)
     tablespaces.settle(plan)
     locations = tablespaces.to_copy(plan, upstream)
     place = fresh_place(plan, "clone", locations)
-    # Its name is in no list of synchronous standbys: a copy in the making vouches for nothing (S5).
+    # This name is never a synchronous standby: an unfinished clone must not acknowledge commits (S5).
     source = session.elsewhere(plan, upstream, REPLICATOR, f"clone-{plan.node}")
     progress("clone")
 
@@ -130,15 +129,13 @@ def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
     try:
         done = programs.run(argv, timeout_s=CLONE_TIMEOUT_S, user=plan.user, on_line=tell)
     except programs.TookTooLong as error:
-        raise PostgresFailed(
-            f"clone of {upstream}: {error}", hint="The network is too slow for it."
-        ) from error
+        raise PostgresFailed(f"clone of {upstream}: {error}", hint="Check the network throughput.") from error
     if is_wrong_password(done.err):
         raise refused(REPLICATOR, upstream, plan.replication_secret, done.err)
     if not done.ok:
         raise PostgresFailed(
             f"pg_basebackup from {upstream}: {done.last_words()}",
-            hint=f"Check the space beside {plan.data_dir}, and pg_hba and the gate of {upstream}.",
+            hint=f"Check the free space next to {plan.data_dir}, and pg_hba.conf and the gate on {upstream}.",
         )
     settings.put_standby_signal(plan, place)
     take_place(plan, place)
@@ -150,20 +147,20 @@ def utc_name() -> str:
 
 
 def fresh_place(plan: PostgresPlan, what: str, locations: tuple[Path, ...] = ()) -> Path:
-    """An empty directory beside the data directory; unfinished ones of earlier attempts go first.
+    """Create an empty directory next to the data directory, after removing those of earlier attempts.
 
-    `locations`: of the tablespaces that will be copied.
+    `locations` are the tablespaces that will be copied.
     """
     parent = plan.data_dir.parent
     for old in parent.glob(f"{plan.data_dir.name}.{what}-*"):
         shutil.rmtree(old, ignore_errors=True)
-    # All that this copy makes and keeps bears its moment; a small database may be copied twice in a second.
+    # The timestamp names all that this copy creates or keeps; a small database may be copied twice a second.
     while True:
         moment = utc_name()
         kept = (parent / f"{plan.data_dir.name}.kept-{moment}", *tablespaces.kept_at(locations, moment))
         if not any(path.exists() for path in kept):
             break
-        time.sleep(0.1)  # until the clock names another second
+        time.sleep(0.1)  # wait for the next second
     place = parent / f"{plan.data_dir.name}.{what}-{moment}"
     try:
         if not parent.exists():
@@ -179,16 +176,16 @@ def fresh_place(plan: PostgresPlan, what: str, locations: tuple[Path, ...] = ())
 
 
 def moment_of(place: Path) -> str:
-    """Of what `fresh_place` made."""
+    """Return the timestamp in the name of a directory from `fresh_place`."""
     return place.name.rpartition("-")[2]
 
 
 def take_place(plan: PostgresPlan, place: Path) -> None:
-    """The one step that counts: `place` becomes the data directory, an old one is moved aside."""
+    """Make `place` the data directory, and move the old one aside. This is the commit point."""
     crash_point("copied-before-place")
     try:
         with contextlib.suppress(OSError):
-            plan.data_dir.rmdir()  # an empty one is worth nothing
+            plan.data_dir.rmdir()  # an empty one is not worth keeping
         if plan.data_dir.exists():
             plan.data_dir.rename(plan.data_dir.with_name(f"{plan.data_dir.name}.kept-{moment_of(place)}"))
         crash_point("aside-before-place")
@@ -196,9 +193,7 @@ def take_place(plan: PostgresPlan, place: Path) -> None:
         files.sync_directory(plan.data_dir.parent)
         crash_point("placed-before-tablespaces")
     except OSError as error:
-        raise PostgresFailed(
-            f"{place} could not take its place: {error}", hint="Look at the volume."
-        ) from error
+        raise PostgresFailed(f"cannot move {place} into place: {error}", hint="Check the volume.") from error
     tablespaces.settle(plan)
 
 
@@ -207,7 +202,7 @@ def _must(plan: PostgresPlan, argv: tuple[str, ...]) -> None:
     if not done.ok:
         raise PostgresFailed(
             f"{Path(argv[0]).name}: {done.last_words()}",
-            hint="The message has the program's own words; look at the disk, too.",
+            hint="See the program's message above, and check the disk.",
         )
 
 

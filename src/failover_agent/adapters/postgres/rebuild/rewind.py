@@ -1,8 +1,8 @@
-"""pg_rewind, made safe: proven possible first, marked while it overwrites, the diverged WAL kept.
+"""Runs pg_rewind safely: with a dry run, a marker while it overwrites, and a copy of the diverged WAL.
 
-Order: crash recovery of the own data (nothing is lost by it) → a dry run until data flows (what
-is refused here may be tried again) → keep the WAL that only this node has → the mark,
-durable → pg_rewind → standby.signal → the mark goes. Interrupted after the mark: clone.
+The steps: crash recovery, which loses nothing → a dry run until data flows (a failure here can be retried) →
+copy the WAL that only this node has → write the marker durably → pg_rewind → standby.signal → remove the
+marker. If the rewind is interrupted after the marker is written, the node is cloned.
 """
 
 from __future__ import annotations
@@ -43,9 +43,9 @@ _LACKS_WAL = re.compile(r"could not (open file \S*pg_wal/|find previous WAL reco
 
 
 def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str, object]:
-    """What was kept of the diverged WAL.
+    """Rewind to `upstream`, and return a description of the diverged WAL that was kept.
 
-    Raises RewindNotBegun while nothing was overwritten, PostgresFailed when `clone` is the way.
+    Raises RewindNotBegun if nothing was overwritten, PostgresFailed if the node must be cloned.
     """
     refuse_half_rewound(plan)
     try:
@@ -73,10 +73,9 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
 
 
 def _have_a_record_written(plan: PostgresPlan, upstream: str) -> None:
-    """The copy is consistent only where the source's next record begins. Any later commit does it, too.
+    """Commit on the source, because the rewound node is consistent only at the source's next record.
 
-    → an idle primary had just ended a segment for the archive. That place lay behind the next one's header,
-    and the rewound node waited three minutes for somebody to write.
+    If an idle primary has just switched segments, the node would otherwise wait minutes for any write.
     """
     source = _source(plan, upstream)
 
@@ -93,10 +92,10 @@ def _source(plan: PostgresPlan, upstream: str) -> str:
 
 
 def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[str, ...]:
-    """Prove a rewind possible, without changing what the data means; its options. Raises AgentError."""
+    """Verify that a rewind can work, without altering the data. Returns its options. Raises AgentError."""
     settings.write_passfile(plan)
     tablespaces.settle(plan)
-    # A single-user server refuses to start as a standby; nothing else can start without our leave.
+    # A single-user server refuses to start as a standby; no other can start without the agent's permission.
     settings.take_standby_signal(plan)
     progress("rewind: recovering")
     _recover(plan)
@@ -119,14 +118,14 @@ def _dry_run(plan: PostgresPlan, upstream: str, *options: str) -> tuple[str, ...
 
 
 def _wal_fits(plan: PostgresPlan, upstream: str) -> bool:
-    """pg_rewind fetches all WAL since the fork into pg_wal, and removes none of it on its way."""
+    """True if pg_wal has room for all WAL since the fork, which pg_rewind fetches and never removes."""
     fork, end = _fork(plan, upstream, on_disk.read_control(plan).timeline), on_disk.wal_end(plan)
     return isinstance(end, int) and fork > 0 and end - fork < shutil.disk_usage(plan.wal_dir).free // 2
 
 
 @contextlib.contextmanager
 def _fetched_removed(plan: PostgresPlan, options: Sequence[str], always: bool = False) -> Iterator[None]:
-    """After a failure, or `always`. The archive has that WAL, and a clone may need the space."""
+    """Remove the fetched WAL after a failure, or `always`. It is archived, and a clone may need the space."""
     before, has_failed = set(plan.wal_dir.iterdir()), True
     try:
         yield
@@ -138,17 +137,17 @@ def _fetched_removed(plan: PostgresPlan, options: Sequence[str], always: bool = 
 
 
 class _Possible(Exception):
-    """pg_rewind has made its plan, and the source sends what it asks for."""
+    """Ends a dry run: pg_rewind has built its plan, and the source is sending data."""
 
 
 def _end_at_the_first_data(kilobytes: int, _percent: int) -> None:
-    """A dry run would fetch all that the real one fetches, and throw it away."""
+    """Stop the dry run, which would otherwise fetch as much as the real one and discard it."""
     if kilobytes:
         raise _Possible
 
 
 def _recover(plan: PostgresPlan) -> None:
-    """pg_rewind wants a server that was shut down cleanly. It would do this itself, without fsync."""
+    """Run crash recovery: pg_rewind needs a clean shutdown, and would do this itself without fsync."""
     if on_disk.read_control(plan).clean:
         return
     argv = session.single_user(plan, plan.data_dir, "template1", plan.config_file)
@@ -193,10 +192,10 @@ def _pg_rewind(plan: PostgresPlan, upstream: str, copied: Callable[[int, int], N
 
 
 def _keep_diverged(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[Path, dict[str, object]]:
-    """Copy the WAL from the fork on to diverged/<time>/ on the data volume, with a note of what it is."""
+    """Copy the WAL since the fork to diverged/<time>/ on the data volume, with a description."""
     control = on_disk.read_control(plan)
     fork = _fork(plan, upstream, control.timeline)
-    end = on_disk.wal_end(plan)  # before the catalog is asked, which writes a checkpoint
+    end = on_disk.wal_end(plan)  # before the catalog query, which writes a checkpoint
     place = plan.data_dir.parent / "diverged" / utc_name()
     try:
         place.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -223,13 +222,13 @@ def _keep_diverged(plan: PostgresPlan, upstream: str, progress: Progress) -> tup
         files.sync_directory(place)
     except OSError as error:
         raise PostgresFailed(
-            f"the diverged WAL could not be kept in {place}: {error}", hint="Make space on the data volume."
+            f"the diverged WAL could not be kept in {place}: {error}", hint="Free up space on that volume."
         ) from error
     return place, note
 
 
 def _fork(plan: PostgresPlan, upstream: str, timeline: int) -> int:
-    """Where `upstream` left our timeline; 0 (keep everything) when its history does not say."""
+    """Return where `upstream` forked from `timeline`; 0 (keep everything) if its history does not say."""
     forks = on_disk.parse_history(history_of(plan, upstream)[1])
     return next((fork.lsn for fork in forks if fork.timeline == timeline), 0)
 
@@ -238,7 +237,7 @@ def history_of(plan: PostgresPlan, upstream: str) -> tuple[int, str]:
     """The timeline of the primary `upstream`, and its history file. Raises PostgresFailed."""
     source = _source(plan, upstream)
     try:
-        # root reads the passfile as well as PostgreSQL's user does
+        # root can read PostgreSQL's passfile, too
         with psycopg.connect(source, connect_timeout=SOURCE_TIMEOUT_S, autocommit=True) as connection:
             row = connection.execute("SELECT pg_walfile_name(pg_current_wal_insert_lsn())").fetchone()
             theirs = int(row[0][:8], 16) if row else 0
@@ -250,7 +249,7 @@ def history_of(plan: PostgresPlan, upstream: str) -> tuple[int, str]:
     except psycopg.Error as error:
         raise PostgresFailed(
             f"the history of {upstream} cannot be read: {str(error).strip()}",
-            hint="Nothing to do: the agent tries again.",
+            hint="Nothing to do: the agent retries.",
         ) from error
     return theirs, row[0] if row else ""
 

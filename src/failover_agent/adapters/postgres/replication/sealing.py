@@ -1,9 +1,9 @@
-"""Taking nothing more from the old primary, and saying what was taken (F2).
+"""Seals a standby: stops replicating from the old primary, and reports the final position (F2).
 
-In the order in which each step makes the one before it final: the kernel drops what is on its way, the
-setting is emptied so that no new receiver is started, the receiver is ended by its process id (PostgreSQL
-refuses to end it by SQL) and flushes what it has, and only then the position is read. Emptying the setting
-alone is not enough: a standby whose replay is blocked streams on for seconds.
+Each step makes the previous one final. The kernel drops packets in flight. primary_conninfo is cleared, so no
+new WAL receiver starts. The receiver is terminated by signal (SQL cannot do that) and flushes what it has.
+Only then is the position read. Clearing the setting is not enough: with blocked replay, streaming continues
+for seconds.
 """
 
 from __future__ import annotations
@@ -48,14 +48,14 @@ class Sealing:
         self._sql = sql
         self._postmaster = postmaster
         self._kernel = PeerBlock((plan.port, plan.replication_port))
-        self.block_peer = ""  # empty: nobody
-        self._lock = threading.Lock()  # between a look at it and writing whom to follow nobody seals
+        self.block_peer = ""  # the blocked member, if any
+        self._lock = threading.Lock()  # prevents a seal between checking it and writing the upstream
 
     def keep_cut(self, name: str) -> None:
-        """The kernel's part, as often as wished. Raises PostgresFailed."""
+        """Block `name` in the kernel. Idempotent. Raises PostgresFailed."""
         address = self._address(name)
         known, self.block_peer = self.block_peer == name, name
-        if not known or not self._kernel.stands(address):  # a first cut replaces whatever stands there
+        if not known or not self._kernel.stands(address):  # the first block replaces any existing table
             self._kernel.block(address)
 
     def unblock_peer(self) -> None:
@@ -73,10 +73,7 @@ class Sealing:
 
     @contextlib.contextmanager
     def unless_blocked(self, upstream: str) -> Iterator[None]:
-        """For writing that this node follows `upstream`. Raises PostgresFailed where it is sealed against it.
-
-        → the loop had looked, a member asked for the seal, the setting was emptied, and written once more.
-        """
+        """Hold off seals while `upstream` is written. Raises PostgresFailed if already sealed against it."""
         with self._lock:
             self.refuse_if_cut(upstream)
             yield
@@ -85,7 +82,7 @@ class Sealing:
         if upstream and upstream == self.block_peer:
             raise PostgresFailed(
                 f"this node is sealed against {upstream} and does not follow it",
-                hint="Nothing to do: that ends when a new primary has taken over.",
+                hint="Nothing to do: the seal ends when a new primary takes over.",
             )
 
     def seal(self, name: str, timeline: int) -> Position:
@@ -95,26 +92,26 @@ class Sealing:
             settings.write_agent_config(self._plan, "")
         self._postmaster.reload()
         for left in looks(SHOWN_S, POLL_S):
-            # On a fresh connection each time; the one that shows it also tells the position.
+            # Use a new connection each time; the one that shows the empty setting also reads the position.
             emptied, row = self._sql.together("seal", self._end_where_emptied, SEAL_TIMEOUT_S)
             if emptied:
                 return self._position(timeline, row)
             if left <= 0:
                 break
         raise PostgresFailed(
-            "primary_conninfo is not empty after it was emptied",
-            hint="ALTER SYSTEM or the command line overrides the agent's file: undo that.",
+            "primary_conninfo is still set after the agent cleared it",
+            hint="ALTER SYSTEM or the command line overrides the agent's file: remove that setting.",
         )
 
     def _end_where_emptied(self, ask: Ask) -> tuple[bool, tuple[object, ...] | None]:
-        """False: this connection began before the postmaster had read the emptied setting."""
+        """Stop the receiver and read the position. False if this connection predates the reload."""
         if ask("SELECT current_setting('primary_conninfo')") != ("",):
             return False, None
         self._end_receiver()
         return True, ask(_POSITION)
 
     def _end_receiver(self) -> None:
-        """One may have been asked for just before; it finds no way out of this host, and is ended as well."""
+        """Terminate all WAL receivers, including one that has just started and cannot connect."""
         for left in looks(RECEIVER_GONE_S, POLL_S):
             receivers = self._receivers()
             if not receivers:
@@ -125,8 +122,8 @@ class Sealing:
             if left <= 0:
                 break
         raise PostgresFailed(
-            f"the WAL receiver {self._receivers()} does not end",
-            hint="Most likely the disk hangs: look at `journalctl -k`. This node cannot be counted on.",
+            f"the WAL receiver {self._receivers()} does not exit",
+            hint="The disk is probably hung: check `journalctl -k`. Do not rely on this node.",
         )
 
     def _receivers(self) -> list[int]:
@@ -139,7 +136,7 @@ class Sealing:
 
     def _position(self, timeline: int, row: tuple[object, ...] | None) -> Position:
         if row is None or not row[0]:
-            raise PostgresFailed("only a standby can be sealed", hint="PostgreSQL here is no standby.")
+            raise PostgresFailed("only a standby can be sealed", hint="This server is not a standby.")
         received, replayed = int(str(row[1] or 0)), int(str(row[2] or 0))
         timeline = max(timeline, int(str(row[3] or 0)))
         if row[1] is None:
@@ -147,18 +144,18 @@ class Sealing:
         return Position(timeline, max(received, replayed))
 
     def _line_replayed_to_its_end(self, replayed: int) -> int:
-        """Since this start nothing was received: what counts is what lies on the disk, and all of it.
+        """Return the timeline of the local WAL, which the control file may not know yet.
 
-        The timeline it is on, which the control file may not know yet.
+        Nothing was received since startup, so the WAL on disk counts, and all of it must have been replayed.
         """
         end = local_wal.line_end(self._plan)
         if isinstance(end, Unknown):
             raise PostgresFailed(
-                f"the end of the local WAL: {end.why}", hint="Nothing to do: the agent tries again."
+                f"cannot find the end of the local WAL: {end.why}", hint="Nothing to do: the agent retries."
             )
         if replayed < end.lsn:
             raise PostgresFailed(
                 f"local WAL is replayed up to {replayed} and ends at {end.lsn}",
-                hint="Nothing to do: the agent tries again.",
+                hint="Nothing to do: the agent retries.",
             )
         return end.timeline

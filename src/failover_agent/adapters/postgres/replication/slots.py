@@ -1,6 +1,6 @@
-"""Replication slots of the server of this node: what they are, and making them what they must be.
+"""Reads and changes the local server's replication slots.
 
-It has sessions of its own, so that a server that hangs does not use up those by which it is looked at.
+It has its own sessions, so that a hung server does not use up those for status queries.
 """
 
 from __future__ import annotations
@@ -30,8 +30,8 @@ from failover_agent.errors import PostgresFailed
 LOOK_TIMEOUT_S = 2.0
 CHANGE_TIMEOUT_S = 10.0
 
-# Whole rows, as the columns differ from version to version. Names of segments sort by position when their
-# timeline is left out; those made in advance stand at the end.
+# Select entire rows, because the columns differ between versions. Without their timeline, segment names sort
+# by position, with the preallocated ones last.
 _LOOK = """
 SELECT pg_is_in_recovery() AS in_recovery,
        (SELECT coalesce(jsonb_agg(to_jsonb(s)), '[]') FROM pg_replication_slots s) AS slots,
@@ -118,12 +118,12 @@ def _slot(shown: Mapping[str, Any]) -> Slot:
 
 
 def _oldest(name: str | None, segment_bytes: int) -> int:
-    """Where the segment begins whose name, less its timeline, this is."""
+    """Return the start position of a segment, given its name without the timeline."""
     return (int(name[:8], 16) << 32) + int(name[8:], 16) * segment_bytes if name else 0
 
 
 def _flushed(senders: Sequence[tuple[str, str | None]]) -> dict[str, int]:
-    """By standby; of two connections under one name the lesser counts."""
+    """Return each standby's flush position; the lower one if two connections share a name."""
     found: dict[str, int] = {}
     for name, position in senders:
         if position:

@@ -17,14 +17,14 @@ def standby_names(wait: CommitQuorum) -> str:
 
 
 def _quoted(name: str) -> str:
-    """Raises ValueError on a name that could end the quotes: names of members have no such characters."""
+    """Quote a member's name. Raises ValueError for characters that could break the quoting."""
     if not name or '"' in name or "'" in name or "\\" in name:
-        raise ValueError(f"{name!r} is no name of a member")
+        raise ValueError(f"{name!r} is not a valid member name")
     return f'"{name}"'
 
 
 def parsed(text: str) -> CommitQuorum | Unknown:
-    """Anything the agent would not have written is Unknown: what it promises is not ours to guess."""
+    """Parse the setting. A value that the agent would not write is Unknown, rather than guessed at."""
     if not text:
         return NOBODY
     found = _ANY.match(text)

@@ -1,16 +1,16 @@
-"""Making the running primary wait for standbys, and knowing since when every commit obeys (S3).
+"""Changes the primary's synchronous standbys, and determines from when every commit obeys the list (S3).
 
-`pg_reload_conf` is asynchronous, and three kinds of processes must have read the new list before no commit
-is acknowledged by the old one. Each is seen by what it cannot do otherwise:
+`pg_reload_conf` is asynchronous. Commits may be acknowledged under the old list until three kinds of
+processes have read the new one. Each is verified by something that it could not otherwise do:
 
-  postmaster     a *fresh* connection inherits its settings: it shows the new list, and by then every child
-                 was signalled, because the postmaster does both in one go.
-  checkpointer   it tells backends whether anybody is to be waited for at all. Where nobody was before, the
-                 list first names somebody who does not exist, and a commit of ours is seen to wait.
-  walsenders     each releases commits by the list it last read, once per turn of its loop. A record written
-                 after the signal can only have been sent in that turn or a later one, and acknowledged in a
-                 later one still: a walsender whose standby has flushed it has read the new list. One that
-                 does not get there is ended; its standby connects again.
+  postmaster     A *new* connection inherits its settings. Once one shows the new list, every child has been
+                 signalled, because the postmaster does both in one step.
+  checkpointer   It tells backends whether to wait at all. If the old list was empty, a nonexistent standby
+                 is named first, until a test commit is seen to wait.
+  walsenders     Each releases commits by the list that it read last, once per loop iteration. A record
+                 written after the signal is sent in that iteration or later, and acknowledged later still,
+                 so a walsender whose standby has flushed it has read the new list. One that does not get
+                 there is terminated, and its standby reconnects.
 """
 
 from __future__ import annotations
@@ -32,8 +32,8 @@ from failover_agent.core.replication.quorum import CommitQuorum, SyncSeen, waits
 from failover_agent.errors import AgentError, PostgresFailed
 
 COMMAND_TIMEOUT_S = 3.0
-SHOWN_S = 3.0  # from the reload to a fresh connection that shows it
-SENDERS_S = 1.0  # for a walsender to have its standby flush the barrier, before it is ended
+SHOWN_S = 3.0  # from the reload until a new connection shows it
+SENDERS_S = 1.0  # for a standby to flush the barrier, before its walsender is terminated
 GONE_S = 2.0
 PROBE_S = 10.0
 POLL_S = 0.01
@@ -62,11 +62,11 @@ class Synchronous:
     def __init__(self, plan: PostgresPlan, sql: LocalSql) -> None:
         self._plan = plan
         self._sql = sql
-        # Named by some list whose barrier was not waited for to its end: such a walsender may release by it
-        # still. A life of the agent before this one may have left off anywhere.
+        # Standbys of any list whose barrier did not complete: their walsenders may still release commits by
+        # it. Initially all members, because the agent's previous run may have stopped at any point.
         self._may_release = set(plan.members)
-        self._proved: str | None = None  # the text of `_proof`; None: not read since it was written
-        self._shown = ("", "")  # by a fresh connection: the list, and since when the postmaster runs
+        self._proved: str | None = None  # the content of `_proof`; None if not read since it was written
+        self._shown = ("", "")  # from a new connection: the list, and the postmaster's start time
 
     @property
     def _proof(self) -> Path:
@@ -86,23 +86,23 @@ class Synchronous:
         flushed: dict[str, int] = {}
         for _pid, name, state, position in senders:
             if state == "streaming" and position is not None:
-                # Of two connections under one name the lesser counts: one may be of a disk that is gone.
+                # Of two connections with one name, use the lower position: one may be of a lost disk.
                 flushed[name] = min(int(position), flushed.get(name, int(position)))
         count, longest_s = (float(x) for x in waiting)
         proved = self._noted() == str(since)
         return SyncSeen(shown, written, flushed, proved, int(count), max(0.0, longest_s))
 
     def forget(self) -> None:
-        """After a promotion: clients wait for the next look, and only a fresh connection counts for it."""
+        """Force a new connection for the next check after a promotion, which clients are waiting for."""
         self._shown = ("", "")
 
     def _look(self) -> tuple[Any, ...]:
-        """A kept connection may only repeat what a fresh one has shown (S3)."""
+        """Query the state. A persistent connection is trusted only if it agrees with a new one (S3)."""
         row = self._sql.again("look", _LOOK, COMMAND_TIMEOUT_S) if any(self._shown) else None
         if row is None or (row[0], row[2]) != self._shown:
             row = self._sql.together("look", lambda ask: ask(_LOOK), COMMAND_TIMEOUT_S, commits=False)
         if row is None:
-            raise PostgresFailed("no row for a look", hint="Look at `journalctl -u primacy-postgresql`.")
+            raise PostgresFailed("no row for the status", hint="Check `journalctl -u primacy-postgresql`.")
         self._shown = (row[0], row[2])
         return row
 
@@ -116,14 +116,14 @@ class Synchronous:
         if not isinstance(before, Unknown):
             self._may_release |= {*before.shown.members, *before.written.members, *wait.members}
         self._write(wait)
-        if isinstance(before, Unknown):  # somebody else's list: any walsender may release by it
+        if isinstance(before, Unknown):  # not the agent's list: any walsender may release commits by it
             return self._barrier(None)
         barrier = self._barrier(self._may_release)
         self._may_release = set()
         return barrier
 
     def _write(self, wait: CommitQuorum) -> None:
-        """agent.conf, a reload, and a fresh connection that shows it. Raises PostgresFailed."""
+        """Write agent.conf, reload, and wait until a new connection shows it. Raises PostgresFailed."""
         self._shown = ("", "")
         settings.write_agent_config(self._plan, "", wait)
         self._sql.do("SELECT pg_reload_conf()", COMMAND_TIMEOUT_S)
@@ -137,20 +137,20 @@ class Synchronous:
                 break
         raise PostgresFailed(
             f"synchronous_standby_names is {shown!r} after it was set to {wanted!r}",
-            hint="ALTER SYSTEM or the command line overrides the agent's file: undo that.",
+            hint="ALTER SYSTEM or the command line overrides the agent's file: remove that setting.",
         )
 
     # The checkpointer
 
     def _is_proved(self) -> bool:
-        """Whether this very postmaster was seen to let commits wait, and was not told otherwise since."""
+        """True if commits were seen to wait under this postmaster, and the list was not emptied since."""
         with contextlib.suppress(AgentError):
             row = self._sql.do(_SINCE, COMMAND_TIMEOUT_S)
             return row is not None and self._noted() == str(row[0])
         return False
 
     def _noted(self) -> str:
-        """The start of the postmaster that was proved last; empty: of none. Nobody but us writes it."""
+        """Return the start time of the last verified postmaster, if any. Only the agent writes the file."""
         if self._proved is None:
             self._proved = ""
             with contextlib.suppress(OSError):
@@ -162,7 +162,7 @@ class Synchronous:
         try:
             files.remove_durably(self._proof)
         except OSError as error:
-            raise PostgresFailed(f"{self._proof}: {error.strerror}", hint="Look at `df /run`.") from error
+            raise PostgresFailed(f"{self._proof}: {error.strerror}", hint="Check `df /run`.") from error
 
     def _prove_that_commits_wait(self) -> None:
         row = self._sql.do(_SINCE, COMMAND_TIMEOUT_S)
@@ -177,12 +177,12 @@ class Synchronous:
                 break
         raise PostgresFailed(
             f"commits do not wait {SHOWN_S:g} s after a synchronous standby was named",
-            hint="Is the checkpointer of PostgreSQL stuck? Nobody is let in before it has read the list.",
+            hint="Check whether the checkpointer is stuck. No client is admitted until it has read the list.",
         )
 
     @contextlib.contextmanager
     def _a_commit_under_way(self) -> Iterator[None]:
-        """One that waits as a client's would, on a thread of its own; cancelled at the end."""
+        """Run a commit that waits like a client's, on its own thread, and cancel it on exit."""
 
         def commit() -> None:
             def steps(ask: Ask) -> None:
@@ -210,7 +210,7 @@ class Synchronous:
 
     def _barrier(self, names: set[str] | None) -> int:
         def record(ask: Ask) -> int:
-            ask(_NOTHING)  # committed here alone: the connection's synchronous_commit is local
+            ask(_NOTHING)  # does not wait: the connection's synchronous_commit is local
             return int(str(_one(ask, "SELECT pg_current_wal_flush_lsn() - '0/0'::pg_lsn")))
 
         barrier = self._sql.together("barrier", record, COMMAND_TIMEOUT_S)
@@ -224,7 +224,7 @@ class Synchronous:
         return barrier
 
     def _behind(self, names: set[str] | None, barrier: int) -> list[tuple[int, str]]:
-        """Walsenders of `names` (None: of anybody) whose standby has not flushed the barrier yet."""
+        """Return the walsenders of `names` (None: all) whose standby has not flushed the barrier yet."""
         row = self._sql.do(_SENDERS, COMMAND_TIMEOUT_S)
         return [
             (int(pid), str(name))
@@ -242,13 +242,13 @@ class Synchronous:
             if left <= 0:
                 break
         raise PostgresFailed(
-            f"walsenders {sorted(pids)} neither read the new list nor end",
-            hint="They may still release commits by the old one; look at them in pg_stat_activity.",
+            f"walsenders {sorted(pids)} neither read the new list nor exit",
+            hint="They may still release commits by the old list: check them in pg_stat_activity.",
         )
 
 
 def _one(ask: Callable[[str], tuple[object, ...] | None], statement: str) -> object:
     row = ask(statement)
     if row is None:
-        raise PostgresFailed(f"no row for {statement!r}", hint="Look at `journalctl -u primacy-postgresql`.")
+        raise PostgresFailed(f"no row for {statement!r}", hint="Check `journalctl -u primacy-postgresql`.")
     return row[0]

@@ -1,8 +1,7 @@
-"""What of this server lies outside the promise that acknowledged commits are kept (S8).
+"""Finds data that the guarantee for acknowledged commits does not cover (S8).
 
-Reads what is written down: settings in files, of roles and of databases, and relations that no WAL describes.
-What a running session has set for itself PostgreSQL shows to nobody but that session, and it counts no waits
-that were cancelled; its log has a WARNING for each.
+It reads persistent state: settings of files, roles and databases, and relations that are not WAL-logged.
+PostgreSQL does not expose another session's own settings, and only logs a WARNING for a cancelled wait.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from failover_agent.errors import PostgresFailed
 
 TIMEOUT_S = 2
 
-# In which order a later one wins over an earlier is PostgreSQL's business: whatever does not wait is named.
+# Report every setting that does not wait, regardless of which one takes precedence.
 _IN_FILES = """
 SELECT format('%s in %s', setting, sourcefile) FROM pg_file_settings
  WHERE name = 'synchronous_commit' AND applied AND lower(setting) IN ('local', 'off', 'false', 'no', '0')
@@ -44,21 +43,21 @@ SELECT count(*) FILTER (WHERE relpersistence = 'u'), count(*) FILTER (WHERE relp
 @dataclass(frozen=True, slots=True)
 class UnprotectedCommits:
     settings: tuple[str, ...]  # each as `local for role app in database shop`
-    unlogged: int  # relations of all databases that were looked at
+    unlogged: int  # relations in all inspected databases
     temporary: int
-    not_seen: tuple[str, ...] = ()  # databases that let nobody in, or did not answer
+    not_seen: tuple[str, ...] = ()  # databases that refused the connection or did not respond
 
 
 def outside(plan: PostgresPlan) -> UnprotectedCommits:
-    """Raises PostgresFailed. Takes one session per database, one after the other; nothing is changed."""
+    """Inspect every database, read-only and one session at a time. Raises PostgresFailed."""
     try:
         with contextlib.closing(_connect(plan, "postgres")) as connection:
             settings = tuple(str(row[0]) for q in (_IN_FILES, _OF_ROLES) for row in connection.execute(q))
             names = [str(row[0]) for row in connection.execute(_DATABASES)]
     except psycopg.Error as error:
         raise PostgresFailed(
-            f"looking for sessions that do not wait: {str(error).strip()}",
-            hint="Look at `journalctl -u primacy-postgresql`.",
+            f"checking for unprotected commits: {str(error).strip()}",
+            hint="Check `journalctl -u primacy-postgresql`.",
         ) from error
     unlogged, temporary, not_seen = 0, 0, []
     for name in names:

@@ -1,4 +1,4 @@
-"""Starting, following, promoting and stopping PostgreSQL (N1, N3, S7)."""
+"""Starts, repoints, promotes and stops PostgreSQL (N1, N3, S7)."""
 
 from __future__ import annotations
 
@@ -24,16 +24,16 @@ from failover_agent.killpoints import crash_point
 # Crash recovery replays at most what lies between two checkpoints.
 START_TIMEOUT_S = 300.0
 KILL_TIMEOUT_S = 10.0
-# After the shutdown checkpoint only walsenders and the archiver are waited for; one to a dead standby, or a
-# command that never ends, would be waited for for ever. A logical consumer that takes nothing holds already
-# the checkpoint, until its socket is destroyed: whoever hands over dismisses clients before the stop.
+# After the shutdown checkpoint, PostgreSQL waits only for walsenders and the archiver, but forever if a
+# standby is dead or the command hangs. A stalled logical consumer blocks even the checkpoint until its socket
+# is destroyed, so a switchover disconnects clients before the stop.
 DRAIN_S = 4.0
 LOOK_AT_CONTROL_S = 0.25
 IMMEDIATE_S = 1.0  # of an immediate shutdown, before the cgroup is killed
 COMMAND_TIMEOUT_S = 5.0
 CHECKPOINT_TIMEOUT_S = 600.0
 POLL_S = 0.01
-# Timeline and size of a segment, as `on_disk.ControlFile` has them, without a program to start.
+# The timeline and segment size, as in `on_disk.ControlFile`, without starting a program.
 _CONTROL = """
 SELECT greatest(timeline_id, min_recovery_end_timeline), bytes_per_wal_segment
   FROM pg_control_checkpoint(), pg_control_recovery(), pg_control_init()
@@ -59,7 +59,7 @@ class ServerControl:
         self._not_cut_from = unless_blocked
 
     def undo_interrupted_start(self) -> None:
-        """The caller knows that no other life of this agent is in the middle of a start."""
+        """Clean up after an interrupted start. The caller ensures that no other agent process is starting."""
         try:
             files.remove_durably(self._plan.may_start)
             self._plan.nothing_to_restore.unlink(missing_ok=True)
@@ -67,7 +67,7 @@ class ServerControl:
                 settings.put_standby_signal(self._plan)
         except OSError as error:
             raise PostgresFailed(
-                f"what an earlier start left could not be taken back: {error}", hint="Look at the disk."
+                f"cannot clean up after an interrupted start: {error}", hint="Check the disk."
             ) from error
 
     def start_standby(self, upstream: str) -> None:
@@ -81,8 +81,8 @@ class ServerControl:
         settings.put_standby_signal(self._plan)
         self._start()
         if raised:
-            # For this start alone: the next one as primary takes what people wrote, and until then
-            # PostgreSQL shows that it waits for a restart.
+            # Only for this start: the next one as primary uses the configured values. Until then, PostgreSQL
+            # shows a pending restart.
             try:
                 self._lead(upstream)
             except PostgresFailed:
@@ -90,7 +90,7 @@ class ServerControl:
             self._sql.do("SELECT pg_reload_conf()", COMMAND_TIMEOUT_S)
 
     def start_recovery(self, target: Mapping[str, str]) -> None:
-        """Start, or find running, a server that replays from the archive up to a target (B1)."""
+        """Start a server that replays from the archive up to a target, unless one is running (B1)."""
         if self._postmaster() is not None:
             return
         settings.write_passfile(self._plan)
@@ -105,26 +105,25 @@ class ServerControl:
         return self._postmaster() is not None
 
     def _lead(self, upstream: str, raised: Mapping[str, int | str] = settings.NOTHING_RAISED) -> None:
-        """Write whom to follow. Raises PostgresFailed, also where this node is sealed against it."""
+        """Write the upstream to agent.conf. Raises PostgresFailed, also if this node is sealed against it."""
         with self._not_cut_from(upstream):
             settings.write_agent_config(self._plan, upstream, raised=raised)
 
     def _raised(self) -> dict[str, int]:
-        """What the files say too low for a standby of the WAL that lies here."""
+        """Return the settings that must be raised above the configured values to replay the local WAL."""
         least = on_disk.read_control(self._plan).required
         return hot_standby_settings.raised(least, settings.in_files(self._plan, least))
 
     def start_primary(self, sync_sets_in_force: Iterable[SyncSet]) -> None:
         settings.write_passfile(self._plan)
-        # In place, in the epoch in which it is primary: whom it waits for is part of what the lease promises.
+        # A restart within the same epoch: the lease promises which standbys its commits wait for.
         versions = tuple(sync_sets_in_force)
         wait = at_start(settings.written_waits(self._plan), versions)
         if wait is None:
             raise PostgresFailed(
                 "cannot start: the lease may name any of several lists of standbys, and none fits them all:"
                 f" {'; '.join(map(str, versions))}",
-                hint="Nothing to do: PostgreSQL starts when it is known which write of the lease was"
-                " accepted.",
+                hint="Nothing to do: PostgreSQL starts once it is known which lease write was accepted.",
             )
         settings.write_agent_config(self._plan, "", wait)
         settings.take_standby_signal(self._plan)
@@ -142,7 +141,7 @@ class ServerControl:
         tablespaces.settle(self._plan)
         if self._unit.processes():
             if self._postmaster() is not None:
-                raise PostgresFailed("PostgreSQL runs already", hint="Stop it first.")
+                raise PostgresFailed("PostgreSQL is already running", hint="Stop it first.")
             self.kill()  # orphans of a dead postmaster hold its shared memory
         try:
             files.write_durably(self._plan.may_start, "", mode=0o644)
@@ -170,10 +169,10 @@ class ServerControl:
     def follow(self, upstream: str, slot: str = "") -> None:
         settings.write_passfile(self._plan)
         logical = self._is_logical() if slot and self._plan.brings_logical_slots else False
-        # Before the upstream: the new one may not have the slot of the last.
+        # Before the upstream changes: the new one may not have the previous slot.
         settings.write_slots_config(self._plan, settings.slots_config(self._plan, slot, logical))
         self._lead(upstream)
-        # Reloaded also when the file said so before: a reload may have been lost with an earlier agent.
+        # Reload even if the file was unchanged: the agent's previous run may have died before its reload.
         self._sql.do("SELECT pg_reload_conf()", COMMAND_TIMEOUT_S)
 
     def _is_logical(self) -> bool:
@@ -185,7 +184,7 @@ class ServerControl:
         postmaster = self._postmaster()
         if postmaster is None:
             raise PostgresFailed(
-                "promotion: PostgreSQL does not run", hint="Look at `journalctl -u primacy-postgresql`."
+                "promotion: PostgreSQL is not running", hint="Check `journalctl -u primacy-postgresql`."
             )
 
         def steps(ask: Ask) -> int:
@@ -205,7 +204,7 @@ class ServerControl:
             if row is None:
                 raise PostgresFailed(
                     "the promoted server shows no timeline",
-                    hint="Look at `journalctl -u primacy-postgresql`.",
+                    hint="Check `journalctl -u primacy-postgresql`.",
                 )
             timeline = int(row[0][:8], 16)
             if ask("SELECT current_setting('archive_mode')") != ("off",):
@@ -214,7 +213,7 @@ class ServerControl:
                     archive_status.offer_rest(self._plan, unarchived, size, offered, timeline)
             return timeline
 
-        # On its way PostgreSQL asks the archive for half a dozen files, and would hear no each time (N6).
+        # During a promotion PostgreSQL requests half a dozen archived files, all of which are refused (N6).
         with contextlib.suppress(OSError):
             self._plan.nothing_to_restore.touch()
         try:
@@ -224,12 +223,12 @@ class ServerControl:
             settings.put_standby_signal(self._plan)
 
     def _refuse_held_replay(self, ask: Ask) -> None:
-        """PostgreSQL would take the order and never carry it out; `start_standby` raises what is too low."""
+        """Refuse if replay is paused by a setting that is too low: the promotion would never complete."""
         row = ask(f"SELECT {hot_standby_settings.held_column(self._plan.version)}")
         if row and (why := hot_standby_settings.held(self._plan, row[0])):
             raise PostgresFailed(
                 f"promotion: replay is held, {why}",
-                hint="Nothing to do: the agent starts PostgreSQL again, with the primary's value.",
+                hint="Nothing to do: the agent restarts PostgreSQL with the primary's value.",
             )
 
     def beginning(self) -> TimelineStart | Unknown:
@@ -242,33 +241,31 @@ class ServerControl:
         return on_disk.beginning(self._plan, int(row[0][:8], 16))
 
     def _confirm_nobody_is_waited_for(self, ask: Ask) -> None:
-        """S7: the list of a standby-to-be-primary is set and confirmed before it is promoted."""
+        """Clear synchronous_standby_names before a promotion, and confirm that it took effect (S7)."""
         show = "SELECT current_setting('synchronous_standby_names')"
         if settings.written_waits(self._plan) == NOBODY and ask(show) == ("",):
             return
         settings.write_agent_config(self._plan, "")
         ask("SELECT pg_reload_conf()")
         for left in looks(COMMAND_TIMEOUT_S, POLL_S):
-            # A fresh connection each time: what an old one shows is no proof for new ones.
+            # Use a new connection each time: what an old one shows proves nothing about new ones.
             if (value := self._sql.do(show, COMMAND_TIMEOUT_S)) == ("",):
                 return
             if left <= 0:
                 raise PostgresFailed(
-                    f"synchronous_standby_names is {value!r} after it was emptied",
-                    hint="ALTER SYSTEM or the command line overrides the agent's file: undo that.",
+                    f"synchronous_standby_names is {value!r} after the agent cleared it",
+                    hint="ALTER SYSTEM or the command line overrides the agent's file: remove that setting.",
                 )
 
     def stop(self, timeout_s: float, archives: bool = True) -> None:
-        """Fast, then immediate, then kill; by signal: systemd's way down may be configured otherwise."""
+        """Try a fast shutdown, an immediate one, then a kill. Signals bypass the unit's own stop settings."""
         if not archives:
             for archiver in process.children(self._unit, "archiver"):
-                process.signals(
-                    archiver, signal.SIGTERM
-                )  # it then ends when it is to archive the last segment
+                process.signals(archiver, signal.SIGTERM)  # it exits instead of archiving the last segment
         pid = self._postmaster()
         told = pid is not None and process.signals(pid, signal.SIGINT)
         if pid is not None and told and not self._ends_in_time(pid, timeout_s, archives):
-            # Tidier than a kill: children end by themselves, and shared memory is given back.
+            # Cleaner than a kill: the children exit, and shared memory is released.
             if process.signals(pid, signal.SIGQUIT):
                 process.wait_for_end(pid, IMMEDIATE_S)
             self.kill()
@@ -278,8 +275,8 @@ class ServerControl:
         self._sql.forget()
 
     def _ends_in_time(self, pid: int, timeout_s: float, archives: bool) -> bool:
-        """Whether it ends; given up early when all is written and somebody keeps it from ending."""
-        written_at: float | None = None  # time that was left when the control file said so
+        """True if the postmaster exits in time. Gives up if it lingers after the shutdown checkpoint."""
+        written_at: float | None = None  # the time left when the control file showed the shutdown
         for left in looks(timeout_s, every_s=0.0):
             if process.wait_for_end(pid, min(LOOK_AT_CONTROL_S, max(left, 0.0))):
                 return True
@@ -307,6 +304,6 @@ def _wait_for_end_of_recovery(ask: Ask, timeout_s: float) -> None:
             return
         if left <= 0:
             raise PostgresFailed(
-                f"PostgreSQL is in recovery after {timeout_s:g} s",
-                hint="Look at `journalctl -u primacy-postgresql`.",
+                f"PostgreSQL is still in recovery after {timeout_s:g} s",
+                hint="Check `journalctl -u primacy-postgresql`.",
             )

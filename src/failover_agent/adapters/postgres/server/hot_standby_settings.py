@@ -1,8 +1,8 @@
-"""Settings that a standby must not have lower than the primary whose WAL it replays.
+"""Settings that must not be lower on a standby than on the primary whose WAL it replays.
 
-"Hot Standby", Administrator's Overview: with a lower one recovery aborts at a start ("insufficient
-parameter settings"), and is held in a standby that runs (since 14). The control file holds the primary's
-values: replay of the primary's change writes it there before it stops.
+With a lower value, recovery aborts at startup ("insufficient parameter settings"), or, from PostgreSQL 14,
+pauses on a running standby (see "Hot Standby", Administrator's Overview). The control file has the primary's
+values, because replay writes them there before it stops.
 """
 
 from __future__ import annotations
@@ -13,20 +13,17 @@ from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import DataDirectoryRefused
 
-_TELLS_SINCE = 14  # before, replay is not held: the server ends, and its next start is told more
+_TELLS_SINCE = 14  # older servers exit instead of pausing, and the next start raises the settings
 _RUNNING = ", ".join(f"current_setting('{name}')::int" for name in on_disk.REQUIRED.values())
 
 
 def raised(required: Mapping[str, int], files: Mapping[str, int]) -> dict[str, int]:
-    """What a start in recovery must be told beside its files: each required value that they do not reach.
-
-    A setting of which nobody could say what the files hold is told as required: it comes up with that.
-    """
+    """Return the required values that the configuration files do not reach, or are not known to reach."""
     return {name: least for name, least in required.items() if files.get(name, least - 1) < least}
 
 
 def held_column(version: int) -> str:
-    """SQL: the running values, in the order of REQUIRED, of a standby whose replay is paused; else NULL."""
+    """Return SQL for the running values, in the order of REQUIRED, if replay is paused; otherwise NULL."""
     if version < _TELLS_SINCE:
         return "NULL::int[]"
     return (
@@ -36,10 +33,9 @@ def held_column(version: int) -> str:
 
 
 def held(plan: PostgresPlan, running: Sequence[int] | None) -> str:
-    """By which settings replay is held, in words; empty: it is not, or a person paused it.
+    """Describe the settings that pause replay. Empty if it is not paused, or if an operator paused it.
 
-    `running` is the answer to `held_column`. Where the control file cannot be read now, it is asked again
-    at the next look.
+    `running` is the value of `held_column`. An unreadable control file is read again at the next check.
     """
     if running is None:
         return ""
@@ -51,7 +47,7 @@ def held(plan: PostgresPlan, running: Sequence[int] | None) -> str:
 
 
 def short(required: Mapping[str, int], running: Mapping[str, int]) -> str:
-    """Each required value that `running` does not reach, in words; empty where it reaches all."""
+    """Describe each required value that `running` does not reach; empty if there is none."""
     return ", ".join(
         f"{name} is {running[name]}, the primary's {least}"
         for name, least in required.items()

@@ -1,6 +1,6 @@
-"""One bounded look at PostgreSQL: from outside, from the control file, or by SQL.
+"""Observes PostgreSQL within a time limit, through its process, its control file or SQL.
 
-Invariant: a server that runs and does not answer is `Unknown`, never "stopped" and never "standby".
+Invariant: a server that is running but not responding is `Unknown`, never "stopped" or "standby".
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from failover_agent.errors import AgentError, DataDirectoryRefused, from_fields
 from failover_agent.ports import Clock
 
 LOOK_S = 0.8
-# Silence this short is answered with what was last seen; load alone must not look like a fault.
+# Reuse the last observation for this long without a response: load alone must not look like a failure.
 STALE_AFTER_S = 1.0
 
 
@@ -39,12 +39,12 @@ class ServerObserver:
         self._flushed = on_disk.Flushed()
         self._since = ""
         self._timeline = 0
-        self._local = ("", on_disk.Flushed())  # of which start, and where its local WAL ends
+        self._local = ("", on_disk.Flushed())  # the server's start time, and the end of its local WAL
         self.seen_timeline = SeenTimeline(plan)
         self._histories: dict[int, tuple[Fork, ...]] = {}
 
     def look(self, *, fresh: bool = False) -> Server | Unknown:
-        """`fresh`: silence is never answered with what was seen a moment ago."""
+        """Return the server's state. With `fresh`, never fall back to the last observation."""
         if fresh:
             self.forget()
         if self._postmaster.pid() is None:
@@ -67,11 +67,11 @@ class ServerObserver:
         return self._last
 
     def forget(self) -> None:
-        """What was seen before is no answer any more: PostgreSQL was told to become something else."""
+        """Discard the last observation, after PostgreSQL was told to change its role."""
         self._last = None
 
     def flushed(self) -> on_disk.Flushed:
-        """How far a primary here, when it last answered, had its WAL on disk."""
+        """Return the flush position that the local primary last reported."""
         return self._flushed
 
     def _silent(self, why: str) -> Server | Unknown:
@@ -87,12 +87,12 @@ class ServerObserver:
         try:
             there = (self._plan.data_dir / "PG_VERSION").exists()
         except OSError as error:
-            return Unknown(f"{self._plan.data_dir} cannot be looked at: {error}")
+            return Unknown(f"{self._plan.data_dir} cannot be accessed: {error}")
         if there:
             return self._on_disk(ServerState.STOPPED)
         if not self._plan.data_dir.parent.is_dir():
             # An unmounted volume is not an empty one.
-            return Unknown(f"{self._plan.data_dir.parent} is not there; is the data volume mounted?")
+            return Unknown(f"{self._plan.data_dir.parent} does not exist; is the data volume mounted?")
         return Server(ServerState.ABSENT)
 
     def _on_disk(self, state: ServerState) -> Server | Unknown:
@@ -122,8 +122,8 @@ class ServerObserver:
             timeline = int(row.walfile[:8], 16)
         else:
             timeline = max(row.checkpoint_timeline, row.recovery_timeline or 0, row.received_timeline)
-            # The control file lags behind replay, and the receiver's word is gone with the receiver:
-            # what this postmaster was once seen on still holds, it never goes back.
+            # The control file lags behind replay, and the receiver's status ends with the receiver. A
+            # timeline once seen under this postmaster still holds, because it never decreases.
             if row.since == self._since:
                 timeline = max(timeline, self._timeline)
             timeline = self._as_seen_before(row, timeline)
@@ -149,10 +149,10 @@ class ServerObserver:
         )
 
     def _local_end(self, row: Any) -> on_disk.Flushed:
-        """What lies on the disk of a standby that has received nothing since its start; it ends nowhere else.
+        """Return the end of the local WAL of a standby that has received nothing since startup. Read once.
 
-        Read once per start. PostgreSQL itself tells only how far it has replayed: by that alone the node
-        with the longest replay before it would look like the one with the least WAL.
+        PostgreSQL reports only the replay position, by which the node with the most WAL left to replay would
+        seem to have the least.
         """
         if not row.received_nothing:
             return on_disk.Flushed()
@@ -164,7 +164,7 @@ class ServerObserver:
         return self._local[1]
 
     def _as_seen_before(self, row: Any, timeline: int) -> int:
-        """After a restart, too: what it has beyond the beginning of a timeline it received is of that one."""
+        """Return the timeline recorded before a restart, if the local WAL extends beyond its start."""
         if row.receiver == "streaming" and row.received_timeline == timeline:
             self.seen_timeline.note(row.system_identifier, timeline)
         seen = self.seen_timeline.of(row.system_identifier)
@@ -178,7 +178,7 @@ class ServerObserver:
         return self._plan.member_at(found.group(1)) if found else ""
 
     def _history(self, timeline: int) -> tuple[Fork, ...]:
-        """A timeline's history never changes; read again only while it is not there. The first has none."""
+        """Return a timeline's history, cached once found because it never changes. Timeline 1 has none."""
         known = self._histories.get(timeline)
         if known or timeline <= 1:
             return known or ()
@@ -189,5 +189,5 @@ class ServerObserver:
 
 
 def _plain(error: Exception) -> AgentError | None:
-    """Without the frames it came through."""
+    """Copy the error without its traceback."""
     return from_fields(error.fields()) if isinstance(error, AgentError) else None

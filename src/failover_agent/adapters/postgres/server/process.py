@@ -1,4 +1,4 @@
-"""The postmaster as a process: who it is, and the instant it ends."""
+"""Finds the postmaster process, and detects its exit immediately."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ from pathlib import Path
 
 from failover_agent.adapters.linux.systemd import Unit, looks
 
-# How soon a postmaster that was started is found; its end is then heard of at once.
+# The interval for finding a newly started postmaster. Its exit is then detected without polling.
 _LOOK_EVERY_S = 0.2
 _FOR_EVER_S = 10 * 365 * 86400.0
 
 
 def postmaster(unit: Unit, postgres: str) -> int | None:
-    """Its process id, None when none runs.
+    """Return the postmaster's PID, or None if it is not running.
 
-    Its children change their command line to `postgres: what they do`, so one that still has the
-    program's path, and no parent among them, is the postmaster. Children may outlive it.
+    Its children retitle themselves `postgres: …`, so the postmaster is the process that still has the
+    program's path and no parent in the unit. Children may outlive it.
     """
     members = set(unit.processes())
     for pid in sorted(members):
@@ -43,16 +43,16 @@ def children(unit: Unit, kind: str) -> list[int]:
 
 
 class Postmaster:
-    """Who it is, asked often: one that is known costs a look at its handle, and not at every process."""
+    """Tracks the postmaster with a pidfd, so that frequent checks need not scan every process."""
 
     def __init__(self, unit: Unit, postgres: str) -> None:
         self._unit = unit
         self._postgres = postgres
         self._lock = threading.Lock()
-        self._known: tuple[int, int] | None = None  # its process id, and a handle that names no other process
+        self._known: tuple[int, int] | None = None  # its PID, and a pidfd, which is safe from PID reuse
 
     def pid(self) -> int | None:
-        """As `postmaster`."""
+        """Return the same as `postmaster`, from the cache if possible."""
         with self._lock:
             if self._known is not None:
                 pid, handle = self._known
@@ -66,12 +66,12 @@ class Postmaster:
             return self._known[0] if self._known else None
 
     def reload(self) -> None:
-        """What pg_reload_conf() does, without a connection. Whether it was heard shows a fresh one."""
+        """Reload like pg_reload_conf(), without a connection. Only a new connection shows the effect."""
         if (pid := self.pid()) is not None:
             signals(pid, signal.SIGHUP)
 
     def _hold(self, pid: int) -> tuple[int, int] | None:
-        """None where it has ended meanwhile; its number may be another's already."""
+        """Open a pidfd. Returns None if the process has exited; its PID may have been reused."""
         with contextlib.suppress(OSError):
             handle = os.pidfd_open(pid)
             with contextlib.suppress(OSError):
@@ -82,7 +82,7 @@ class Postmaster:
 
 
 def signals(pid: int, number: int) -> bool:
-    """Whether there was anybody to hear it."""
+    """Send a signal. False if the process no longer exists."""
     try:
         os.kill(pid, number)
     except ProcessLookupError:
@@ -112,7 +112,7 @@ def watch_death(unit: Unit, postgres: str, died: Callable[[], None]) -> None:
 
 
 def wait_for_end(pid: int, timeout_s: float | None) -> bool:
-    """Wait until the process is gone; False when the time was over first. None waits for ever."""
+    """Wait for the process to exit. False on a timeout; None waits forever."""
     try:
         fd = os.pidfd_open(pid)
     except ProcessLookupError:

@@ -1,8 +1,8 @@
-"""Telling a standby to promote, by a helper that looks at the clock once more (N2).
+"""Promotes a standby through a helper that checks the deadline once more (N2).
 
-A process of this size has nothing between its look at the clock and the signal; ours may be stopped,
-paged out or starved between any two lines. The file and the signal are those of `pg_ctl promote`;
-PostgreSQL removes a left-over file when it starts.
+The agent may be suspended, paged out or starved between any two lines; the tiny helper does nothing between
+reading the clock and signalling. It uses the file and signal of `pg_ctl promote`. PostgreSQL removes a
+leftover file at startup.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ read -r up idle < /proc/uptime
 
 
 def tell(plan: PostgresPlan, postmaster: int, deadline: float) -> None:
-    """Raises LeaseMovedOn after `deadline` (CLOCK_BOOTTIME); nothing was done then. Or PostgresFailed."""
+    """Request a promotion before `deadline` (CLOCK_BOOTTIME). Raises LeaseMovedOn or PostgresFailed."""
     argv = (
         "/bin/sh",
         "-c",
@@ -35,13 +35,11 @@ def tell(plan: PostgresPlan, postmaster: int, deadline: float) -> None:
     try:
         done = programs.run(argv, timeout_s=HELPER_TIMEOUT_S, user=plan.user)
     except (programs.TookTooLong, OSError) as error:
-        raise PostgresFailed(
-            f"promotion: {error}", hint="This host is too busy: look at its load."
-        ) from error
+        raise PostgresFailed(f"promotion: {error}", hint="Check this host's load.") from error
     if done.status == _TOO_LATE:
         raise LeaseMovedOn(
-            f"the promotion came later than {deadline:.2f} s of uptime, when its lease ends",
-            hint="Nothing was changed; the next holder promotes. Look for what stopped this host.",
+            f"the promotion came later than {deadline:.2f} s of uptime, when its lease expired",
+            hint="Nothing was changed; the next holder promotes. Find out why this host stalled.",
         )
     if not done.ok:
         raise PostgresFailed(f"promotion: {done.last_words()}", hint="Is PostgreSQL running?")

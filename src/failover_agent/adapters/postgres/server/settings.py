@@ -1,7 +1,6 @@
-"""The files of ours that PostgreSQL reads: its upstream, its password, its signals.
+"""Writes the agent's files that PostgreSQL reads: configuration, password file and signal files.
 
-agent.conf lies outside the data directory, so that neither pg_rewind nor a base backup can bring
-another node's settings along (S7).
+agent.conf is outside the data directory, so pg_rewind and base backups cannot copy another node's (S7).
 """
 
 from __future__ import annotations
@@ -33,10 +32,10 @@ def agent_config(
     wait: CommitQuorum = NOBODY,
     raised: Mapping[str, int | str] = NOTHING_RAISED,
 ) -> str:
-    """The whole text of agent.conf for a server that follows `upstream` (empty: nobody).
+    """Return the text of agent.conf for a server that follows `upstream` (empty: none).
 
-    Only a primary waits for anybody: every other rewriting empties the list (S7). `raised` is for
-    one start in recovery, see `required`; so is what recovery shall end at.
+    Only a primary has synchronous standbys, so every other rewrite clears the list (S7). `raised` has the
+    settings for one start in recovery: those of `hot_standby_settings`, and the recovery target.
     """
     conninfo = session.receiver(plan, upstream) if upstream else ""
     return (
@@ -50,10 +49,10 @@ def agent_config(
 
 
 def slots_config(plan: PostgresPlan, slot: str = "", logical: bool = False, held: Sequence[str] = ()) -> str:
-    """The whole text of slots.conf: by which slot a standby streams, whom a primary's consumers wait for.
+    """Return the text of slots.conf: a standby's slot, and the slots that logical consumers wait for.
 
-    `logical`: bring the primary's logical slots over. It needs the standby's feedback, and costs the primary
-    what a long query here would cost it there.
+    `logical` synchronizes the primary's logical slots. That needs hot_standby_feedback, so a long query here
+    costs the primary as much as one of its own.
     """
     lines = ["# Written by failover-agent; changes are lost.", f"primary_slot_name = '{quoted(slot)}'"]
     if plan.brings_logical_slots:
@@ -63,7 +62,7 @@ def slots_config(plan: PostgresPlan, slot: str = "", logical: bool = False, held
 
 
 def write_slots_config(plan: PostgresPlan, text: str) -> bool:
-    """Whether it had to be written. Raises PostgresFailed."""
+    """Write slots.conf. True if it changed. Raises PostgresFailed."""
     try:
         return files.write_if_other(plan.slots_config_file, text, owner=plan.user)
     except OSError as error:
@@ -71,7 +70,7 @@ def write_slots_config(plan: PostgresPlan, text: str) -> bool:
 
 
 def quoted(value: str) -> str:
-    """Inside single quotes of a PostgreSQL configuration file."""
+    """Escape a value for single quotes in a PostgreSQL configuration file."""
     return value.replace("\\", "\\\\").replace("'", "''")
 
 
@@ -81,7 +80,7 @@ def write_agent_config(
     wait: CommitQuorum = NOBODY,
     raised: Mapping[str, int | str] = NOTHING_RAISED,
 ) -> bool:
-    """Whether it had to be written. Raises PostgresFailed."""
+    """Write agent.conf. True if it changed. Raises PostgresFailed."""
     text = agent_config(plan, upstream, wait, raised)
     try:
         return files.write_if_other(plan.agent_config_file, text, owner=plan.user)
@@ -90,7 +89,7 @@ def write_agent_config(
 
 
 def in_files(plan: PostgresPlan, names: Iterable[str]) -> dict[str, int]:
-    """What a start would take from the files now; without those of which PostgreSQL cannot tell."""
+    """Return the values that a start would read from the files, omitting any that PostgreSQL cannot show."""
     found = {}
     for name in names:
         argv = (plan.program("postgres"), "-C", name, "-D", str(plan.data_dir))
@@ -104,7 +103,7 @@ def in_files(plan: PostgresPlan, names: Iterable[str]) -> dict[str, int]:
 
 
 def written_waits(plan: PostgresPlan) -> CommitQuorum | Unknown:
-    """Whom agent.conf waits for; nobody where it does not exist."""
+    """Return the synchronous standbys in agent.conf; none if the file does not exist."""
     path = plan.agent_config_file
     try:
         seen = path.stat()
@@ -117,16 +116,16 @@ def written_waits(plan: PostgresPlan) -> CommitQuorum | Unknown:
 
 @functools.lru_cache(maxsize=4)
 def _waits_in(path: Path, _state: tuple[int, int, int]) -> CommitQuorum | Unknown:
-    """Asked in every round, and read when its state has changed. Raises OSError."""
+    """Parse agent.conf, cached by the file's state because every round asks. Raises OSError."""
     text = path.read_text()
     found = re.findall(r"(?m)^synchronous_standby_names = '(.*)'$", text)
     if len(found) != 1:
-        return Unknown(f"{path} is not as the agent writes it")
+        return Unknown(f"{path} is not in the format that the agent writes")
     return parsed(found[0])
 
 
 def written_upstream(plan: PostgresPlan) -> str:
-    """The conninfo of agent.conf; empty where it follows nobody. Raises OSError where it cannot be read."""
+    """Return the primary_conninfo of agent.conf; empty if there is none. Raises OSError."""
     try:
         text = plan.agent_config_file.read_text()
     except FileNotFoundError:
@@ -136,7 +135,7 @@ def written_upstream(plan: PostgresPlan) -> str:
 
 
 def write_passfile(plan: PostgresPlan) -> None:
-    """From the secrets of the playbook; belongs to PostgreSQL's user. Raises PostgresFailed."""
+    """Write PostgreSQL's password file from the playbook's secrets. Raises PostgresFailed."""
     lines = []
     for user, secret in ((REPLICATOR, plan.replication_secret), (REWINDER, plan.rewind_secret)):
         password = read_secret(secret).replace("\\", "\\\\").replace(":", "\\:")
@@ -148,7 +147,7 @@ def write_passfile(plan: PostgresPlan) -> None:
 
 
 def read_secret(path: Path) -> str:
-    """Raises PostgresFailed; never says what is in it."""
+    """Read a secret. Raises PostgresFailed, which never reveals the content."""
     try:
         secret = path.read_text().strip()
     except OSError as error:
@@ -161,7 +160,7 @@ def read_secret(path: Path) -> str:
 
 
 def put_standby_signal(plan: PostgresPlan, data_dir: Path | None = None) -> None:
-    """From now on every start is a standby's (N1). Raises PostgresFailed."""
+    """Create standby.signal, so that the server always starts as a standby (N1). Raises PostgresFailed."""
     path = (data_dir or plan.data_dir) / plan.standby_signal.name
     try:
         files.write_if_other(path, "", owner=plan.user)
@@ -170,7 +169,7 @@ def put_standby_signal(plan: PostgresPlan, data_dir: Path | None = None) -> None
 
 
 def take_standby_signal(plan: PostgresPlan) -> None:
-    """Raises PostgresFailed."""
+    """Remove standby.signal. Raises PostgresFailed."""
     try:
         files.remove_durably(plan.standby_signal)
     except OSError as error:
@@ -186,5 +185,5 @@ def give_to_postgres(plan: PostgresPlan, path: Path, mode: int) -> None:
 def _not_written(path: Path, error: OSError) -> PostgresFailed:
     return PostgresFailed(
         f"{path} could not be changed: {error.strerror or error}",
-        hint="Look at the disk: is it full, or mounted read-only?",
+        hint="Check whether the disk is full or mounted read-only.",
     )
