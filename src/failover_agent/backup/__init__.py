@@ -1,4 +1,4 @@
-"""`failover-backup` and `failoverctl backup`: what is backed up when, and which moments can be restored.
+"""Backups with pgBackRest: the code behind `failover-backup` and `failoverctl backup`.
 
-`holes` and `schedule` decide, and know nothing of the world. The others ask and run pgBackRest.
+`wal_gaps` and `schedule` are pure decisions. The other modules read the repository and run pgBackRest.
 """

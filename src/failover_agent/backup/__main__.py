@@ -1,4 +1,4 @@
-"""`failover-backup`: a timer starts it on every node, and the primary makes the backup that is due."""
+"""`failover-backup`: a timer starts it on every node, and the primary takes the backup that is due."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ LOOK_S = 300.0  # as often as the timer
 
 
 def main() -> None:
-    """Make the backup that is due, if there is one and this node is primary. A timer runs it."""
+    """Take the backup that is due, if this node is the primary. A systemd timer runs this command."""
     parser = argparse.ArgumentParser(prog="failover-backup", description=main.__doc__)
-    parser.add_argument("--settings", type=Path, default=settings.PATH, help="what the role `backup` wrote")
+    parser.add_argument("--settings", type=Path, default=settings.PATH, help="the backup settings file")
     instead = parser.add_mutually_exclusive_group()
     for name, (_, meaning) in INSTEAD.items():
         instead.add_argument(f"--{name}", action="store_const", const=name, dest="instead", help=meaning)
     instead.add_argument(
-        "--begin-proof", nargs="?", const="", metavar="MOMENT", help="only name a moment that can be proved"
+        "--begin-proof", nargs="?", const="", metavar="MOMENT", help="only choose a restore test's target"
     )
     asked = parser.parse_args()
     try:
@@ -49,7 +49,7 @@ def main() -> None:
 
 
 def prepare(known: Settings) -> None:
-    """Raises BackupFailed and NotAllowed."""
+    """Create the stanza and check archiving. Raises BackupFailed and NotAllowed."""
     making = BackupRunner(known, Permission(known.agent))
     if not Repository(known).system_identifier():
         making.stanza()
@@ -58,42 +58,42 @@ def prepare(known: Settings) -> None:
 
 
 def verify(known: Settings) -> None:
-    """Raises BackupFailed and NotAllowed."""
+    """Verify all files in the repository. Raises BackupFailed and NotAllowed."""
     if wrong := _read_all(known, BackupRunner(known, Permission(known.agent)), lambda: None):
         sys.exit(f"failover-backup: {wrong}")
 
 
 def note(known: Settings) -> None:
-    """Nothing on a node that is not primary. Raises LedgerFailed."""
+    """Record a restore marker, if this node is the primary. Raises LedgerFailed."""
     with contextlib.suppress(NotAllowed):
         Permission(known.agent)
         RestoreMarkers(known).note()
 
 
 def drop_markers(known: Settings) -> None:
-    """Raises LedgerFailed."""
+    """Drop the restore markers, if this node is the primary. Raises LedgerFailed."""
     with contextlib.suppress(NotAllowed):
         Permission(known.agent)
         RestoreMarkers(known).drop()
 
 
 def end_proof(known: Settings) -> None:
-    """Raises LedgerFailed and BackupFailed."""
+    """Evaluate a restore test from standard input. Raises LedgerFailed and BackupFailed."""
     json.dump(restore_test.end(known, json.load(sys.stdin)), sys.stdout)
 
 
-# What it does instead of a backup that is due.
+# Options that replace the scheduled backup.
 INSTEAD: Mapping[str, tuple[Callable[[Settings], None], str]] = {
-    "prepare": (prepare, "only make the cluster's place in the repository, and see that WAL arrives there"),
-    "verify": (verify, "only read all files of the repository, and say what is wrong with them"),
-    "ledger": (note, "only note what was committed by now; another timer runs this"),
-    "drop-ledger": (drop_markers, "only remove what was noted so"),
-    "end-proof": (end_proof, "only judge and keep what a restore brought back, told as JSON"),
+    "prepare": (prepare, "only create the cluster's stanza in the repository, and check WAL archiving"),
+    "verify": (verify, "only verify all files in the repository, and report any damage"),
+    "ledger": (note, "only record a restore marker; a separate timer runs this"),
+    "drop-ledger": (drop_markers, "only drop the restore markers"),
+    "end-proof": (end_proof, "only evaluate and store a restore test's result, read as JSON from stdin"),
 }
 
 
 def take_turn(known: Settings) -> int:
-    """The exit status: 0 also where another node is primary, or becomes it meanwhile."""
+    """Take the due backup. Returns the exit status, also 0 if another node is or becomes the primary."""
     record = Record(Path(known.state_dir))
     try:
         _make_what_is_due(known, Permission(known.agent), record)
@@ -108,7 +108,7 @@ def take_turn(known: Settings) -> int:
 
 
 def _make_what_is_due(known: Settings, permission: Permission, record: Record) -> None:
-    """Raises NotAllowed and BackupFailed."""
+    """Run the backup or verification that is due. Raises NotAllowed and BackupFailed."""
     making = BackupRunner(known, permission, paced=True)
     seen, checked = _look(known, record)
     if _back_up_if_due(known, permission, record, seen):
@@ -116,10 +116,10 @@ def _make_what_is_due(known: Settings, permission: Permission, record: Record) -
     next_look = time.monotonic() + LOOK_S
 
     def meanwhile() -> None:
-        """The timer cannot start this service while it runs. Expiry would remove files being read."""
+        """Take due backups, as the timer cannot. Expiry is off: it would remove files being verified."""
         nonlocal next_look
         if time.monotonic() >= next_look:
-            with contextlib.suppress(AgentError):  # it is in the record, and in the journal
+            with contextlib.suppress(AgentError):  # already in the record and the journal
                 _back_up_if_due(known, permission, record, _look(known, record)[0], "--no-expire-auto")
             next_look = time.monotonic() + LOOK_S
 
@@ -130,7 +130,7 @@ def _make_what_is_due(known: Settings, permission: Permission, record: Record) -
 def _back_up_if_due(
     known: Settings, permission: Permission, record: Record, seen: Catalog, *options: str
 ) -> bool:
-    """Whether one was due. Raises NotAllowed and BackupFailed."""
+    """Take a backup if one is due, and return whether it was. Raises NotAllowed and BackupFailed."""
     making, began = BackupRunner(known, permission, paced=True), time.time()
     due = seen.due(began, known.hours(), permission.went_back_at)
     if max(due.at, record.read().rests_until) > began:
@@ -141,7 +141,7 @@ def _back_up_if_due(
             making.stanza()
         made = making.backup(due.kind, *options, earlier=seen.backups)
     except BackupRuns:
-        print("event=backup-left because='a person makes one'", flush=True)
+        print("event=backup-left because='a manual backup is running'", flush=True)
         return True
     except AgentError as error:
         record.failed(str(error.args[0]), time.time())
@@ -153,7 +153,7 @@ def _back_up_if_due(
 
 
 def _read_all(known: Settings, making: BackupRunner, meanwhile: Callable[[], None]) -> str:
-    """What is wrong, which is kept in the repository. Raises as Making does."""
+    """Verify the repository, store the result there, and return the faults. Raises like BackupRunner."""
     began, repository = time.time(), Repository(known)
     print("event=verify-begins", flush=True)
     wrong = making.read_all(meanwhile)
@@ -165,7 +165,7 @@ def _read_all(known: Settings, making: BackupRunner, meanwhile: Callable[[], Non
 
 
 def _look(known: Settings, record: Record) -> tuple[Catalog, Checks]:
-    """Raises BackupFailed."""
+    """Read the repository and update the record. Raises BackupFailed."""
     try:
         repository = Repository(known)
         seen, checked = repository.look(whole=False), repository.checks()

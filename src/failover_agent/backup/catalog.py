@@ -35,7 +35,7 @@ class Catalog:
     archived: Mapping[str, str] = field(default_factory=dict)  # the path of each segment, by name
     segment_bytes: int = USUAL_SEGMENT
     wal_stored: int = 0  # the bytes that they take in the repository
-    gone_back_from: int = 0  # the timeline that the last in-place restore left
+    gone_back_from: int = 0  # the timeline that the last in-place restore abandoned
     lines: Mapping[int, TimelineHistory] = field(default_factory=dict)  # the history of every timeline
     restored: frozenset[int] = frozenset()  # the timelines that a point-in-time recovery began
     highest_timeline: int = 0  # including IDs that were only reserved
@@ -44,13 +44,13 @@ class Catalog:
     major_version: str = ""
 
     def due(self, now: float, window: Window, went_back_at: float = 0.0) -> schedule.Due:
-        """The restored node knows of its restore by `went_back_at`. The others read it in the archive."""
+        """Return the next backup. The restored node passes `went_back_at`; others see it in the archive."""
         if self.gone_back_from >= max((b.timeline for b in self.backups if b.kind == "full"), default=1):
             went_back_at = now
         return schedule.due(now, self.backups, self.line, self.gaps_in_wal(), window, went_back_at)
 
     def only(self, label: str) -> Catalog:
-        """With no other backup than this one; unchanged for an empty label. Raises RestoreRefused."""
+        """Return a catalog with only this backup, or unchanged for an empty label. Raises RestoreRefused."""
         backups = tuple(backup for backup in self.backups if label in ("", backup.label))
         if label and not backups:
             hint = "Nothing was changed. `failoverctl backup list` shows the labels."
@@ -82,7 +82,7 @@ class BackupInfo:
 
 
 def parse_backup_info(text: str) -> BackupInfo:
-    """Raises ValueError and KeyError."""
+    """Parse `backup.info`. Raises ValueError and KeyError."""
     current = dict(re.findall(r"^(db-id|db-system-id|db-version)=\"?([\d.]+)", text, re.MULTILINE))
     entries = ((label, json.loads(entry)) for label, entry in _BACKUP.findall(text))
     backups = tuple(

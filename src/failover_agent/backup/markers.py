@@ -1,10 +1,10 @@
-"""The ledger: each minute the primary notes time, WAL position and transaction in the database `postgres`.
+"""Records a restore marker (time, LSN, transaction ID) every minute, in the database `postgres`.
 
-So every minute has a commit that a restore can stop behind, and a restored copy can be compared with what
-was there. It waits for no standby, and gives up rather than wait for a lock.
+So every minute has a commit that a restore can stop after, and a restored copy can be compared with the
+original. The insert does not wait for standbys, and gives up rather than wait for a lock.
 
-Each row ends a segment of WAL within a minute (`archive_timeout`), which every standby is sent in full,
-16 MB of it. So where nobody else commits, there is one in five minutes.
+Each marker forces a WAL switch within a minute (`archive_timeout`), which sends a full 16 MB to every
+standby. So an idle server gets only one marker every five minutes.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ SESSION = (
     " -c statement_timeout=20s -c client_min_messages=warning"
 )
 KEPT_BEYOND_DAYS = 9  # a full backup stays until the next is as old as the retention
-IDLE_S = 290  # a little less than five turns of the timer
+IDLE_S = 290  # a little less than five timer intervals
 
 NOTE = """
 do $$ begin
@@ -42,7 +42,7 @@ with noted as (
 delete from primacy_backup.ledger where at < now() - interval '{kept} days' and exists (select from noted)
 """
 DROP = "drop schema if exists primacy_backup cascade"
-# As the program that restores is told to ask, too: microseconds since 1970, position, transaction.
+# Also run on the restored copy. Returns microseconds since 1970, LSN and transaction ID.
 READ = (
     "select (extract(epoch from at) * 1000000)::bigint || ' ' || lsn || ' ' || xid"
     " from primacy_backup.ledger order by at"
@@ -57,7 +57,7 @@ class Row:
 
 
 def parse(text: str) -> list[Row]:
-    """What READ answers."""
+    """Parse the output of READ."""
     rows = (line.split() for line in text.splitlines())
     return [Row(int(at) / 1e6, lsn.parse(position), int(xid)) for at, position, xid in rows]
 
@@ -67,16 +67,16 @@ class RestoreMarkers:
         self._settings = settings
 
     def note(self) -> None:
-        """Raises LedgerFailed."""
+        """Insert a marker, and delete expired ones. Raises LedgerFailed."""
         self._ask(NOTE.format(idle=IDLE_S, kept=self._settings.retention_days + KEPT_BEYOND_DAYS))
 
     def rows(self) -> Sequence[Row]:
-        """The oldest first. Raises LedgerFailed."""
+        """Return all markers, oldest first. Raises LedgerFailed."""
         there = self._ask("select to_regclass('primacy_backup.ledger') is not null").strip() == "t"
         return parse(self._ask(READ)) if there else []
 
     def drop(self) -> None:
-        """Raises LedgerFailed."""
+        """Drop the markers' schema. Raises LedgerFailed."""
         self._ask(DROP)
 
     def _ask(self, statement: str) -> str:
@@ -94,9 +94,9 @@ class RestoreMarkers:
             why = str(error)
         if why:
             raise LedgerFailed.about(
-                "ledger of the backups",
+                "restore markers",
                 value=why,
-                expected="a row in primacy_backup.ledger of the database postgres",
+                expected="a row in `primacy_backup.ledger` in the database postgres",
                 hint=LedgerFailed.remedy,
             )
         return done.out

@@ -20,13 +20,13 @@ MARK = "snapshot.json"  # written last: a copy without it is incomplete
 
 
 class NamedBackups:
-    """Those of one cluster. Every method raises BackupFailed."""
+    """The named backups of one cluster. Every method raises BackupFailed."""
 
     def __init__(self, storage: Storage, root: Path, stanza: str) -> None:
         self._storage, self._root, self._stanza = storage, root, stanza
 
     def all(self) -> list[dict[str, Any]]:
-        """With what `keep` was told; an incomplete one has only its name."""
+        """List the backups with the metadata given to `keep`. An incomplete one has only its name."""
         return [{"name": name, **self._mark(path)} for name, path in sorted(self._paths().items())]
 
     def restorable(self) -> dict[str, NamedBackup]:
@@ -41,7 +41,7 @@ class NamedBackups:
 
     def keep(self, name: str, about: Mapping[str, object]) -> None:
         """Copy the backup `about["label"]`, and what pgBackRest must know about it."""
-        self.delete(name)  # the rest of an attempt that was interrupted
+        self.delete(name)  # leftovers of an interrupted attempt
         root, path = str(self._root), self._root / "named" / self._stanza / name
         infos = [
             self._info(self._root, kind) + end for kind in ("archive", "backup") for end in ("", ".copy")
@@ -58,7 +58,7 @@ class NamedBackups:
                 _each(self._storage.delete, self._storage.files(f"{path}/{kind}/{self._stanza}/"))
 
     def _paths(self) -> dict[str, Path]:
-        """A bucket with versioning may still list a directory whose files are all deleted."""
+        """Return each backup's path. A versioned bucket may still list a directory of deleted files."""
         directories = (self._root / "manual", self._root / "named" / self._stanza)
         paths = (
             directory / name for directory in directories for name in self._storage.names(str(directory))

@@ -1,8 +1,7 @@
-"""Lets a backup rest for a part of each second, as far as it slows PostgreSQL down.
+"""Throttles a backup by pausing it for part of each second, depending on how much it slows PostgreSQL.
 
-A low priority is not enough: it does not share out the throughput of an EBS volume. So the CPU time that
-PostgreSQL gets to use is compared, while the backup works and while it rests. A server that waits for a core
-or for the disk uses less.
+A low priority is not enough, because it does not divide an EBS volume's throughput. So PostgreSQL's CPU time
+is compared while the backup runs and while it is paused: a server that waits for a core or a disk uses less.
 """
 
 from __future__ import annotations
@@ -18,26 +17,26 @@ from dataclasses import dataclass, replace
 
 from failover_agent.adapters.archive import RECHECK_S
 
-MAY_COST = 0.03  # of PostgreSQL's work. Clients lose more: what a backup has begun goes on while it rests
-LEAST, MOST = 0.08, 0.9  # of a round: a backup has to end, and without a rest there is nothing to compare
+MAY_COST = 0.03  # of PostgreSQL's work. Clients lose more: I/O in flight continues during a pause
+LEAST, MOST = 0.08, 0.9  # of a round: a backup must finish, and the comparison needs a pause
 IDLE = 0.1  # cores
 KEPT = 0.8  # the weight that earlier rounds keep with each new one
 
 
 @dataclass(frozen=True, slots=True)
 class Rounds:
-    """What the last rounds have shown."""
+    """The smoothed measurements of recent rounds."""
 
-    share: float = LEAST  # of the next one, in which the backup works
-    alone: float = 0.0  # the cores that a busy PostgreSQL used while the backup rested; 0: it is idle
-    beside: float = 0.0  # and while it worked
-    was_still: bool = True  # in the last rest
+    share: float = LEAST  # of the next round, in which the backup runs
+    alone: float = 0.0  # cores that PostgreSQL used while the backup was paused; 0 if it is idle
+    beside: float = 0.0  # and while the backup ran
+    was_still: bool = True  # idle during the last pause
 
     def after(self, alone: float, beside: float) -> Rounds:
-        """The share falls at once and rises slowly, because one good round may be chance."""
-        if alone < IDLE:  # once: it may have waited for the disk
+        """Add a round. The share falls at once but rises slowly, because one good round may be chance."""
+        if alone < IDLE:  # if only once, it may have been waiting for the disk
             return Rounds(MOST) if self.was_still else replace(self, was_still=True)
-        if not self.alone:  # clients have come. What the idle server did says nothing of them
+        if not self.alone:  # clients have arrived, so the idle server's measurements do not apply
             return Rounds(LEAST, alone, min(alone, beside), was_still=False)
         alone, beside = KEPT * self.alone + (1 - KEPT) * alone, KEPT * self.beside + (1 - KEPT) * beside
         affordable = MAY_COST / max(1 - beside / alone, MAY_COST)
@@ -46,13 +45,13 @@ class Rounds:
 
 class Pace:
     def __init__(self, used_s: Callable[[], float | None]) -> None:
-        """`used_s`: PostgreSQL's CPU time so far. While that is not known, the backup does not rest."""
+        """`used_s` returns PostgreSQL's CPU time so far. While that is unknown, there is no throttling."""
         self._used_s = used_s
         self._rounds = Rounds()
         self._told = ""
 
     def one_round(self, leader: subprocess.Popen[bytes]) -> None:
-        """Let the process group of `leader` rest, then work. It works when this returns."""
+        """Pause the process group of `leader`, then resume it. It is running when this returns."""
         share = self._rounds.share
         try:
             alone = self._cores_after(signal.SIGSTOP, leader, 1 - share)

@@ -1,4 +1,4 @@
-"""What a primary remembers of its backups until it restarts, and shows to Prometheus' node_exporter."""
+"""The primary's backup state, kept until reboot and exported to Prometheus' node_exporter."""
 
 from __future__ import annotations
 
@@ -13,28 +13,28 @@ from failover_agent.backup.checks import Checks
 from failover_agent.backup.schedule import rest_s
 
 TEXT = """\
-# HELP primacy_backup_last_timestamp_seconds When the last backup of the cluster ended; 0: there is none
+# HELP primacy_backup_last_timestamp_seconds End time of the cluster's last backup; 0 if there is none
 # TYPE primacy_backup_last_timestamp_seconds gauge
 primacy_backup_last_timestamp_seconds {last}
-# HELP primacy_backup_failures Tries in a row that failed
+# HELP primacy_backup_failures Consecutive failed backup attempts
 # TYPE primacy_backup_failures gauge
 primacy_backup_failures {failures}
-# HELP primacy_backup_gap 1 while the archive lacks WAL and no backup was made since
+# HELP primacy_backup_gap 1 while the archive has a WAL gap that no later backup has closed
 # TYPE primacy_backup_gap gauge
 primacy_backup_gap {gap}
 """
-# Told where there was one.
+# Exported only after such a check has run.
 CHECKED = """\
 # HELP primacy_backup_{kind}_timestamp_seconds When {what}
 # TYPE primacy_backup_{kind}_timestamp_seconds gauge
 primacy_backup_{kind}_timestamp_seconds {ended}
-# HELP primacy_backup_{kind}_failed 1 where that found something wrong
+# HELP primacy_backup_{kind}_failed 1 if that check found a problem
 # TYPE primacy_backup_{kind}_failed gauge
 primacy_backup_{kind}_failed {failed}
 """
 WHAT = {
-    checks.READ: "the files of all backups were last read through",
-    checks.RESTORED: "a backup was last restored to see whether it works",
+    checks.READ: "the files of all backups were last verified",
+    checks.RESTORED: "the last restore test ended",
 }
 
 
@@ -45,12 +45,12 @@ class BackupState:
     failures: int = 0  # in a row
     rests_until: float = 0
     why: str = ""  # of the last failure
-    # By kind: when, and whether it found something wrong.
+    # By kind: the end time, and whether the check found a problem.
     checked: Mapping[str, tuple[float, bool]] = field(default_factory=dict)
 
 
 class Record:
-    """Two files in a folder that is gone after a reboot."""
+    """A state file and a metrics file, in a directory that a reboot clears."""
 
     def __init__(self, place: Path) -> None:
         self._state, self._metrics = place / "state.json", place / "backup.prom"
@@ -62,7 +62,7 @@ class Record:
             return BackupState()
 
     def saw(self, seen: Catalog) -> None:
-        """The repository answered, with the archive since the last backup."""
+        """Record a successful read of the repository, which covers the WAL since the last backup."""
         last = max((backup.ended for backup in seen.backups), default=0)
         known, gap = self.read(), bool(seen.gaps_in_wal())
         self._write(replace(known, last=last, gap=gap, failures=known.failures if known.rests_until else 0))
@@ -76,14 +76,14 @@ class Record:
         self._write(replace(self.read(), failures=0, rests_until=0, why=""))
 
     def failed(self, why: str, now: float | None = None) -> None:
-        """`now` where a backup was begun: the next one waits a while."""
+        """Record a failure. Pass `now` if a backup was started, to delay the next one."""
         known = self.read()
         failures = known.failures + 1
         rests_until = known.rests_until if now is None else now + rest_s(failures)
         self._write(replace(known, failures=failures, rests_until=rests_until, why=why))
 
     def is_for_another(self) -> None:
-        """Nothing is told here. The file stays: node_exporter complains of a missing one."""
+        """Clear the record on a standby. The metrics file stays, or node_exporter would complain."""
         self._state.unlink(missing_ok=True)
         _write(self._metrics, "")
 

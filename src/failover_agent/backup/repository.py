@@ -32,16 +32,16 @@ _DIRECTORY = re.compile(r"[0-9A-F]{16}")
 
 
 class Repository:
-    """Every method raises BackupFailed."""
+    """A cluster's repository. Every method raises BackupFailed."""
 
     def __init__(self, settings: Settings, storage: tuple[Storage, Path] | None = None) -> None:
-        """Raises ConfigRefused."""
+        """Open the repository's storage. Raises ConfigRefused."""
         self._stanza = settings.stanza
         self._storage, self._root = storage or open_storage(Path(settings.config))
         self.named = NamedBackups(self._storage, self._root, self._stanza)
 
     def system_identifier(self) -> str:
-        """Of the data that the stanza is bound to; empty without a stanza."""
+        """Return the system identifier that the stanza is bound to; empty without a stanza."""
         info = self._backup_info()
         return info.system_identifier if info else ""
 
@@ -86,7 +86,7 @@ class Repository:
         return replace(catalog, segment_bytes=wal_gaps.segment_bytes(info.backups))
 
     def reader(self, catalog: Catalog, progress: Callable[[str], None] = lambda _: None) -> Reader:
-        """How the planner reads this repository's WAL."""
+        """Return the function with which the planner reads this repository's WAL."""
 
         def load(name: str) -> bytes:
             progress(f"reading WAL segment {name}")
@@ -126,7 +126,7 @@ class Repository:
         return None
 
     def _histories(self, archive: str, timelines: Sequence[int], whole: bool) -> dict[int, str]:
-        """All, or only the newest. A file that names no parent only reserves a timeline ID."""
+        """Read all history files, or only the newest. One without a parent only reserves a timeline ID."""
 
         def read(timeline: int) -> tuple[int, str]:
             return timeline, (self._storage.read(f"{archive}/{timeline:08X}.history") or b"").decode(
@@ -143,7 +143,7 @@ class Repository:
         return found
 
     def _segments(self, archive: str, directories: Sequence[str]) -> tuple[dict[str, str], int]:
-        """The path of each, and their size. Sixteen neighbouring directories fill S3's pages best."""
+        """Return each segment's path, and the total size. Listing 16 directories at once fills S3 pages."""
         neighbours = Counter(name[:15] for name in directories)
         prefixes = {name[:15] if neighbours[name[:15]] > 4 else f"{name}/" for name in directories}
         archived, twice, stored = dict[str, str](), set[str](), 0
@@ -161,10 +161,10 @@ class Repository:
         return archived, stored
 
     def _segment(self, path: str) -> bytes:
-        """pgBackRest puts the SHA-1 of the content into the file's name."""
+        """Read a segment, and verify it against the SHA-1 that pgBackRest puts in the file name."""
         stored = self._storage.read(path)
         if stored is None:
-            raise _damaged(path, "it was deleted a moment ago")
+            raise _damaged(path, "it was just deleted")
         try:
             content = _decompressed(stored, Path(path).suffix)
         except ImportError:

@@ -1,4 +1,4 @@
-"""Which moment a restore is tried with, and whether what came back is what the cluster had then. Pure."""
+"""Chooses a restore test's target time, and compares the restored markers with the cluster's. Pure."""
 
 from __future__ import annotations
 
@@ -19,23 +19,20 @@ def show(seconds: float) -> str:
 
 
 def span(found: Restorable, rows: Sequence[Row]) -> tuple[int, int]:
-    """From when to when a restore can be compared: the copy must have a marker (`differences`).
-
-    Raises ProofRefused.
-    """
+    """Return the range of testable times: the copy must have a marker to compare. Raises ProofRefused."""
     if found.earliest is None or found.latest is None:
-        raise _refused("there is no backup", "one that is some minutes old")
+        raise _refused("there is no backup", "one that is a few minutes old")
     begins, ends = ceil(max([found.earliest, *(row.at for row in rows[1:2])])), floor(found.latest)
     if len(rows) < 2 or begins >= ends:
-        raise _refused(f"the first backup ended at {show(found.earliest)}", "some minutes of WAL since then")
+        raise _refused(f"the first backup ended at {show(found.earliest)}", "a few minutes of later WAL")
     return begins, ends
 
 
 def refuse_what_cannot_be_compared(found: Restorable, rows: Sequence[Row], moment: float) -> None:
-    """Raises ProofRefused."""
+    """Raise ProofRefused if the target time is outside the testable range."""
     begins, ends = span(found, rows)
     if not begins <= moment <= ends:
-        raise _refused(f"it cannot be tried for {show(moment)}", f"{show(begins)} to {show(ends)}")
+        raise _refused(f"{show(moment)} cannot be tested", f"{show(begins)} to {show(ends)}")
 
 
 def choose(
@@ -48,26 +45,26 @@ def choose(
 
 
 def differences(there: Sequence[Row], restored: Sequence[Row], moment: float) -> str:
-    """Between the ledger of the cluster and that of its copy; empty: none.
+    """Describe how the copy's restore markers differ from the cluster's; empty if they match.
 
-    A row is committed a moment after its time was taken, so the last one before `moment` may be in it or not.
+    A marker commits slightly after its timestamp, so the copy may lack the last one before `moment`.
     """
     before = [row for row in there if row.at <= moment]
     missing = sorted(set(before[:-1]) - set(restored), key=lambda row: row.at)
     later = [row for row in restored if row.at > moment]
-    oldest = there[0].at if there else moment  # the cluster removes them in time
+    oldest = there[0].at if there else moment  # the cluster deletes old markers
     strange = [row for row in restored if oldest <= row.at <= moment and row not in set(before)]
     told = [
-        f"{len(rows)} rows of the ledger {what}, the first of {show(rows[0].at)}"
+        f"{len(rows)} restore markers {what}, the first at {show(rows[0].at)}"
         for rows, what in (
             (missing, "are missing in the copy"),
-            (later, "are in the copy and were committed after the moment"),
-            (strange, "are in the copy and not in the cluster"),
+            (later, "are in the copy but were committed after the target time"),
+            (strange, "are in the copy but not in the cluster"),
         )
         if rows
     ]
-    return "; ".join([*told, *(["the ledger has no row from before the moment"] if not before else [])])
+    return "; ".join([*told, *(["no restore marker precedes the target time"] if not before else [])])
 
 
 def _refused(why: str, expected: str) -> ProofRefused:
-    return ProofRefused.about("proof of the backups", value=why, expected=expected, hint=ProofRefused.remedy)
+    return ProofRefused.about("restore test", value=why, expected=expected, hint=ProofRefused.remedy)

@@ -1,4 +1,4 @@
-"""The primary's part in playbooks/prove_backup.yml: it names a moment, and judges the copy."""
+"""The primary's part of a restore test (prove_backup.yml): chooses the target time and checks the copy."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from failover_agent.restore.targets import Target
 
 
 def begin(known: Settings, typed: str) -> Mapping[str, str]:
-    """The moment, typed or random, and how to ask the copy for its ledger.
+    """Return the target time, given or random, and the query for the copy's restore markers.
 
     Raises NotAllowed, ProofRefused, RestoreRefused and BackupFailed.
     """
@@ -44,16 +44,16 @@ def begin(known: Settings, typed: str) -> Mapping[str, str]:
 
 
 def _seconds(typed: str) -> float:
-    """Raises RestoreRefused."""
+    """Parse a target time. Raises RestoreRefused."""
     now_us = times.from_seconds(time.time())
     return targets.parse({"time": typed}, now_us, {"time": "prove_backup_to="}).number / times.US
 
 
 def end(known: Settings, told: Mapping[str, Any]) -> Mapping[str, object]:
-    """Judge what came back, and keep the result where every node finds it.
+    """Evaluate the restored copy, and store the result in the repository.
 
-    `told`: moment; is_random; began; wrong, if there is no copy; ledger, of the copy. Raises NotAllowed,
-    LedgerFailed and BackupFailed.
+    `told` has `moment`, `is_random`, `began`, `wrong` (if there is no copy) and the copy's markers in
+    `ledger`. Raises NotAllowed, LedgerFailed and BackupFailed.
     """
     Permission(known.agent)
     repository, at = Repository(known), _seconds(told["moment"])

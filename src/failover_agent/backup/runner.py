@@ -1,7 +1,7 @@
-"""Runs pgBackRest for as long as this node's agent lets it, and no second longer.
+"""Runs pgBackRest only for as long as this node's agent permits it.
 
-Two hosts must never change the repository at the same time: before 2.59.0 pgBackRest's `expire` on one
-deletes the backup that another is making. Its own locks hold on one host; the lease holds for all.
+Two hosts must never change the repository at once: before 2.59.0, `expire` on one deletes the backup that
+another is taking. pgBackRest's own locks cover one host; the lease covers the cluster.
 """
 
 from __future__ import annotations
@@ -28,34 +28,34 @@ from failover_agent.errors import BackupFailed, BackupRuns
 
 CHECKPOINT_S = 1800.0
 SQL_S = 60.0
-# After a promotion the control file names the old timeline, until the checkpoint that the agent makes has
-# ended. pgBackRest would refuse to begin.
+# After a promotion, the control file names the old timeline until the agent's checkpoint has finished, and
+# pgBackRest would refuse to start.
 SAME_TIMELINE = (
     "select timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int"
     " from pg_control_checkpoint()"
 )
-# Settings of roles and databases would rule these sessions, too.
+# Override settings of roles and databases, which would apply to these sessions, too.
 SESSION = "-c default_transaction_read_only=off -c role=none -c statement_timeout=0 -c lock_timeout=0"
 QUIET = ("--log-level-console=off", "--log-level-stderr=warn")
 SHOWN_FAULTS = 3
 FAULTS_TOLD = ("--log-level-console=info", "--log-level-stderr=off")
 _FAULT = re.compile(r" P(?!00)\d+ +[A-Z]+: (.+)")
-LOCKED = 50  # pgBackRest: another of its processes works on this cluster, on this host
+LOCKED = 50  # pgBackRest's exit status if another of its processes on this host has the cluster's lock
 
 
 class NotAllowed(Exception):
-    """This node is not primary."""
+    """This node is not the primary."""
 
 
 class Ended(NotAllowed):
-    """It is no more: what it had begun was killed."""
+    """This node is no longer the primary, so the running command was killed."""
 
 
 class Permission:
-    """The agent's word that this node is primary, good for one epoch."""
+    """The agent's confirmation that this node is the primary, valid for one epoch."""
 
     def __init__(self, agent: str) -> None:
-        """Raises NotAllowed."""
+        """Ask the agent. Raises NotAllowed."""
         self._agent = agent
         why, answer = archive.ask(agent, "/backup")
         if why:
@@ -67,12 +67,12 @@ class Permission:
         return self._why()[0]
 
     def why_failed(self) -> str:
-        """Why PostgreSQL left a backup alone; empty where that was not this node's doing."""
+        """Return why this node caused PostgreSQL to abort a backup; empty if it did not."""
         why, serves = self._why()
-        return why or ("" if serves else "this node has stopped to serve")
+        return why or ("" if serves else "this node has stopped serving")
 
     def _why(self) -> tuple[str, bool]:
-        """Why not, and whether this node serves."""
+        """Return the reason to stop, if any, and whether this node serves."""
         why, answer = archive.ask(self._agent, "/backup")
         if not why and answer.get("epoch") != self._epoch:
             why = f"the lease of epoch {self._epoch} has ended, this is epoch {answer.get('epoch')}"
@@ -81,22 +81,22 @@ class Permission:
 
 class BackupRunner:
     def __init__(self, settings: Settings, permission: Permission, *, paced: bool = False) -> None:
-        """`paced`: clients come first."""
+        """Create a runner. With `paced`, backups are throttled in favor of clients."""
         pace = Pace(SystemdUnit(settings.postgres_unit).cpu_s)
         self._meanwhile = pace.one_round if paced else archive.let_work
         self._settings, self._permission = settings, permission
         self._zone = "UTC"
 
     def stanza(self) -> None:
-        """The cluster's place in the repository; stays as it is where it is there. Raises BackupFailed."""
+        """Create the cluster's stanza, unless it exists. Raises BackupFailed."""
         self._must("stanza-create")
 
     def check(self) -> None:
-        """See a segment of WAL arrive in the repository. Raises BackupFailed."""
+        """Check that a WAL segment reaches the repository. Raises BackupFailed."""
         self._must("check")
 
     def backup(self, kind: str, *options: str, earlier: Sequence[Backup] = ()) -> str:
-        """The kind that was made in the end. Raises BackupFailed and NotAllowed."""
+        """Take a backup, and return the kind that was actually taken. Raises BackupFailed and NotAllowed."""
         self._wait_for_checkpoint()
         self._zone = label_zone(earlier, time.time())
         status = self._run("backup", f"--type={kind}", *options)
@@ -111,9 +111,9 @@ class BackupRunner:
         return kind
 
     def read_all(self, meanwhile: Callable[[], None] = lambda: None) -> str:
-        """What is wrong with the files of the repository; empty: nothing. Raises NotAllowed.
+        """Verify the repository's files, and return the faults; empty if none. Raises NotAllowed.
 
-        `meanwhile` is called every second, and may take a backup: a large repository is read for days.
+        `meanwhile` is called every second and may take a backup, because a large repository takes days.
         """
         said = Path(self._settings.state_dir) / "verify.log"
         # Its exit status is 0 whatever it finds (2.45 to 2.55).
@@ -138,7 +138,7 @@ class BackupRunner:
         return self._refuse_an_end(command, status)
 
     def _command(self, command: str, *options: str, levels: Sequence[str] = QUIET) -> str:
-        """Nothing is inherited from the caller's shell: TZ changes labels, PGBACKREST_* any option."""
+        """Build the command with a clean environment: TZ would change labels, PGBACKREST_* any option."""
         known = self._settings
         env = ("env", "-i", f"PATH={os.environ['PATH']}", f"TZ={self._zone}", f"PGOPTIONS={SESSION}")
         words = (
@@ -152,7 +152,7 @@ class BackupRunner:
         return f"exec {shlex.join((*programs.become(known.user), *env, *words))}"
 
     def _refuse_an_end(self, command: str, status: int | str) -> int:
-        """The exit status of what came to its end. Raises Ended."""
+        """Return the exit status. Raises Ended if this node is no longer the primary."""
         permission = self._permission
         why = (
             status
@@ -162,7 +162,7 @@ class BackupRunner:
             else permission.why_stop()
         )
         if why:
-            raise Ended(f"pgbackrest {command} was ended: {why}")
+            raise Ended(f"pgbackrest {command} was terminated: {why}")
         assert isinstance(status, int)
         return status
 
@@ -180,9 +180,9 @@ class BackupRunner:
                 break
         raise BackupFailed.about(
             "checkpoint after the promotion",
-            value=done.last_words() if not done.ok else f"not ended after {CHECKPOINT_S:.0f} s",
-            expected="a control file that names the timeline of today",
-            hint="Look at `journalctl -u primacy-postgresql` and at the disk.",
+            value=done.last_words() if not done.ok else f"not finished after {CHECKPOINT_S:.0f} s",
+            expected="a control file that names the current timeline",
+            hint="Check `journalctl -u primacy-postgresql` and the disk.",
         )
 
 
@@ -197,10 +197,10 @@ def label_zone(earlier: Sequence[Backup], now: float) -> str:
 
 
 def faults_in(text: str) -> str:
-    """What `pgbackrest verify` says is wrong; empty: nothing. Its workers (P01, P02 …) name files."""
+    """Extract the faults from `pgbackrest verify`, whose workers (P01, P02 …) name files; empty if none."""
     if "status: error" not in text and " ERROR: " not in text:
         return ""
-    # A file may hold many others, each of which is missing with it.
+    # A missing bundle is reported once for each file in it.
     found = list(dict.fromkeys(_FAULT.findall(text))) or [
         line.strip() for line in text.splitlines()[-SHOWN_FAULTS:]
     ]
@@ -209,12 +209,12 @@ def faults_in(text: str) -> str:
 
 
 def _judge(command: str, status: int) -> None:
-    """Raises BackupFailed."""
+    """Raise BackupFailed for a nonzero exit status."""
     if status:
         kind = BackupRuns if status == LOCKED else BackupFailed
         raise kind.about(
             f"pgbackrest {command}",
-            value=f"error {status}; its own words stand above",
-            expected="to end well",
+            value=f"error {status}; see its messages above",
+            expected="exit status 0",
             hint=kind.remedy,
         )

@@ -1,7 +1,7 @@
-"""Which backup is due, and when. Pure.
+"""Decides which backup is due, and when. Pure.
 
-A full one every week, and one of the changes every 6 hours, because replaying WAL takes longer than copying.
-A full one at once where nothing else makes the present restorable.
+A full backup every week, and an incremental one every 6 hours, because replaying WAL is slower than copying.
+A full backup starts at once if nothing else would make the present restorable.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from failover_agent.core.backup.archive import TimelineHistory
 FULL_EVERY_S = 7 * DAY_S
 CHANGES_EVERY_S = 6 * 3600
 READ_EVERY_S = 7 * DAY_S
-READ_AGAIN_S = DAY_S  # after something was wrong
+READ_AGAIN_S = DAY_S  # after a verification found a problem
 REST_S, LONGEST_REST_S = 300, 3600  # after a backup that failed
 
-# Errors of pgBackRest (build/error/error.yaml) that are about an earlier backup: one of the changes reads it,
-# a full one does not. Such as 42, an empty block map (pgbackrest #2842), which stays until the next full one.
-# → a lease moved during a full backup: what was left of it had a later label than any incremental one (106).
+# pgBackRest errors (build/error/error.yaml) about an earlier backup, which only an incremental one reads. 42
+# is an empty block map (pgbackrest #2842), which persists until the next full backup. 106 follows a failover
+# during a full backup, whose remains have a later label than any incremental one.
 CURED_BY_A_FULL_ONE = frozenset({25, 26, 28, 29, 41, 42, 51, 55, 75, 95, 99, 106})
 
 
@@ -41,15 +41,15 @@ def due(
     window: Window,
     went_back_at: float = 0.0,
 ) -> Due:
-    """The next backup. `at` is `now` where it shall begin at once.
+    """Return the next backup; its `at` is `now` if it should start at once.
 
-    `went_back_at`: when a person had the cluster put back to an earlier moment; 0: never.
+    `went_back_at` is the time of the last in-place restore, or 0.
     """
     if not backups:
         return Due("full", now, "there is no backup yet")
     last = max(backups, key=lambda b: b.ended)
     if went_back_at > max((b.began for b in backups if b.kind == "full"), default=0.0):
-        return Due("full", now, "the cluster was put back to an earlier moment")
+        return Due("full", now, "the cluster was restored to an earlier point in time")
     if line is not None and not is_on(line, last):
         return Due("full", now, f"the last backup is of timeline {last.timeline}, which the cluster has left")
     if open_gap := next((wal_gap for wal_gap in gaps_in_wal if not is_closed_by(wal_gap, last)), None):
@@ -57,12 +57,12 @@ def due(
     at = window.next_in(max(now, last.began + CHANGES_EVERY_S))
     full = max((b.began for b in backups if b.kind == "full"), default=0.0)
     if at - full > FULL_EVERY_S - CHANGES_EVERY_S:
-        return Due("full", at, "the last full backup is a week old by then")
+        return Due("full", at, "the last full backup will be a week old")
     return Due("incr", at, "the changes since the last backup")
 
 
 def is_to_be_read(now: float, backups: Sequence[Backup], last: Check | None, window: Window) -> bool:
-    """Whether all files of the repository shall be read through now."""
+    """True if a verification of the repository is due."""
     if not backups or window.next_in(now) != now:
         return False
     since = last.ended if last else min(backup.ended for backup in backups)
@@ -70,5 +70,5 @@ def is_to_be_read(now: float, backups: Sequence[Backup], last: Check | None, win
 
 
 def rest_s(failures: int) -> float:
-    """How long to wait after so many failures in a row: a backup costs the primary something each time."""
+    """Return the delay after consecutive failures, because every attempt puts load on the primary."""
     return min(REST_S * 2.0 ** (failures - 1), LONGEST_REST_S) if failures else 0.0

@@ -1,4 +1,4 @@
-"""What the role `backup` tells both commands. No secrets: S3 knows a node by its role."""
+"""The settings that the role `backup` writes. No secrets: S3 authenticates a node by its IAM role."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Settings:
 
 
 def load(path: Path | None = None) -> Settings:
-    """Raises BackupsOff and ConfigRefused."""
+    """Read the settings file. Raises BackupsOff and ConfigRefused."""
     path = path or PATH
     try:
         plain = json.loads(path.read_text())
@@ -49,6 +49,6 @@ def load(path: Path | None = None) -> Settings:
             str(path),
             value=str(error),
             expected="what site.yml writes",
-            hint="Run site.yml: it writes the file anew.",
+            hint="Run site.yml: it rewrites the file.",
         ) from error
     return found

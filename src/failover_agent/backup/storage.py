@@ -50,7 +50,7 @@ class LocalStorage:
 
 
 def open_storage(config: Path) -> tuple[Storage, Path]:
-    """With the repository's path in it. Raises ConfigRefused and BackupFailed."""
+    """Return the storage and the repository's path in it. Raises ConfigRefused and BackupFailed."""
     parser = configparser.ConfigParser(delimiters="=", interpolation=None, strict=False)
     try:
         parser.read_string(config.read_text())

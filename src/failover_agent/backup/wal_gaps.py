@@ -1,7 +1,6 @@
-"""Which WAL the archive lacks along the cluster's line, and which moments cannot be restored for it. Pure.
+"""Finds WAL gaps along the cluster's timeline history, and the times that they make unrecoverable. Pure.
 
-After a failover the line leaves the old primary's timeline at the fork. What that timeline has beyond the
-fork nobody restores, so nothing is missing there.
+After a failover, the old timeline's WAL beyond the fork is not part of that history, so it has no gaps.
 """
 
 from __future__ import annotations
@@ -19,12 +18,12 @@ USUAL_SEGMENT = 16 << 20
 
 @dataclass(frozen=True, slots=True)
 class Backup:
-    """One of the repository's, as `backup.info` lists it. Times are seconds since 1970."""
+    """A backup as `backup.info` lists it. Times are seconds since 1970."""
 
     label: str
     kind: str  # full, diff or incr
     began: float
-    ended: float  # the first moment that it can restore
+    ended: float  # the earliest time that it can restore
     first_wal: str
     last_wal: str
     begin_lsn: int
@@ -40,7 +39,7 @@ class Backup:
 
 @dataclass(frozen=True, slots=True)
 class WalGap:
-    """Segments that the archive lacks although it has younger ones."""
+    """Segments that are missing from the archive although it has later ones."""
 
     first: str
     last: str
@@ -48,7 +47,7 @@ class WalGap:
 
 @dataclass(frozen=True, slots=True)
 class UnrecoverablePeriod:
-    """Moments that cannot be restored: after `since`, and before `until`, if a backup has ended it."""
+    """Times that cannot be restored: after `since`, and before `until` if a backup has closed the gap."""
 
     since: float
     until: float | None
@@ -62,7 +61,7 @@ class Restorable:
     gaps: tuple[UnrecoverablePeriod, ...]
 
     def gap_at(self, moment: float) -> UnrecoverablePeriod | None:
-        """The one that this moment lies in."""
+        """Return the unrecoverable period that contains this time, if any."""
         begun = (gap for gap in self.gaps if gap.since < moment)
         return next((gap for gap in begun if gap.until is None or moment < gap.until), None)
 
@@ -85,7 +84,7 @@ def segment_bytes(backups: Collection[Backup], likely: int = USUAL_SEGMENT) -> i
 
 
 def is_on(line: TimelineHistory, backup: Backup) -> bool:
-    """Whether the cluster's WAL goes on from this backup."""
+    """True if this backup is part of the timeline history."""
     end = line.end_of(backup.timeline)
     return backup.timeline == line.timeline or (end is not None and backup.end_lsn <= end)
 
@@ -116,7 +115,7 @@ def wal_ranges(
 def gaps_in_wal(
     names: Iterable[str], line: TimelineHistory, first: str, segment_bytes: int = USUAL_SEGMENT
 ) -> list[WalGap]:
-    """What is missing of the line from segment `first` to the last one that was archived."""
+    """Return the gaps along the timeline history, from segment `first` to the last archived one."""
     ranges = wal_ranges(names, line, segment_bytes)
     return list(_between(ranges, line, number_of(first, segment_bytes), segment_bytes))
 
@@ -129,7 +128,7 @@ def _between(ranges: Sequence[range], line: TimelineHistory, expected: int, size
 
 
 def is_closed_by(wal_gap: WalGap, backup: Backup) -> bool:
-    """Whether this backup begins after the hole, so that it needs nothing of what is missing."""
+    """True if this backup starts after the gap, and so needs none of the missing WAL."""
     return _position(backup.first_wal) > _position(wal_gap.last)
 
 
@@ -140,7 +139,7 @@ def restorable(
     last_time_before: Callable[[int], float | None],
     segment_bytes: int = USUAL_SEGMENT,
 ) -> Restorable:
-    """In whole seconds. `last_time_before` gives the last timestamp in the WAL before a segment."""
+    """Return the restorable times in whole seconds. `last_time_before`: last timestamp before a segment."""
     usable = sorted((b for b in backups if is_on(line, b)), key=lambda b: b.ended)
     if not usable:
         return Restorable(None, None, ())
@@ -162,7 +161,7 @@ def _position(name: str) -> str:
 
 
 def name_of(timeline: int, number: int, segment_bytes: int = USUAL_SEGMENT) -> str:
-    """As PostgreSQL names the segment with this number, counted from the beginning of all WAL."""
+    """Return the file name of the segment with this number, counted from the start of all WAL."""
     high, low = divmod(number, (1 << 32) // segment_bytes)
     return f"{timeline:08X}{high:08X}{low:08X}"
 

@@ -1,4 +1,4 @@
-"""The time of day in which backups begin. Playbooks load this for many tasks, so it needs nothing else."""
+"""The daily window in which backups start. Playbooks load this often, so it has no dependencies."""
 
 from __future__ import annotations
 
@@ -12,24 +12,24 @@ _WINDOW = re.compile(r"([01]\d|2[0-3]):([0-5]\d)-([01]\d|2[0-3]):([0-5]\d)")
 
 @dataclass(frozen=True, slots=True)
 class Window:
-    """A time of day, UTC, in which backups begin."""
+    """A daily period, in UTC, in which backups start."""
 
     opens_s: int = 0  # since midnight
     lasts_s: int = DAY_S
 
     def next_in(self, moment: float) -> float:
-        """This moment if it lies in the window; else when that opens."""
+        """Return this time if it is inside the window, otherwise the window's next opening."""
         since_open = (moment - self.opens_s) % DAY_S
         return moment if since_open < self.lasts_s else moment + DAY_S - since_open
 
 
 def parse_window(text: str) -> Window:
-    """Such as 02:00-04:00; empty: the whole day. Raises ValueError."""
+    """Parse a window such as 02:00-04:00; empty means all day. Raises ValueError."""
     if not text:
         return Window()
     found = _WINDOW.fullmatch(text)
     if not found:
-        raise ValueError(f"{text!r} is no window such as 02:00-04:00")
+        raise ValueError(f"{text!r} is not a window such as 02:00-04:00")
     opens, closes = (int(found[i]) * 3600 + int(found[i + 1]) * 60 for i in (1, 3))
     lasts = (closes - opens) % DAY_S
     if lasts < SHORTEST_WINDOW_S:
