@@ -44,7 +44,7 @@ class ArchivedWal:
         return next((found for found in self.ranges if lsn // self.segment_bytes in found), range(0))
 
     def backups_in(self, segments: range) -> list[Backup]:
-        """Those whose own WAL is in this range, oldest first."""
+        """Return the backups whose own WAL is in this range, oldest first."""
         size = self.segment_bytes
         return [
             b for b in self.backups if b.begin_lsn // size in segments and (b.end_lsn - 1) // size in segments
@@ -97,6 +97,6 @@ class ArchivedWal:
         return before, None
 
     def last_time_before(self, number: int) -> float | None:
-        """In seconds: of the last record in the range of segments that ends before this one."""
+        """Return the time, in seconds, of the last record in the range of segments before this one."""
         found = next(self.backward(self.range_at((number - 1) * self.segment_bytes)), None)
         return found.time_us / 1e6 if found else None

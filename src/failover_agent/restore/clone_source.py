@@ -31,7 +31,7 @@ class Choice:
 
 
 def choose(catalog: Catalog, timeline: int, lsn: int, *, always: bool = False) -> Choice:
-    """For a primary at this position. `always`: spare the primary, however long it takes."""
+    """Choose the source for a primary at this position. `always`: spare the primary, even if slower."""
     if catalog.line and catalog.line.timeline != timeline:
         known = catalog.line.timeline
         return Choice(

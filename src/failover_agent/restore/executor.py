@@ -47,7 +47,7 @@ SELECT (SELECT json_agg(json_build_array(datname, oid::bigint, dattablespace::bi
 
 @dataclass(frozen=True, slots=True)
 class Position:
-    """How far recovery has come."""
+    """The position that recovery has reached."""
 
     in_recovery: bool = True
     paused: bool = False
@@ -67,10 +67,12 @@ class Executor:
     lock_dir: Path
 
     def restore_files(self, progress: Progress, *options: str) -> None:
-        """Make the data directory equal to the backup. pgBackRest checks every file, and writes the control
-        file last, so an incomplete directory never starts. Raises PostgresFailed and OSError."""
+        """Restore the backup's files into the data directory. Raises PostgresFailed and OSError.
+
+        pgBackRest checks every file and writes the control file last, so an incomplete copy never starts.
+        """
         self._remove_other_tablespaces()
-        (self.data_dir / "postmaster.pid").unlink(missing_ok=True)  # of a host that was lost
+        (self.data_dir / "postmaster.pid").unlink(missing_ok=True)  # left by a host that was lost
         delta = ("--delta",) if any(self.data_dir.iterdir()) else ()
 
         def tell(line: str) -> None:
@@ -86,7 +88,7 @@ class Executor:
         files.sync_file(settings)
 
     def tablespaces(self) -> dict[str, str]:
-        """The backup's: their locations, by OID. Raises PostgresFailed."""
+        """Return the backup's tablespace locations, by OID. Raises PostgresFailed."""
         info = self._pgbackrest(*self._repository(), f"--set={self.order.backup}", "--output=json", "info")
         try:
             (backup,) = json.loads(info.out)[0]["backup"]
@@ -95,7 +97,7 @@ class Executor:
         return {str(one["oid"]): one["destination"] for one in backup.get("tablespace") or ()}
 
     def _remove_other_tablespaces(self) -> None:
-        """pgBackRest cleans only the backup's own. Replay would write into the later files of any other."""
+        """Remove tablespaces that the backup lacks: pgBackRest leaves them, and replay would reuse them."""
         if links := list(self._tablespace_links()):
             kept = self.tablespaces()
             for link in links:
@@ -116,12 +118,12 @@ class Executor:
             files.write_if_other(path.parent / "archive_status" / f"{name}.done", "", owner=self.user)
 
     def fetch_histories(self, highest_timeline: int) -> None:
-        """Without them, the promotion would reuse a timeline ID, and archiving would stop."""
+        """Fetch the history files, or the promotion would reuse a timeline ID and archiving would stop."""
         for timeline in range(2, highest_timeline + 1):
             self.fetch(f"{timeline:08X}.history", may_be_missing=True)
 
     def recovery_settings(self) -> dict[str, str]:
-        """An order of release 24e36fc has a time and no LSN."""
+        """Return the recovery settings. A request from release 24e36fc has a time and no LSN."""
         order = self.order
         fetch = (sys.executable, "-m", "failover_agent.restore.fetch", order.wal if order.end_lsn else "all")
         ours = shlex.join((*fetch, order.whole_before, str(FETCH_TRIES))).replace("%", "%%")
@@ -143,7 +145,7 @@ class Executor:
         while is_running():
             with contextlib.suppress(PostgresFailed):  # it accepts no connections before it is consistent
                 row = ask(_POSITION)
-                assert row is not None, "a query of one row"
+                assert row is not None, "the query returns one row"
                 position = Position(row[0], bool(row[1]), lsn.parse(row[2] or "0/0"), row[3] or "")
             if position.paused or not position.in_recovery:
                 return position
@@ -156,20 +158,20 @@ class Executor:
         raise self._short("PostgreSQL ended during recovery", position)
 
     def _disk_activity(self) -> Iterator[int]:
-        """One record can copy a whole database, and no LSN is reported before a consistent state."""
+        """Yield signs of progress. One record can copy a database, and there is no LSN before consistency."""
         yield (self.data_dir / "pg_wal").stat().st_mtime_ns
         for place in (self.data_dir, *self._tablespace_links()):
             with contextlib.suppress(OSError):
                 yield shutil.disk_usage(place).used >> 26
 
     def verify(self, ask: Ask, position: Position) -> None:
-        """Raises RestoreFailed unless the data is exactly what was planned, and PostgresFailed."""
+        """Verify that the data is exactly what was planned. Raises RestoreFailed and PostgresFailed."""
         if position.lsn < self.order.end_lsn:  # a higher max_connections in the WAL pauses it, too
             raise self._short("recovery paused early", position)
         if self.order.end_lsn and position.lsn > self.order.end_lsn:
             raise self._wrong(f"recovery passed the planned end {lsn.show(self.order.end_lsn)}", position, "")
         row = ask(_CATALOG)
-        assert row is not None, "a query of one row"
+        assert row is not None, "the query returns one row"
         for oid, name in (row[1] or {}).items():
             if why := self._tablespace_fault(self.data_dir / "pg_tblspc" / oid):
                 remedy = "If it was being dropped then, choose an earlier target."
@@ -200,7 +202,7 @@ class Executor:
         return (path for path in self.data_dir.glob("pg_tblspc/*") if path.is_symlink())
 
     def _directories(self, link: Path) -> list[Path]:
-        """Other major versions may share a tablespace's location."""
+        """Return the tablespace's directories of this major version; others may share its location."""
         version = self.data_dir / "PG_VERSION"
         return list(link.glob(f"PG_{version.read_text().strip()}_*")) if version.exists() else []
 

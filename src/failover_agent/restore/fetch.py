@@ -20,7 +20,7 @@ TIMEOUT_S = 120.0
 
 
 def fetch(ranges: str, local_before: str, tries: int, name: str, path: str, command: Sequence[str]) -> int:
-    """`ranges`: FIRST-LAST,… or `all`. Segments before `local_before` are complete in pg_wal, if present."""
+    """Fetch a segment in `ranges` (FIRST-LAST,… or `all`). Local ones before `local_before` are complete."""
     is_planned = any(part[:24] <= name <= part[25:] for part in ranges.split(",")) or ranges == "all"
     if len(name) != 24 or not is_planned or (name < local_before and Path("pg_wal", name).exists()):
         return NOT_PLANNED  # PostgreSQL then looks in pg_wal, where the executor has put the history files

@@ -32,7 +32,7 @@ def plan(
     standbys: Sequence[DelayedStandby],
     base_backup: str,
 ) -> tuple[Plan, dict[str, Any]]:
-    """With the order for the agent. Raises AgentError."""
+    """Return the plan, and the request for the agent. Raises AgentError."""
     repository, told_at = Repository(known), time.monotonic()
     catalog = repository.look(whole=True, named=target.kind == "backup")
     source = planner.source_of(catalog, target)
@@ -61,7 +61,7 @@ def plan(
 
 
 def refuse_missing_locations(order: Mapping[str, Any], user: str) -> None:
-    """Of the backup's tablespaces. Reading its manifest also proves that the backup is there."""
+    """Refuse if a tablespace location is missing. Reading the manifest also proves that the backup exists."""
     for location in Executor(from_plain(order), Path(), user, Path()).tablespaces().values():
         if not Path(location).is_dir():
             raise RestoreRefused.about(
@@ -73,7 +73,7 @@ def refuse_missing_locations(order: Mapping[str, Any], user: str) -> None:
 
 
 def refuse_foreign_files(data_dir: Path, user: str) -> None:
-    """pgBackRest runs as PostgreSQL's user, and fails on a file of another."""
+    """Refuse if a file belongs to another user: pgBackRest runs as PostgreSQL's user and would fail."""
     argv = ("find", f"{data_dir}/", "-not", "-user", user, "-print", "-quit")
     if found := programs.run(argv, timeout_s=FIND_S).out.strip():
         raise RestoreRefused.about(
@@ -85,17 +85,17 @@ def refuse_foreign_files(data_dir: Path, user: str) -> None:
 
 
 def warnings(known: Settings) -> list[str]:
-    """What a restore of this server loses besides the commits after the target."""
+    """List what a restore of this server loses besides the commits after the target."""
     databases = _names(known, "postgres", DATABASES)
     unlogged = [f"{database}.{name}" for database in databases for name in _names(known, database, UNLOGGED)]
     return _listed("unlogged tables are emptied, and no restore brings their rows back", unlogged) + _listed(
-        "subscriptions do not receive again what they received after the target. Synchronize them anew",
+        "subscriptions lose the changes that they received after the target. Resynchronize them",
         _names(known, "postgres", "SELECT subname FROM pg_subscription"),
     )
 
 
 def prepared_transactions(known: Settings) -> list[str]:
-    """After the restore. A transaction manager takes them for finished."""
+    """Warn of prepared transactions that the restore reopened: their manager considers them finished."""
     return _listed(
         "prepared transactions are open again and hold their locks. End them with COMMIT PREPARED or ROLLBACK"
         " PREPARED",
@@ -109,7 +109,7 @@ def _listed(what: str, names: Sequence[str]) -> list[str]:
 
 
 def _names(known: Settings, database: str, query: str) -> list[str]:
-    """Empty where PostgreSQL does not answer, as during a restore that is being replaced."""
+    """Run a query. Empty if PostgreSQL does not respond, as during a restore that is being replaced."""
     env = {"PGHOST": known.postgres_socket, "PGPORT": str(known.postgres_port), "PGUSER": "postgres"}
     env |= {"PGDATABASE": database, "PGOPTIONS": SESSION}
     with contextlib.suppress(programs.TookTooLong, OSError):
@@ -119,7 +119,7 @@ def _names(known: Settings, database: str, query: str) -> list[str]:
 
 
 def archive_until_now(known: Settings) -> None:
-    """The target may be in the current WAL segment. Raises AgentError."""
+    """Archive the current WAL segment, which may contain the target. Raises AgentError."""
     try:
         BackupRunner(known, Permission(known.agent)).check()
     except NotAllowed as why:

@@ -94,14 +94,14 @@ class NewCluster:
         return result
 
     def _earlier_result(self) -> dict[str, Any]:
-        """Empty unless its data is still there."""
+        """Return the result of an earlier run; empty unless its data is still there."""
         if not (self._result.exists() and (self._data / "global/pg_control").exists()):
             return {}
         done: dict[str, Any] = json.loads(self._result.read_text())
         return done if done["system_identifier"] == self._control().system_identifier else {}
 
     def _restore_files(self, repository: Repository, catalog: Catalog, target: targets.Target) -> Executor:
-        """An earlier backup stands in for one that is damaged, or not completely replicated yet."""
+        """Restore the files. Falls back to an earlier backup if one is damaged or not fully replicated."""
         request, failure = self._request, None
         while True:
             plan = planner.plan(catalog, target, repository.reader(catalog, self._tell))
@@ -156,7 +156,7 @@ class NewCluster:
 
     def _finish(self, position: Position) -> dict[str, Any]:
         if position.in_recovery and self._ask(f"SELECT pg_promote(true, {STOP_S})") != (True,):
-            raise PostgresFailed("the promotion did not end", hint="Look at the disk.")
+            raise PostgresFailed("the promotion did not finish", hint="Check the disk.")
         with self._connect("postgres") as connection:
             query = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2"
             databases = [row[0] for row in connection.execute(query)]
@@ -197,7 +197,7 @@ class NewCluster:
 
     @contextlib.contextmanager
     def _server(self, executor: Executor, needed: Mapping[str, int]) -> Iterator[subprocess.Popen[bytes]]:
-        """With settings of its own: the cluster's may need what is not installed yet."""
+        """Run a server with its own settings, because the cluster's may need what is not installed yet."""
         for name, text in (("hba", "local all all trust\n"), ("ident", ""), ("server", "")):
             files.write_durably(self._work / f"{name}.conf", text, owner=self._request.user)
         settings = {
@@ -239,7 +239,7 @@ class NewCluster:
             raise RestoreFailed("PostgreSQL did not shut down cleanly", hint=f"Its log is {self._log}.")
 
     def _created_location(self, reason: str) -> bool:
-        """Replay of CREATE TABLESPACE needs the directory."""
+        """Create the directory that a replayed CREATE TABLESPACE needs. True if it was created."""
         if found := re.search(r'directory "(/.+)" does not exist', reason):
             argv = ("mkdir", "-p", "-m", "0700", "--", found[1])
             return (

@@ -51,7 +51,7 @@ class Plan:
         return []
 
     def fields(self) -> dict[str, Any]:
-        """For `core.backup.restoring.Restoring`, which the executor works from."""
+        """Return the fields of `core.backup.restoring.Restoring`, which the executor works from."""
         base = {"backup": self.base.label} if isinstance(self.base, Backup) else {"by": self.base.name}
         return base | {
             "until": show(self.until_us()),
@@ -71,7 +71,7 @@ class Refusal:
     nearest: Target | None
 
     def error(self, spelling: Mapping[str, str]) -> RestoreRefused:
-        """`spelling`: `targets.OPTIONS` or `targets.VARIABLES`."""
+        """Build the error. `spelling` is `targets.OPTIONS` or `targets.VARIABLES`."""
         nearest = self.nearest.spelled(spelling) if self.nearest else ""
         return RestoreRefused.about(
             f"restore with {self.target.spelled(spelling)}",

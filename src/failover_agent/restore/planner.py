@@ -24,7 +24,7 @@ from failover_agent.restore.wal_records import BACKUP_END_BYTES, Record, start_o
 
 @dataclass(frozen=True, slots=True)
 class _Located:
-    """Where a target is: after `record`, or at the end of a later backup that `accepts` allows."""
+    """A target's position: after `record`, or at the end of a later backup that `accepts` allows."""
 
     segments: range
     record: Record | None
@@ -40,7 +40,7 @@ class _Refused(Exception):
 def plan(
     catalog: Catalog, target: Target, read: Reader, standbys: Sequence[DelayedStandby] = ()
 ) -> Plan | Refusal:
-    """A delayed standby that has not passed the target is preferred to a backup."""
+    """Plan a restore. A delayed standby that has not passed the target is preferred to a backup."""
     planner = _Planner(catalog, read)
     try:
         return planner.plan(target, standbys)
@@ -144,7 +144,7 @@ class _Planner:
         return _Located(segments, record, lambda b: b.end_lsn <= limit and b.ended * US <= time_us, after)
 
     def _refuse_abandoned_time(self, found: Plan, before: int, after: int) -> None:
-        """The records around a time are on these timelines. Between them it may have run on others."""
+        """Refuse a time at which the cluster ran on an abandoned timeline between `before` and `after`."""
         target = found.target
         others = (other.line.timeline for other, _ in self._abandoned(self._wal(target.timeline)))
         candidates = [replace(target, timeline=t) for t in others if before <= t < after]
@@ -201,7 +201,7 @@ class _Planner:
         return _Located(wal.range_at(record.lsn), record)
 
     def _ambiguous(self, wal: ArchivedWal, target: Target, other: ArchivedWal, on_both: bool) -> _Refused:
-        """After a restore, LSNs and transaction IDs are assigned a second time."""
+        """Build the refusal of a target on another timeline: a restore reuses LSNs and transaction IDs."""
         there, here = other.line.timeline, wal.line.timeline
         if on_both:
             why = f"it exists on the current timeline {here} and on timeline {there}"
@@ -273,7 +273,7 @@ class _Planner:
         )
 
     def _named_backup(self, target: Target) -> Plan:
-        """It contains its own WAL."""
+        """Plan the restore of a named backup, which contains its own WAL."""
         named = self._catalog.named.get(target.name)
         if named is None:
             there = ", ".join(sorted(self._catalog.named)) or "none"

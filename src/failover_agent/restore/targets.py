@@ -38,7 +38,7 @@ class Target:
     timeline: int = 0  # 0: the current one
 
     def value(self) -> str:
-        """As `parse` reads it."""
+        """Format the value so that `parse` reads it."""
         if self.kind == "time":
             return times.show(self.number)
         return {"xid": str(self.number), "lsn": lsn.show(self.number), "latest": "latest"}.get(
@@ -51,13 +51,13 @@ class Target:
         return found | ({"timeline": str(self.timeline)} if self.timeline else {})
 
     def spelled(self, spelling: Mapping[str, str]) -> str:
-        """As a user types it: with OPTIONS or VARIABLES."""
+        """Format the target as a user types it, with OPTIONS or VARIABLES."""
         quoted = {key: _quoted(value) for key, value in self.fields().items()}
         return " ".join(f"{spelling[key]}{value}" for key, value in quoted.items())
 
 
 def parse(typed: Mapping[str, object], now_us: int, spelling: Mapping[str, str]) -> Target:
-    """`typed` has a value for at most one kind of target, and may have a timeline. Raises RestoreRefused."""
+    """Parse at most one kind of target, with an optional timeline. Raises RestoreRefused."""
     given = {key: str(value) for key, value in typed.items() if value not in (None, "")}
     kinds = [kind for kind in _KINDS if kind in given]
     if len(kinds) > 1:
@@ -75,7 +75,7 @@ def parse(typed: Mapping[str, object], now_us: int, spelling: Mapping[str, str])
 
 
 def _value(kind: Kind, text: str, now_us: int) -> tuple[int, str]:
-    """Raises ValueError."""
+    """Parse a target's value into a number and a name. Raises ValueError."""
     if kind == "time":
         if (time_us := times.parse(text, now_us)) > now_us:
             raise ValueError(f"{times.show(time_us)} is in the future: it is {times.show(now_us)} now")

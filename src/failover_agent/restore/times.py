@@ -38,7 +38,7 @@ _OFFSET = re.compile(r"(?:(?:GMT|UTC)(?=.\d\d:?\d\d))?([-+])(\d\d?)(?::?([0-5]\d
 
 
 def parse(text: str, now_us: int) -> int:
-    """Raises ValueError, whose message says what is wrong or ambiguous."""
+    """Parse a time. Raises ValueError, whose message says what is wrong or ambiguous."""
     plain = " ".join(text.split()).strip("'\"")
     if (ago := re.fullmatch(r"(\d+) ?([a-z]+?)s? ago", plain.lower())) and ago[2] in _UNITS_S:
         if (time_us := now_us - int(ago[1]) * _UNITS_S[ago[2]] * US) < 0:

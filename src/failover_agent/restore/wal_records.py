@@ -69,7 +69,7 @@ class _Stream:
         self._lsn += len(segment)
 
     def reaches(self, offset: int) -> bool:
-        """Whether the archive has the WAL up to there; loads the following segments as needed."""
+        """True if the archive has the WAL up to `offset`. Loads the following segments as needed."""
         while len(self.data) < offset:
             if (segment := next(self._segments, None)) is None:
                 return False
@@ -131,7 +131,7 @@ def _record(stream: _Stream, offset: int, length: int) -> Record | None:
 
 
 def _main_data(body: bytes) -> bytes:
-    """Of a record without block references. A replication origin and a top-level xid may come first."""
+    """Return the main data of a record without block references, skipping any origin and top-level xid."""
     offset = 0
     while body[offset] < 254:
         offset += 3 if body[offset] == 253 else 5
@@ -139,7 +139,7 @@ def _main_data(body: bytes) -> bytes:
 
 
 def _xids(main: bytes, xid: int, magic: int) -> tuple[int, ...]:
-    """COMMIT PREPARED names its transaction after the arrays that `xinfo` announces."""
+    """Return a record's transaction IDs. COMMIT PREPARED has its own after the arrays in `xinfo`."""
     (xinfo,) = _LENGTH(main, 8)
     offset = 20 if xinfo & 1 else 12
     subtransactions: tuple[int, ...] = ()
