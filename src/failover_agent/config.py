@@ -1,6 +1,6 @@
-"""The agent's configuration: strict, and refused with the key, the value and what to do.
+"""The agent's configuration, validated strictly. An error names the key, the value and the fix.
 
-Sizes in bytes, times in seconds. The file is written by role failover_agent.
+Sizes are in bytes, times in seconds. The role failover_agent writes the file.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from failover_agent.errors import ConfigRefused
 
 DEFAULT_PATH = Path("/etc/failover-agent/agent.yml")
 
-# What the design knows and this version does not do yet is refused by name, not taken for a typing error.
+# Values that this version does not support: reported as such, not as typing errors.
 NOT_YET = {"stack": ("pacemaker",)}
 
 
@@ -64,7 +64,7 @@ class EndpointPart(Part):
     vip: Address
     port: Port = 5432
     leads_to: LeadsTo = "primary"
-    nodes: Annotated[tuple[Name, ...], Field(min_length=1)] | None = None  # in this order; None: any
+    nodes: Annotated[tuple[Name, ...], Field(min_length=1)] | None = None  # in order of preference; None: any
 
 
 class MemberPart(Part):
@@ -89,7 +89,7 @@ class PostgresPart(Part):
 
 class PeersPart(Part):
     port: Port = 8009
-    check_port: Annotated[int, Field(ge=0, le=65535)] = 0  # for who has no certificate; 0: nobody
+    check_port: Annotated[int, Field(ge=0, le=65535)] = 0  # for callers without a certificate; 0: disabled
 
 
 class Tls(Part):
@@ -105,85 +105,81 @@ class Secrets(Part):
 
 
 class TimingsPart(Part):
-    """Single values that replace the profile's."""
+    """Overrides of the profile's timings."""
 
-    ttl_s: Seconds | None = Field(
-        default=None, description="How long the lease lasts after its last renewal."
-    )
-    beat_s: Seconds | None = Field(default=None, description="Between two renewals of the lease.")
+    ttl_s: Seconds | None = Field(default=None, description="Lifetime of the lease after its last renewal.")
+    beat_s: Seconds | None = Field(default=None, description="Interval between lease renewals.")
     suspect_after_s: Seconds | None = Field(
-        default=None, description="Silence after which the standbys miss the primary."
+        default=None, description="Time without contact before standbys suspect the primary."
     )
     poll_s: Seconds | None = Field(
         default=None,
-        description="Between two reads of the lease by a standby; each costs one read unit of DynamoDB.",
+        description="Interval between a standby's reads of the lease; each costs one DynamoDB read unit.",
     )
-    request_timeout_s: Seconds | None = Field(
-        default=None, description="The longest wait for an answer of DynamoDB."
-    )
+    request_timeout_s: Seconds | None = Field(default=None, description="Timeout of a DynamoDB request.")
     margin_s: Seconds | None = Field(
-        default=None, description="How long before the lease ends the primary's gate closes."
+        default=None, description="How long before the lease expires the primary's gate closes."
     )
     pulse_s: Annotated[float, Field(ge=0)] | None = Field(
         default=None,
-        description="Between two pulses of the primary to the standbys; 0: it sends none. Setting"
-        " suspect_after_s turns pulses off where they are not set, too.",
+        description="Interval between the primary's UDP heartbeats; 0 disables them. Overriding"
+        " suspect_after_s also disables them, unless pulse_s or pulse_suspect_after_s is set.",
     )
     pulse_suspect_after_s: Annotated[float, Field(ge=0)] | None = Field(
         default=None,
-        description="As suspect_after_s, where all standbys that commits wait for answer pulses.",
+        description="Replaces suspect_after_s while all synchronous standbys answer heartbeats.",
     )
 
 
 class LivenessPart(Part):
-    """Single limits that replace the profile's, and the ballast."""
+    """Overrides of the profile's liveness limits, and the size of the ballast."""
 
     stuck_after_s: Seconds | None = Field(
-        default=None, description="Without a commit and a new session for so long, PostgreSQL is replaced."
+        default=None, description="Time without a commit or a new session before the primary is replaced."
     )
     storage_hung_after_s: Seconds | None = Field(
         default=None,
-        description="A volume that does not answer for so long is hung, and its primary is replaced.",
+        description="Time without a response before a volume counts as hung and its primary is replaced.",
     )
     ballast_bytes: Annotated[int, Field(ge=0)] = 0
 
 
 class FencingPart(Part):
-    """How the node is fenced that held the lease and did not give it away, before another is promoted."""
+    """Fencing of a previous holder that did not release the lease, before another node is promoted."""
 
     method: fences.Method = "none"
     when_unanswered: fences.WhenUnanswered = "promote"
     timeout_s: Seconds = 60.0
     undo: fences.Undo = "person"
-    acl_id: str = ""  # isolate: the network ACL without rules of its own, made beforehand
+    acl_id: str = ""  # isolate: an existing network ACL with no rules of its own
 
     @model_validator(mode="after")
     def _fits_together(self) -> FencingPart:
         if (self.method == "isolate") != bool(self.acl_id):
-            raise ValueError("acl_id goes with method isolate, and isolate needs it")
+            raise ValueError("acl_id is required with method isolate, and not allowed otherwise")
         if self.method == "isolate" and self.undo == "automatic":
-            raise ValueError("undo automatic goes with stop-instance: who is cut off can prove nothing")
+            raise ValueError("undo automatic needs stop-instance: an isolated node cannot report its state")
         return self
 
 
 class Config(Part):
     cluster: Name
     node: Name
-    mode: Mode = "async"  # of a cluster that this node begins; failoverctl switches one that exists
+    mode: Mode = "async"  # of a new cluster; failoverctl changes the mode of an existing one
     stack: Literal["pgpool"] = "pgpool"
     profile: Literal["fast", "balanced", "patient"] = "balanced"
     timings: TimingsPart = TimingsPart()
     liveness: LivenessPart = LivenessPart()
     fencing: FencingPart = FencingPart()
     lag_limit_bytes: Annotated[int, Field(ge=0)] = 16 * 1024 * 1024
-    leave_after_s: Seconds = 10.0  # a standby that is silent for so long is no longer waited for at commits
+    leave_after_s: Seconds = 10.0  # commits stop waiting for a standby that is unreachable this long
     priority: int = 0
     nofailover: bool = False
-    replay_delay_min: Annotated[int, Field(ge=0)] = 0  # this node replays so late, and never takes over
+    replay_delay_min: Annotated[int, Field(ge=0)] = 0  # a delayed standby never takes over
     failsafe: bool = True
     relay: bool = True
     archive_accepts_repeats: bool = False
-    copies_from: Literal["primary", "quickest", "backup"] = "primary"  # where a node gets lost data from
+    copies_from: Literal["primary", "quickest", "backup"] = "primary"  # the source of a clone
     instance: Instance
     store: Store
     ec2: Ec2
@@ -208,7 +204,7 @@ class Config(Part):
             raise ValueError(f"node {self.node} is not among members")
         if self.me.instance_id != self.instance.id:
             raise ValueError(
-                f"instance.id is {self.instance.id}, members says {self.me.instance_id} of {self.node}"
+                f"instance.id is {self.instance.id}, but members has {self.me.instance_id} for {self.node}"
             )
         if self.postgres.port == self.postgres.replication_port:
             raise ValueError(f"postgres.port and postgres.replication_port are both {self.postgres.port}")
@@ -217,7 +213,7 @@ class Config(Part):
         for name, own in (("state_dir", self.state_dir), ("run_dir", self.run_dir)):
             if own.is_relative_to(self.postgres.data_dir.parent):
                 raise ValueError(
-                    f"{name} {own} lies on the data volume; what hangs there would hang the agent"
+                    f"{name} {own} lies on the data volume; if that volume hung, the agent would too"
                 )
         return self
 
@@ -226,14 +222,14 @@ class Config(Part):
         return next(m for m in self.members if m.name == self.node)
 
     def timing(self) -> Timings:
-        """The profile with the single overrides laid over it."""
+        """Return the profile's timings with the overrides applied."""
         return with_overrides(self.profile, self.timings.model_dump(exclude_none=True))
 
     def fence_policy(self) -> fences.Fencing:
         return fences.Fencing(**self.fencing.model_dump(exclude={"acl_id"}))
 
     def limits(self) -> Limits:
-        """The profile's with the single overrides laid over it."""
+        """Return the profile's liveness limits with the overrides applied."""
         overrides = self.liveness.model_dump(exclude_none=True)
         return Limits(**{**asdict(liveness.LIMITS[self.profile]), **overrides})
 
@@ -247,32 +243,32 @@ def _nodes_fit(endpoint: EndpointPart, members: list[str]) -> None:
     nodes = list(endpoint.nodes or ())
     _unique(f"nodes of endpoint {endpoint.name}", nodes)
     if nodes and endpoint.leads_to == "primary":
-        raise ValueError(f"endpoint {endpoint.name} leads to the primary, whichever node that is: no nodes")
+        raise ValueError(f"endpoint {endpoint.name} follows the primary, so it cannot list nodes")
     if strangers := sorted(set(nodes) - set(members)):
-        raise ValueError(f"endpoint {endpoint.name} names {', '.join(strangers)}, not among members")
+        raise ValueError(f"endpoint {endpoint.name} names {', '.join(strangers)}, not found in members")
 
 
 def load(path: Path) -> Config:
-    """Read and check the file. Raises ConfigRefused, which names every wrong key."""
+    """Read and validate the file. Raises ConfigRefused, which names every invalid key."""
     try:
         plain = yaml.safe_load(path.read_text())
     except OSError as error:
         hint = "Run it as root." if isinstance(error, PermissionError) else "Run playbooks/site.yml."
-        raise _refused(path, f"cannot be read: {error.strerror}", "a file that can be read", hint) from error
+        raise _refused(path, f"cannot be read: {error.strerror}", "a readable file", hint) from error
     except yaml.YAMLError as error:
-        raise _refused(path, f"is no YAML: {error}", "YAML", "Run playbooks/site.yml.") from error
+        raise _refused(path, f"is not valid YAML: {error}", "YAML", "Run playbooks/site.yml.") from error
     return parse(plain, where=str(path))
 
 
-def parse(plain: Any, *, where: str) -> Config:  # whatever YAML gave
-    """Raises ConfigRefused."""
+def parse(plain: Any, *, where: str) -> Config:  # `plain`: parsed YAML
+    """Validate parsed YAML. Raises ConfigRefused."""
     if not isinstance(plain, dict):
-        raise _refused(where, "holds no settings", "settings", "Run playbooks/site.yml.")
+        raise _refused(where, "contains no settings", "settings", "Run playbooks/site.yml.")
     for key, values in NOT_YET.items():
         if plain.get(key) in values:
             possible = Config.model_fields[key].default
             raise ConfigRefused(
-                f"{where}: {key} {plain[key]} does not exist yet",
+                f"{where}: {key} {plain[key]} is not supported yet",
                 hint=f"Use {key}: {possible} in this version.",
                 object=f"{key} in {where}",
                 value=str(plain[key]),
@@ -282,8 +278,8 @@ def parse(plain: Any, *, where: str) -> Config:  # whatever YAML gave
         config = Config.model_validate(plain)
     except ValidationError as error:
         raise ConfigRefused(
-            f"{where} is refused: " + "; ".join(_wrong(e) for e in error.errors()),
-            hint="Correct the inventory and run the playbook; `failoverctl check-config` tries a file.",
+            f"{where} is invalid: " + "; ".join(_wrong(e) for e in error.errors()),
+            hint="Correct the inventory and run the playbook; `failoverctl check-config` validates a file.",
             **_first(error, where),
         ) from error
     if refused := impossible(config.timing(), f"timings of profile {config.profile} in {where}"):
@@ -296,17 +292,13 @@ def _refused(where: object, value: str, expected: str, hint: str) -> ConfigRefus
 
 
 def _first(error: ValidationError, where: str) -> dict[str, str]:
-    """The first wrong key by its fields; the message has them all."""
+    """Return the error fields for the first invalid key; the message lists all of them."""
     first = error.errors()[0]
     key = ".".join(str(part) for part in first["loc"])
     absent = first["type"] == "missing"
     return {
         "object": f"{key} in {where}" if key else where,
-        "value": "missing"
-        if absent
-        else repr(first["input"])
-        if key
-        else "settings that do not fit together",
+        "value": "missing" if absent else repr(first["input"]) if key else "inconsistent settings",
         "expected": str(first["msg"]).removeprefix("Value error, "),
     }
 
@@ -315,7 +307,7 @@ def _wrong(error: Any) -> str:  # pydantic's ErrorDetails
     key = ".".join(str(part) for part in error["loc"])
     message = str(error["msg"]).removeprefix("Value error, ")
     if error["type"] == "extra_forbidden":
-        return f"{key}: there is no such setting"
+        return f"{key}: unknown setting"
     if error["type"] == "missing":
         return f"{key}: is missing"
     return f"{key} = {error['input']!r}: {message}" if key else message

@@ -1,7 +1,6 @@
-"""The relations between the timings, and the profiles that keep them (L5).
+"""The timing profiles, and the inequalities that all timings must satisfy (L5).
 
-A configuration that breaks a relation could let two nodes write, or fail over for nothing;
-it is refused, and the refusal shows the sum.
+A violation could allow two primaries or cause needless failovers, so such a configuration is rejected.
 """
 
 from __future__ import annotations
@@ -12,21 +11,20 @@ from dataclasses import asdict, dataclass, replace
 from failover_agent.core.model import Timings
 from failover_agent.errors import TimingsImpossible
 
-# How far the rate of a node's clock may be off, in millionths. A service that corrects a clock changes its
-# rate, and CLOCK_BOOTTIME follows. chrony keeps to these limits because the role host_base writes them, and
-# the doctor looks that it does. → By chrony's defaults a clock runs 8.3 % slow for a while: the holder's gate
-# shuts after its lease is free.
+# Maximum error of a node's clock rate, in ppm. A time service corrects a clock by changing its rate, which
+# affects CLOCK_BOOTTIME. The role host_base gives chrony these limits, and `doctor` checks them. With
+# chrony's defaults a clock can run 8.3% slow, and the holder's gate would close after its lease is free.
 SLEW_PPM = 500  # while an offset is corrected: chrony's `maxslewrate`
-DRIFT_PPM = 400  # by a wrong estimate of the oscillator: chrony's `maxdrift`
-OSCILLATOR_PPM = 100  # by the oscillator itself, before it is estimated
+DRIFT_PPM = 400  # from a wrong estimate of the oscillator: chrony's `maxdrift`
+OSCILLATOR_PPM = 100  # from the oscillator itself, before it is estimated
 CLOCK_RATE_ERROR = (SLEW_PPM + DRIFT_PPM + OSCILLATOR_PPM) / 1e6  # of each clock, against true time
-GATE_LATENCY_S = 0.1  # from the decision to renew the gate to the kernel having taken it
-BLIP_S = 0.25  # a network silence this short never makes anybody suspect
+GATE_LATENCY_S = 0.1  # from the decision to extend the gate until the kernel applies it
+BLIP_S = 0.25  # a network outage this short never causes suspicion
 ROUNDING_S = 1e-9  # of the sums below, which are floats
 
-# ttl, beat and suspect_after are promises; poll_s is the price: each poll of a standby reads the store and
-# looks at its PostgreSQL. L5 would allow up to 0.5 and 0.35 s; less shows the last beat sooner.
-# With pulses `balanced` still outlives a network that is silent for a second, `fast` half of one.
+# ttl_s, beat_s and suspect_after_s are guarantees; poll_s sets the cost, as each poll of a standby reads
+# DynamoDB and queries PostgreSQL. L5 would allow up to 0.5 and 0.35 s; less shows the last renewal sooner.
+# With heartbeats, `balanced` still survives a network outage of 1 s, and `fast` one of 0.5 s.
 PROFILES: dict[str, Timings] = {
     "fast": Timings(
         ttl_s=3,
@@ -54,7 +52,7 @@ PROFILES: dict[str, Timings] = {
 
 @dataclass(frozen=True, slots=True)
 class Relation:
-    """One line of L5: `name` must be at least `least_s`, which is the sum that `because` spells out."""
+    """One inequality of L5: `name` must be at least `least_s`, the sum that `because` spells out."""
 
     name: str
     value_s: float
@@ -71,18 +69,18 @@ class Relation:
 
 
 def gate_margin_s(suspect_after_s: float) -> float:
-    """How long before members may suspect the holder its gate is shut (F6).
+    """Return how long before members may suspect the holder its gate must close (F6).
 
-    The gate is all that has to end by then: what is on its way to EC2 or the store needs the lease's margin.
+    Only the gate must close by then: requests in flight to EC2 or DynamoDB need the lease's margin.
     """
     return GATE_LATENCY_S + 2 * suspect_after_s * CLOCK_RATE_ERROR
 
 
 def with_overrides(profile: str, overrides: Mapping[str, float]) -> Timings:
-    """A profile with single values of a person's laid over it.
+    """Return a profile's timings with the operator's overrides applied.
 
-    Whoever wants the primary missed later, or renewed less often, does not want it missed sooner by pulses:
-    they stay only where they fit, unless they are named as well.
+    Heartbeats must not undercut an override that slows down failure detection or renewals. Unless they are
+    set explicitly, they stay enabled only if they are consistent with the overrides.
     """
     plain = asdict(PROFILES[profile]) | dict(overrides)
     made = Timings(**plain)
@@ -94,7 +92,7 @@ def with_overrides(profile: str, overrides: Mapping[str, float]) -> Timings:
 
 
 def relations(timings: Timings) -> tuple[Relation, ...]:
-    """The relations of L5, with their sums."""
+    """Return the inequalities of L5, with their sums."""
     t = timings
     drift = t.ttl_s * CLOCK_RATE_ERROR
     margin = t.request_timeout_s + drift + GATE_LATENCY_S
@@ -126,10 +124,10 @@ def relations(timings: Timings) -> tuple[Relation, ...]:
 
 
 def _relations_of_heartbeats(t: Timings) -> tuple[Relation, ...]:
-    """A beat that comes in time holds the gate open by itself, and keeps members from suspecting."""
+    """Return the heartbeat inequalities: timely renewals alone keep the gate open and prevent suspicion."""
     if not t.pulse_s and not t.pulse_suspect_after_s:
         return ()
-    silence = t.beat_s + GATE_LATENCY_S  # a pulse shows the new beat at once: no poll has to find it
+    silence = t.beat_s + GATE_LATENCY_S  # a heartbeat carries the renewal at once, without a poll
     return (
         Relation(
             "pulse_suspect_after_s",
@@ -148,13 +146,13 @@ def _relations_of_heartbeats(t: Timings) -> tuple[Relation, ...]:
 
 
 def complaints(timings: Timings) -> list[str]:
-    """Every relation of L5 that `timings` breaks, with the sum; empty when all hold."""
+    """Return every violated inequality of L5, with its sum."""
     found = [f"{name} is {value:g} s, must be above 0" for name, value in _values(timings) if value <= 0]
     return found + [str(relation) for relation in relations(timings) if not relation.holds]
 
 
 def impossible(timings: Timings, where: str) -> TimingsImpossible | None:
-    """The error that names the first broken relation by its fields and all of them in its message."""
+    """Return an error, if any: its fields name the first violation, and its message all of them."""
     broken = complaints(timings)
     if not broken:
         return None
@@ -164,7 +162,7 @@ def impossible(timings: Timings, where: str) -> TimingsImpossible | None:
         object=f"{first.name} of {where}" if first else where,
         value=f"{first.value_s:g} s" if first else broken[0],
         expected=f"at least {first.least_s:g} s = {first.because}" if first else "above 0",
-        hint="Take a whole profile (primacy_profile), or make the sum fit in failover_agent_timings.",
+        hint="Use an unmodified profile (primacy_profile), or correct failover_agent_timings.",
     )
 
 

@@ -1,7 +1,7 @@
-"""What the agent foresees going wrong: one tree, one class per thing a caller can do differently.
+"""The agent's errors: one class for each condition that a caller may handle differently.
 
-A class says itself what it means (its docstring) and what a person does (`remedy`). `failoverctl explain`
-and docs/reference/errors.md show exactly that, so both are written for the person who is woken by it.
+`failoverctl explain` and docs/reference/errors.md print each class's docstring (the meaning) and its `remedy`
+(what to do), so write both for the operator on call.
 """
 
 from failover_agent.errors.backup import *

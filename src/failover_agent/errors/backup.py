@@ -1,4 +1,4 @@
-"""Errors about backups and the archive of WAL."""
+"""Errors of backups, restores and the WAL archive."""
 
 from __future__ import annotations
 
@@ -6,44 +6,42 @@ from failover_agent.errors.base import AgentError
 
 
 class BackupsOff(AgentError):
-    """This cluster makes no backups."""
+    """Backups are not enabled for this cluster."""
 
     remedy = "Set `primacy_backup: true` in the inventory, then run `playbooks/backup.yml`."
 
 
 class BackupElsewhere(AgentError):
-    """Only the primary writes to the backups, and this node is not primary."""
+    """Only the primary writes to the backup repository, and this node is not the primary."""
 
-    remedy = "Run the command on the node that it names."
+    remedy = "Run the command on the node that the message names."
 
 
 class BackupFailed(AgentError):
-    """pgBackRest could not make a backup, or could not read the ones that are there."""
+    """pgBackRest could not take a backup, or could not read the existing backups."""
 
     remedy = (
-        "The message has pgBackRest's own words. Look at `journalctl -u failover-backup` on the primary, and"
-        " whether it reaches S3. The next try comes by itself within an hour."
+        "The message quotes pgBackRest. On the primary, check `journalctl -u failover-backup` and access to"
+        " S3. The backup is retried automatically within an hour."
     )
 
 
 class BackupRuns(BackupFailed):
-    """Another backup is being made on this node."""
+    """Another backup is running on this node."""
 
-    remedy = (
-        "Wait until it has ended. `journalctl -fu failover-backup` shows those that are made by themselves."
-    )
+    remedy = "Wait for it to finish. To follow a scheduled backup, run `journalctl -fu failover-backup`."
 
 
 class SnapshotRefused(AgentError):
-    """There is a snapshot of this name already, there is none, or the name is none."""
+    """The named backup already exists or does not exist, or the name is invalid."""
 
-    remedy = "`failoverctl backup list` shows the snapshots."
+    remedy = "`failoverctl backup list` shows the named backups."
 
 
 class RestoreRefused(AgentError):
-    """The cluster cannot be put back to this moment, or not now. Nothing was changed."""
+    """The cluster cannot be restored to this target, or not at present. Nothing was changed."""
 
-    remedy = "`failoverctl backup status` shows from when to when any moment can be restored."
+    remedy = "`failoverctl backup status` shows the time range that can be restored."
 
 
 class RestoreFailed(AgentError):
@@ -61,22 +59,22 @@ class RestoreUnderWay(AgentError):
     """An in-place point-in-time recovery is in progress. Clients cannot connect until it completes."""
 
     remedy = (
-        "Wait: the node goes on by itself, also after a restart. `failoverctl resume` gives it up while the"
-        " files or the WAL are restored: another node then takes over, with all data. Another"
+        "Wait: recovery continues automatically, even after a restart. While files or WAL are being"
+        " restored, `failoverctl resume` cancels it, and another node takes over with all data. A new"
         " `failoverctl restore` replaces it."
     )
 
 
 class LedgerFailed(AgentError):
-    """The primary could not note what was committed. Backups and restores do not need it."""
+    """The primary could not record a restore marker. Backups and restores do not depend on markers."""
 
     remedy = (
-        "Nothing to do if it happens once: the next try comes in a minute. Else look at"
+        "Ignore a single failure: the next attempt follows in a minute. If the failure repeats, check"
         " `journalctl -u failover-backup-ledger` on the primary."
     )
 
 
 class ProofRefused(AgentError):
-    """No restore can be tried for this moment, because there is nothing to compare it with."""
+    """A restore test cannot run for this target time, because there is nothing to compare it with."""
 
-    remedy = "Wait until the first backup is some minutes old. `failoverctl backup status` shows it."
+    remedy = "Wait until the first backup is a few minutes old: see `failoverctl backup status`."

@@ -1,10 +1,8 @@
-"""What every error has, whatever it is about.
+"""The base class of the agent's errors.
 
-A message and a hint. Where something was found to be other than it must be, also that thing, the value
-found and the value expected, so that a program can act on it: `failoverctl status --json` and
-`failoverctl doctor --json` show exactly these fields.
-
-An error may travel as a value (in `Unknown.cause`, in a verdict of the doctor) as well as be raised.
+Every error has a message and a hint. A failed check also names the object, the value found and the value
+expected, for programs: `failoverctl status --json` and `failoverctl doctor --json` show these fields. Errors
+are raised, and also passed as values (in `Unknown.cause`, in the results of `doctor`).
 """
 
 from __future__ import annotations
@@ -12,13 +10,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import ClassVar, Self
 
-CARRIED_OUT = "to be carried out"  # of an order whose refusal says no more than why
+CARRIED_OUT = "to be carried out"  # `expected` of a refused request that gives only a reason
 
 
 class AgentError(Exception):
-    """Something we foresaw. Carries what happened and what to try."""
+    """An anticipated error, with a message and a hint."""
 
-    remedy: ClassVar[str] = ""  # what a person does about this class; `hint` is about the single case
+    remedy: ClassVar[str] = ""  # general advice for this class; `hint` is specific to one occurrence
 
     def __init__(
         self, message: str, *, hint: str, object: str = "", value: str = "", expected: str = ""
@@ -31,7 +29,7 @@ class AgentError(Exception):
 
     @classmethod
     def about(cls, object: str, *, value: str, expected: str, hint: str) -> Self:
-        """The usual form: the message follows from the fields."""
+        """Create an error whose message is built from its fields."""
         message = f"{object}: {value}; expected {expected}"
         return cls(message, hint=hint, object=object, value=value, expected=expected)
 
@@ -42,7 +40,7 @@ class AgentError(Exception):
         return from_fields, (self.fields(),)
 
     def fields(self) -> dict[str, str]:
-        """What programs are shown."""
+        """Return the fields of the JSON output."""
         return {
             "error": type(self).__name__,
             "object": self.object,
@@ -53,9 +51,9 @@ class AgentError(Exception):
         }
 
     def refusal(self, order: str) -> dict[str, object]:
-        """What answers an order that was not carried out: all fields, and none of them empty.
+        """Return the response to a refused request, with every field filled in.
 
-        `why` and `hint` repeat two of them: agents and commands of the release before read only these.
+        `why` and `hint` duplicate two fields: agents and commands of the previous release read only these.
         """
         told = self.fields()
         if not self.object:
@@ -64,7 +62,7 @@ class AgentError(Exception):
 
 
 def from_fields(fields: Mapping[str, str]) -> AgentError:
-    """The error that `fields` came from; of a class we do not know (another version's), a plain one."""
+    """Rebuild an error from its fields. An unknown class (from another version) becomes `AgentError`."""
     known: list[type[AgentError]] = [AgentError, *_below(AgentError)]
     classes = {cls.__name__: cls for cls in known}
     return classes.get(fields["error"], AgentError)(
@@ -77,7 +75,7 @@ def from_fields(fields: Mapping[str, str]) -> AgentError:
 
 
 def every_error() -> tuple[type[AgentError], ...]:
-    """Those that people may meet by name."""
+    """Return the error classes that operators can look up by name."""
     package = __name__.rpartition(".")[0]
     return tuple(cls for cls in _below(AgentError) if cls.__module__.startswith(package))
 

@@ -1,157 +1,154 @@
-"""Errors about AWS: rights and reach, the lease in its store, routes and virtual IPs, fences."""
+"""AWS errors: permissions, connectivity, the lease in DynamoDB, routes, virtual IPs and fencing."""
 
 from __future__ import annotations
 
 from failover_agent.errors.base import AgentError
 
-# Rights and reach.
+# Permissions and connectivity.
 
 
 class RightMissing(AgentError):
-    """AWS knows this node's role and denies it the action that the message names."""
+    """This node's IAM role is not allowed to perform the action that the message names."""
 
-    remedy = "Run `provision.yml`: it gives the nodes their rights back. Look for a Deny in the account."
+    remedy = "Run `provision.yml` to restore the IAM permissions. Also look for a Deny in the account."
 
 
 class CredentialsMissing(AgentError):
-    """There are no credentials to sign with, or AWS does not know them."""
+    """No AWS credentials are available, or AWS does not accept them."""
 
-    remedy = "Check the machine's instance profile, its role, and this host's clock (`timedatectl`)."
+    remedy = "Check the instance profile, its role, and this host's clock (`timedatectl`)."
 
 
 class ApiThrottled(AgentError):
-    """AWS asks for fewer calls. The same call works later."""
+    """AWS is throttling API calls. The same call will succeed later."""
 
-    remedy = "Find out who else calls so often in this account."
+    remedy = "Find out what else is calling the API so often in this account."
 
 
 class ApiRefused(AgentError):
-    """AWS answered with an error that Primacy does not know."""
+    """AWS returned an error that Primacy does not recognize."""
 
-    remedy = "Read AWS's own words in the message, and look at AWS's status page."
+    remedy = "Read the AWS error in the message, and check the AWS status page."
 
 
 class Ec2Unreachable(AgentError):
-    """The EC2 API does not answer, so the virtual IP cannot be moved. The lease does not need EC2."""
+    """The EC2 API is unreachable, so the virtual IP cannot be moved. The lease does not depend on EC2."""
 
     remedy = (
-        "Is the zone's NAT instance running? `provision.yml` repairs it. Urgent: lead the virtual IP's route"
-        " in every private table to the primary's interface yourself; the agent checks every 3 s and agrees."
-        " Clients whose connection string names all nodes need no route."
+        "Check that the zone's NAT instance is running; `provision.yml` repairs it. In an emergency, point"
+        " the virtual IP's route in every private route table to the primary's interface yourself; the agent"
+        " checks every 3 s and keeps it. Clients whose connection string lists all nodes need no route."
     )
 
 
 class NatInstanceDead(AgentError):
-    """A NAT instance does not forward. The zones behind it have no way out, or use another's."""
+    """A NAT instance is not forwarding. The zones behind it have no egress, or use another zone's."""
 
     remedy = "Start the NAT instance, or run `site.yml`."
 
 
 class NoEgress(Ec2Unreachable):
-    """No node gets out of the VPC, so nobody can repair a route. The primary goes on."""
+    """No node has egress from the VPC, so no route can be repaired. The primary keeps running."""
 
-    remedy = "Start the NAT instances, then run `site.yml`. If they run, EC2's API is away: wait."
+    remedy = "Start the NAT instances, then run `site.yml`. If they are running, wait for the EC2 API."
 
 
-# The store, and the lease in it. `core/lease/promises.py` lists which of them are answers: the others count as
-# silence, in which the primary may go on by promises.
+# DynamoDB and the lease. `core/lease/promises.py` lists which of these errors are responses. The others count
+# as an outage, during which promises can keep the primary running.
 
 
 class StoreUnreachable(AgentError):
-    """DynamoDB does not answer. That does not mean that the lease is free, so no standby takes over."""
+    """DynamoDB is unreachable. The lease may still be held, so no standby takes over."""
 
     remedy = (
-        "AWS reports an outage: wait, and keep every node up. Otherwise run `provision.yml`: it puts the"
-        " gateway endpoint and the nodes' rights back. Never start PostgreSQL by hand: there would be two"
-        " histories when DynamoDB comes back."
+        "If AWS reports an outage, wait and keep every node up. Otherwise run `provision.yml` to restore the"
+        " gateway endpoint and the IAM permissions. Never start PostgreSQL by hand: the cluster would have"
+        " two diverging histories when DynamoDB returns."
     )
 
 
 class NetworkUnreachable(StoreUnreachable):
-    """Neither DynamoDB nor any other node answers, so this node's own network is broken."""
+    """Neither DynamoDB nor any other node is reachable, so this node's own network has probably failed."""
 
     remedy = (
-        "The other nodes are off: start them. Otherwise check this host's interface and security group, and"
-        " its subnet's network ACL and route table. An ACL tagged `primacy:acl = fence` means that the node"
-        " was fenced: see `failoverctl explain NodeFenced`. The node comes back by itself, as a standby."
+        "If the other nodes are down, start them. Otherwise check this host's interface and security group,"
+        " and its subnet's network ACL and route table. An ACL tagged `primacy:acl = fence` means that the"
+        " node was fenced: see `failoverctl explain NodeFenced`. The node rejoins automatically as a"
+        " standby."
     )
 
 
 class CarriedByPromises(StoreUnreachable):
-    """DynamoDB is away, and the primary goes on because every node that may take over promised not to."""
+    """DynamoDB is unreachable. The primary keeps running, as every candidate promised not to take over."""
 
     remedy = (
-        "Keep every node up, restart no host and do not switch over: no failover happens until DynamoDB"
-        " answers again."
+        "Keep every node up; do not reboot or switch over. No failover is possible until DynamoDB is back."
     )
 
 
 class RenewedThroughPeer(StoreUnreachable):
-    """This node does not reach DynamoDB. Another node renews the lease for it."""
+    """This node cannot reach DynamoDB. Another node relays its lease renewals."""
 
-    remedy = "Repair this node's way out: gateway endpoint, NAT instance, rights. Clients notice nothing."
+    remedy = "Check this node's gateway endpoint, NAT instance and IAM permissions. Clients are unaffected."
 
 
 class StoreTableMissing(AgentError):
-    """DynamoDB answers and has no such table. The primary stops when its lease ends; nobody begins anew."""
+    """The DynamoDB table does not exist. The primary stops when its lease expires, and no node takes over."""
 
-    remedy = "Somebody deleted the table. Do as `failoverctl explain LeaseMissing` says."
+    remedy = "The table was deleted. Follow the steps in `failoverctl explain LeaseMissing`."
 
 
 class StoreSchemaWrong(AgentError):
-    """The table that the setting `store` names belongs to another program. Nothing was written to it."""
+    """The table named in the `store` setting belongs to another application. Nothing was written to it."""
 
-    remedy = "Set `primacy_store_table` to a table of Primacy's own, then run `site.yml`."
+    remedy = "Set `primacy_store_table` to a table that only Primacy uses, then run `site.yml`."
 
 
 class LeaseMoved(AgentError):
-    """The item under this cluster's name is not this cluster's lease."""
+    """The DynamoDB item with this cluster's name is not this cluster's lease."""
 
-    remedy = "Do as `failoverctl explain LeaseMissing` says."
+    remedy = "Follow the steps in `failoverctl explain LeaseMissing`."
 
 
 class LeaseMissing(LeaseMoved):
-    """This cluster has data and DynamoDB has no lease for it. The primary stops when its lease ends."""
+    """This cluster has data, but DynamoDB has no lease for it. The primary stops when its lease expires."""
 
     remedy = (
-        "1. Stop every agent: `systemctl stop failover-agent`. 2. Restore the table from its point-in-time"
-        " recovery, under the same name. 3. Start the agent of the last primary first, then the others."
-        " Without a backup a person must write the item: with the data's system identifier, the highest"
-        " timeline and WAL position of all nodes (`pg_controldata` shows them), no holder, and an epoch"
-        " above any in the journals. Start the node with the most WAL first. Never put a bootstrap token on"
-        " a node: an empty one would begin a second cluster."
+        "1. Stop every agent: `systemctl stop failover-agent`. 2. Restore the table under the same name with"
+        " DynamoDB's point-in-time recovery. 3. Start the last primary's agent first, then the others."
+        " Without a backup, write the item by hand, with the data's system identifier, the highest timeline"
+        " and WAL position of all nodes (see `pg_controldata`), no holder, and an epoch higher than any in"
+        " the journals. Then start the node with the most WAL first. Never put a bootstrap token on a node:"
+        " an empty node would create a second cluster."
     )
 
 
 class LeaseTooNew(LeaseMoved):
-    """A newer agent wrote the lease. This agent would read it wrongly, so it leaves the lease alone."""
+    """A newer agent wrote the lease. This agent could misread it, so it does not touch it."""
 
-    remedy = "Upgrade the agent of this node: run `upgrade_agent.yml`."
+    remedy = "Run `upgrade_agent.yml` to upgrade the agent on this node."
 
 
 class LeaseUnreadable(LeaseMoved):
-    """The lease item is damaged. It counts neither as a lease nor as a free one."""
+    """The lease item is corrupt. It counts as neither held nor free."""
 
-    remedy = (
-        "Somebody changed it by hand. Restore it from a backup, or write it anew: see"
-        " `failoverctl explain LeaseMissing`."
-    )
+    remedy = "It was edited by hand. Restore or rewrite it: see `failoverctl explain LeaseMissing`."
 
 
 class ClusterNameTaken(LeaseMoved):
-    """A machine that is not in the inventory holds the lease: two clusters have one name.
+    """An instance that is not in the inventory holds the lease: two clusters share a name.
 
-    Each cluster leaves the other's data alone.
+    Neither cluster touches the other's data.
     """
 
     remedy = (
-        "Give one of the two another `primacy_cluster`. If a node's machine was replaced, run `site.yml`, so"
-        " that every node knows the new one."
+        "Change `primacy_cluster` for one of them. If a node's instance was replaced, run `site.yml` so that"
+        " every node learns the new instance ID."
     )
 
 
 class LeaseMovedOn(AgentError):
-    """Another epoch has begun, so what this node was about to do no longer counts."""
+    """A new epoch has begun, so this node abandoned the action that it was about to take."""
 
     remedy = ""
 
@@ -160,83 +157,79 @@ class LeaseMovedOn(AgentError):
 
 
 class SourceDestCheckOn(AgentError):
-    """EC2 drops every packet for the virtual IP, because the address is not the interface's own."""
+    """The interface's source/destination check is on, so EC2 drops all packets for the virtual IP."""
 
-    remedy = "Switch off its source/destination check, as the hint says, or run `provision.yml`."
+    remedy = "Disable the check with the command in the hint, or run `provision.yml`."
 
 
 class RouteDidNotMove(AgentError):
-    """AWS refused a change of a route, or accepted it and the table still leads elsewhere."""
+    """AWS rejected a route change, or accepted it but the route still points elsewhere."""
 
     remedy = "See `failoverctl explain Ec2Unreachable`."
 
 
 class RouteTableMissing(RouteDidNotMove):
-    """A route table that the configuration names does not exist, or the configuration names none."""
+    """A configured route table does not exist, or none is configured."""
 
-    remedy = "Run `site.yml`: it finds the private route tables."
+    remedy = "Run `site.yml`: it discovers the private route tables."
 
 
 class VipRouteMissing(RouteDidNotMove):
-    """A route table does not lead the virtual IP to a node, so clients in its subnets cannot connect."""
+    """A route table has no route from the virtual IP to a node, so clients in its subnets cannot connect."""
 
     remedy = (
-        "The primary repairs it within seconds. If it stays, check the primary's rights and its journal:"
-        " `journalctl -u failover-agent | grep routing`."
+        "The primary repairs it within seconds. If the error persists, check the primary's IAM permissions"
+        " and `journalctl -u failover-agent | grep routing`."
     )
 
 
 class VipInsideVpc(RouteDidNotMove):
-    """The virtual IP lies inside the VPC's own networks, where AWS lets nobody route it to an interface."""
+    """The virtual IP is inside a CIDR block of the VPC, where AWS cannot route it to an interface."""
 
-    remedy = "Choose an address outside of the VPC in `primacy_endpoints`, then run `site.yml`."
+    remedy = "Choose an address outside the VPC in `primacy_endpoints`, then run `site.yml`."
 
 
 class VipNotBound(AgentError):
-    """The virtual IP could not be put on this node."""
+    """The virtual IP could not be bound on this node."""
 
-    remedy = "Look at `ip address` and at the message: it has the kernel's own words."
+    remedy = "Check `ip address` and the kernel's error in the message."
 
 
 class ClientsNotTold(AgentError):
-    """A new primary cannot reset the connections that clients had to the lost one.
+    """A new primary cannot reset the clients' stale connections to the old primary.
 
-    Failover works all the same. These clients wait until their own timeouts end.
+    Failover still works, but these clients wait until their own timeouts expire.
     """
 
     remedy = "Run `playbooks/upgrade_agent.yml`: it gives the agent's unit the capability `CAP_NET_RAW`."
 
 
-# Fences.
+# Fencing.
 
 
 class FenceRefused(AgentError):
-    """EC2 refuses to stop or isolate a node's machine, or to undo that, and asking again changes nothing."""
+    """EC2 refuses to stop or isolate an instance, or to undo that. Retrying will not help."""
 
-    remedy = (
-        "The hint names what is in the way: a missing right, stop protection, or a subnet that other machines"
-        " share."
-    )
+    remedy = "The hint names the cause: a missing IAM permission, stop protection, or a shared subnet."
 
 
 class FencePending(AgentError):
-    """This node has the lease and is not promoted yet, because EC2 does not show the old primary fenced.
+    """This node holds the lease, but is not promoted until EC2 shows that the old primary is fenced.
 
-    Clients are refused meanwhile: for as long as it takes with `when_unanswered: wait`, for at most
-    `timeout_s` with `promote`.
+    Clients are refused meanwhile: indefinitely with `when_unanswered: wait`, and for at most `timeout_s` with
+    `promote`.
     """
 
     remedy = (
-        "Repair what the message names (a right, stop protection): the agent asks again within 10 s. EC2 is"
-        " away: if you know that the old primary is off or reaches nobody, run"
-        " `failoverctl confirm-fenced NODE` here. Nothing checks your word."
+        "Fix the cause in the message (an IAM permission, stop protection); the agent retries within 10 s."
+        " If EC2 is unreachable and you are certain that the old primary is off or isolated, run"
+        " `failoverctl confirm-fenced NODE` here. The agent does not verify this."
     )
 
 
 class NodeFenced(AgentError):
-    """A node was fenced and nobody has let it back yet."""
+    """A node was fenced and has not been unfenced yet."""
 
     remedy = (
-        "Find out why the node was lost, then run `failoverctl unfence NODE` on any node. It returns as a"
-        " standby."
+        "Find out why it failed, then run `failoverctl unfence NODE` on any node. It rejoins as a standby."
     )

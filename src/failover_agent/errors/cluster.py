@@ -1,4 +1,4 @@
-"""Errors between the nodes: peers that do not answer, orders that are refused, commits that wait."""
+"""Cluster-level errors: unreachable peers, refused commands and blocked commits."""
 
 from __future__ import annotations
 
@@ -11,131 +11,137 @@ from failover_agent.errors.base import AgentError
 
 
 class PeerSilent(AgentError):
-    """Another node's agent does not answer this one."""
+    """The agent on another node does not respond."""
 
-    remedy = "Check that host, `systemctl status failover-agent` there, and port 8009 between the nodes."
+    remedy = "Check that host, its `systemctl status failover-agent`, and port 8009 between the nodes."
 
 
 class PeerRefused(AgentError):
-    """An agent refused what it was asked, or answered under another node's name."""
+    """An agent refused a request, or responded under another node's name."""
 
-    remedy = "The message says why. Check `failoverctl status` before you ask again."
+    remedy = "The message gives the reason. Check `failoverctl status` before you retry."
 
 
 class NoPrimary(AgentError):
-    """The lease is free, and no node takes it: whoever might have the newest commits does not answer."""
+    """The lease is free, but no node claims it: a node that may have the newest commits is unreachable."""
 
     remedy = (
-        "Start every database node that is off; the cluster then picks a primary. If the missing nodes are"
-        " gone for good, `failoverctl failover --to NODE` says what would be lost."
+        "Start every database node that is down; the cluster then elects a primary. If the missing nodes are"
+        " lost permanently, `failoverctl failover --to NODE` shows what a failover would lose."
     )
 
 
-# Orders of people.
+# Operator commands.
 
 
 class ModeRefused(AgentError):
-    """The mode was not switched.
+    """The replication mode was not changed.
 
-    There is no primary, or it is still being promoted; DynamoDB does not answer; or `strict` has too few
-    standbys.
+    There is no primary, its promotion is incomplete, DynamoDB is unreachable, or `strict` lacks standbys.
     """
 
-    remedy = "Repair what the message names, then run the command again."
+    remedy = "Fix the cause that the message names, then run the command again."
 
 
 class PauseRefused(AgentError):
-    """Failover was not paused, or not resumed.
+    """Failover could not be paused or resumed.
 
-    Nobody holds the lease, DynamoDB does not answer, or an agent is too old to know a pause.
+    No node holds the lease, DynamoDB is unreachable, or an agent is too old to support pauses.
     """
 
-    remedy = "Repair what the message names, then run the command again."
+    remedy = "Fix the cause that the message names, then run the command again."
 
 
 class StackRefused(AgentError):
-    """It was not changed who decides about failovers.
+    """Control of failover was not transferred between the agents and Pacemaker.
 
-    Nobody holds the lease, DynamoDB does not answer, an agent is too old, or Pacemaker does not run.
+    No node holds the lease, DynamoDB is unreachable, an agent is too old, or Pacemaker is not running.
     """
 
-    remedy = "Repair what the message names, then run the command again."
+    remedy = "Fix the cause that the message names, then run the command again."
 
 
 class PacemakerSilent(AgentError):
-    """Pacemaker does not run on this node, or refuses what the agent tells it."""
+    """Pacemaker is not running on this node, or rejects the agent's commands."""
 
-    remedy = "Look at `systemctl status corosync pacemaker` on this node, and at `crm_mon -1`."
+    remedy = "Check `systemctl status corosync pacemaker` on this node and `crm_mon -1`."
 
 
 class PacemakerUnable(AgentError):
-    """Pacemaker could not replace a lost primary, or would move one for no reason."""
+    """Pacemaker would be unable to replace a failed primary, or would move a healthy one."""
 
-    remedy = "Do what the message says; `crm_mon -1A` shows the rest."
+    remedy = "Follow the hint in the message. `crm_mon -1A` shows the details."
 
 
 class FailoverPaused(AgentError):
-    """Somebody paused failover. If the primary fails, no other node takes over by itself."""
+    """An operator paused failover. If the primary fails, no standby takes over automatically."""
 
-    remedy = "Ask who works on the cluster. When the work is done, run `failoverctl resume`."
+    remedy = "Find out who is working on the cluster. When the work is done, run `failoverctl resume`."
 
 
 class NotConfirmed(AgentError):
-    """The command would end sessions or lose rows, and nobody said yes. Nothing was changed."""
+    """The command would terminate sessions or lose data, and was not confirmed. Nothing was changed."""
 
-    remedy = "Run it again with `--yes` if you mean it."
+    remedy = "To confirm, run it again with `--yes`."
 
 
 class NameNotKnown(AgentError):
-    """`failoverctl explain` has no section of this name."""
+    """`failoverctl explain` has no entry with this name."""
 
-    remedy = "Run `failoverctl explain` without a name: it explains what this node sees now."
+    remedy = "Run `failoverctl explain` without a name to explain this node's current state."
 
 
 class LossNotAccepted(NotConfirmed):
-    """A failover to this node would lose rows, and nobody accepted that. Nothing was changed."""
+    """A failover to this node would lose data, and the loss was not accepted. Nothing was changed."""
 
     remedy = (
-        "Bring the lost node back. If it is gone for good, run the command again with `--accept-loss`. With"
-        " `--json`, `lost` tells what would be lost."
+        "Bring the failed node back. If it is lost permanently, run the command again with `--accept-loss`."
+        " With `--json`, the field `lost` describes what would be lost."
     )
-    answer: Mapping[str, Any] = {}  # what the node says that it would lose
+    answer: Mapping[str, Any] = {}  # the node's description of the loss
 
 
-# Commits that standbys must confirm.
+# Synchronous commits.
 
 
 class SyncSetAwaited(AgentError):
-    """The new primary accepts no clients yet, because too few standbys confirm its commits.
+    """The new primary does not accept clients yet, because too few standbys acknowledge its commits.
 
-    That happens in mode `strict`, or if PostgreSQL does not take up its settings.
+    This happens in `strict` mode, or if PostgreSQL does not apply its new settings.
     """
 
-    remedy = "Start the standbys that the message names. Mode `quorum` needs fewer."
+    remedy = "Start the standbys that the message names. `quorum` mode needs fewer."
 
 
 class CommitsWait(AgentError):
-    """Commits hang: fewer standbys stream than each commit waits for.
+    """Commits are blocked: fewer standbys are streaming than each commit requires.
 
-    The message tells how many sessions wait, and how long ago the statement of one of them began.
+    The message shows how many sessions are waiting, and how long ago one of their statements began.
     """
 
     remedy = (
-        "Bring one of the standbys back. In mode `quorum` a silent one is no longer waited for after"
-        " `leave_after_s`. `failoverctl config --mode async` lets commits go on without a standby."
+        "Bring one of the standbys back. In `quorum` mode, the primary stops waiting for an unreachable"
+        " standby after `leave_after_s`. To commit without a standby, run `failoverctl config --mode async`."
     )
 
 
 class CommitsUnprotected(AgentError):
-    """The mode promises that no commit is lost, and some commits wait for no standby all the same.
+    """The cluster is in a synchronous mode, but some commits do not wait for a standby.
 
-    A role, a database or the server has `synchronous_commit` set to `local` or `off`. A failover may lose
-    these commits.
+    `synchronous_commit` is `local` or `off` for a role, a database or the server. A failover can lose these
+    commits.
     """
 
     remedy = (
-        "Intended: leave it. A role or a database: `ALTER ROLE … RESET synchronous_commit` (or `DATABASE`);"
-        " open sessions keep the old value. A configuration file: take the setting out of the inventory and"
-        " run `site.yml`. `postgresql.auto.conf`: delete the line by hand on every node, then"
-        " `systemctl reload primacy-postgresql`; from PostgreSQL 17 on `ALTER SYSTEM` is switched off here."
+        "If this is intended, do nothing. For a role or database, run `ALTER ROLE … RESET"
+        " synchronous_commit` (or `ALTER DATABASE`); open sessions keep the old value. For a configuration"
+        " file, remove the setting from the inventory and run `site.yml`. For `postgresql.auto.conf`, delete"
+        " the line on every node and run `systemctl reload primacy-postgresql` (Primacy disables `ALTER"
+        " SYSTEM` on PostgreSQL 17 and later)."
     )
+
+
+class ClusterNotWhole(AgentError):
+    """The cluster is not healthy: there is no primary, a node is not streaming, or a route is wrong."""
+
+    remedy = "Run `failoverctl status`, then `failoverctl explain`."

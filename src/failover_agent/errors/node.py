@@ -1,4 +1,4 @@
-"""Errors about one node: its configuration, gate, PostgreSQL, data and host."""
+"""Node-level errors: configuration, gate, PostgreSQL, data directory and host."""
 
 from __future__ import annotations
 
@@ -8,57 +8,57 @@ from failover_agent.errors.base import AgentError
 
 
 class ConfigRefused(AgentError):
-    """`agent.yml` breaks a rule. The agent did not start, or the playbook did not install the file."""
+    """`agent.yml` is invalid. The agent did not start, or the playbook did not install the file."""
 
-    remedy = "Correct the inventory and run `site.yml`. `failoverctl check-config` tries a file."
+    remedy = "Correct the inventory and run `site.yml`. `failoverctl check-config` validates a file."
 
 
 class TimingsImpossible(ConfigRefused):
-    """The timings do not fit together: two nodes could write, or a failover could come for nothing."""
+    """The timings are inconsistent: they could allow two primaries or cause needless failovers."""
 
-    remedy = "Use a whole profile, or change the values until the sum in the message fits."
+    remedy = "Use an unmodified profile, or adjust the values until the inequality in the message holds."
 
 
 class AlreadyRunning(ConfigRefused):
-    """Another process of the agent runs on this node."""
+    """Another agent process is running on this node."""
 
-    remedy = "Let systemd alone start the agent: `systemctl restart failover-agent`."
+    remedy = "Start the agent only through systemd: `systemctl restart failover-agent`."
 
 
 class CannotListen(AgentError):
     """The agent could not open one of its sockets."""
 
-    remedy = "Find out who has the port: `ss -ltnp`."
+    remedy = "Find the process that uses the port: `ss -ltnp`."
 
 
 class FileNotWritten(AgentError):
     """The agent could not write one of its files to disk."""
 
-    remedy = "Look at `df` and `journalctl -k`: the volume is full, read-only or broken."
+    remedy = "Check `df` and `journalctl -k`: the volume is full, read-only or failing."
 
 
 # The gate.
 
 
 class GateFailed(AgentError):
-    """The kernel did not accept the gate, the firewall table in front of PostgreSQL.
+    """The kernel rejected a change to the gate, the nftables table in front of PostgreSQL.
 
-    If the gate can be neither closed nor restored, a PostgreSQL that may write is killed, and another node
-    takes over (`event=gate-lost`).
+    If the agent can neither close nor restore the gate, it kills PostgreSQL if that might accept writes, and
+    another node takes over (`event=gate-lost`).
     """
 
     remedy = "Repair nftables on this node first: `nft list ruleset`, `systemctl status failover-gate`."
 
 
 class GateDisturbed(GateFailed):
-    """Somebody changed or removed the gate's firewall table.
+    """Another program changed or removed the gate's nftables table.
 
-    The agent puts it back, closed, and opens it when it next renews the lease.
+    The agent restores it in the closed state, and opens it at the next lease renewal.
     """
 
     remedy = (
-        "Find out who ran `nft flush ruleset` or restarted `nftables.service`. Put rules of your own into"
-        " tables of their own, and load them without a flush."
+        "Find out what ran `nft flush ruleset` or restarted `nftables.service`. Keep your own rules in"
+        " separate tables, and load them without a flush."
     )
 
 
@@ -66,93 +66,91 @@ class GateDisturbed(GateFailed):
 
 
 class PostgresFailed(AgentError):
-    """PostgreSQL or one of its programs refused, or did not answer in time."""
+    """PostgreSQL or one of its utilities reported an error, or did not respond in time."""
 
-    remedy = "Look at `journalctl -u primacy-postgresql` and at the disk."
+    remedy = "Check `journalctl -u primacy-postgresql` and the disk."
 
 
 class RewindNotBegun(PostgresFailed):
-    """A rewind was refused before it changed anything. The data is whole."""
+    """A rewind failed before it changed anything. The data directory is intact."""
 
-    remedy = "Nothing: the agent tries again. The message names the reason, for example no space."
+    remedy = "Nothing: the agent retries. The message gives the reason, such as a lack of disk space."
 
 
 class ReplayHeld(AgentError):
-    """This standby receives WAL and replays none, because a setting here is lower than the primary's.
+    """This standby receives WAL, but replay is paused because a setting is lower than on the primary.
 
-    A takeover by this node needs one more start of PostgreSQL, and so takes longer.
+    A failover to this node takes longer, because PostgreSQL must restart first.
     """
 
-    remedy = (
-        "Run `systemctl stop primacy-postgresql` here. The agent starts PostgreSQL again, with the primary's"
-        " value."
-    )
+    remedy = "Run `systemctl stop primacy-postgresql` here. The agent restarts it with the primary's value."
 
 
 class WalNotArchived(AgentError):
-    """PostgreSQL's archive command fails, or does not end. A restore could not go beyond the last segment
-    that the archive has, and WAL piles up on the primary."""
+    """`archive_command` fails or hangs. WAL accumulates on the primary and is unavailable for restores."""
 
     remedy = (
-        "`journalctl -u primacy-postgresql` shows what the command says. Once it works again, PostgreSQL"
-        " archives all that waits. Delete nothing in `pg_wal`."
+        "`journalctl -u primacy-postgresql` shows the command's output. Once it works again, PostgreSQL"
+        " archives the backlog. Never delete files in `pg_wal`."
     )
 
 
 class LogicalSlotsAtRisk(AgentError):
-    """A standby lacks logical replication slots of the primary. If it is promoted, consumers begin anew."""
+    """A standby lacks some of the primary's logical slots. If it is promoted, consumers must start over."""
 
     remedy = (
-        "From PostgreSQL 17 on: make the slot with `failover => true`, or the subscription with"
-        " `failover = true`, and wait until its consumer has moved on once. Before 17 no logical slot"
-        " survives a failover: stop writing, let the consumers read all, switch over, make the slots anew."
+        "On PostgreSQL 17 and later, create the slot with `failover => true` or the subscription with"
+        " `failover = true`, and wait until its consumer has advanced once. On earlier versions no logical"
+        " slot survives a failover: stop writing, let the consumers catch up, switch over, and recreate the"
+        " slots."
     )
 
 
 class LoginRefused(PostgresFailed):
-    """PostgreSQL on another node does not let one of the cluster's own roles in."""
+    """PostgreSQL on another node rejects the login of one of the cluster's internal roles."""
 
-    remedy = "Check that PostgreSQL runs there, its `pg_hba.conf`, and the role's rights."
+    remedy = "Check that PostgreSQL is running there, then its `pg_hba.conf` and the role's privileges."
 
 
 class PasswordRefused(LoginRefused):
-    """The password in `/etc/primacy/secrets` is not the role's. It is never shown."""
+    """The password in `/etc/primacy/secrets` does not match the role's. It is never printed."""
 
     remedy = (
-        "Run `site.yml`: it brings every node the same secret. The primary's agent then gives the role its"
-        " password within 10 s."
+        "Run `site.yml` to distribute the same secret to every node. The primary's agent then sets the"
+        " role's password within 10 s."
     )
 
 
 class TablespaceFolderMissing(PostgresFailed):
-    """The primary has a tablespace for which this node has no folder.
+    """The primary has a tablespace whose directory does not exist on this node.
 
-    PostgreSQL ends here as soon as it replays `CREATE TABLESPACE`, and starts only once the folder is there.
+    PostgreSQL exits when it replays `CREATE TABLESPACE`, and cannot start until the directory exists.
     """
 
-    remedy = "Make the folder on every node, as it is on the primary; mount its volume first, if it has one."
+    remedy = "Create the directory on every node, as on the primary. If it has a volume, mount that first."
 
 
 # The data directory.
 
 
 class DataDirectoryRefused(AgentError):
-    """The data directory belongs to another cluster, or is not whole. The agent leaves it alone."""
+    """The data directory is incomplete or belongs to another cluster. The agent does not touch it."""
 
     remedy = "Move the directory aside (`mv DIR DIR.aside`). The node then clones the primary."
 
 
 class ForeignDataDirectory(DataDirectoryRefused):
-    """The data directory belongs to another cluster than the lease. PostgreSQL does not run on it."""
+    """The data directory and the lease belong to different clusters. The agent keeps PostgreSQL stopped."""
 
     remedy = (
-        "The wrong volume: attach the right one. Data that nobody needs here: move the directory aside, and"
-        " the node clones the primary. Two clusters of one name: give one of them another `primacy_cluster`."
+        "If the wrong volume is attached, attach the right one. If the data is not needed, move the"
+        " directory aside; the node then clones the primary. If two clusters share a name, change"
+        " `primacy_cluster` for one of them."
     )
 
 
 class HalfClonedDirectory(DataDirectoryRefused):
-    """A clone was interrupted. The directory has no control file, and PostgreSQL can never start on it."""
+    """A clone was interrupted. The directory has no control file, so PostgreSQL cannot start on it."""
 
     remedy = "Move the directory aside (`mv DIR DIR.aside`). The node then clones the primary."
 
@@ -160,7 +158,9 @@ class HalfClonedDirectory(DataDirectoryRefused):
 class HalfRewoundDirectory(DataDirectoryRefused):
     """A rewind was interrupted after it began to overwrite data. PostgreSQL must never start on it."""
 
-    remedy = "Nothing: the agent sets the directory aside and clones as soon as there is a primary."
+    remedy = (
+        "Nothing: as soon as there is a primary, the agent moves the directory aside and clones it again."
+    )
 
 
 class DataDirectoryDamaged(DataDirectoryRefused):
@@ -173,58 +173,58 @@ class DataDirectoryDamaged(DataDirectoryRefused):
 
 
 class ClocksApart(AgentError):
-    """This host's clock and DynamoDB's or another node's are more than 5 s apart.
+    """This host's clock differs from DynamoDB's or another node's by more than 5 s.
 
-    The lease does not depend on that; certificates, signatures and journals do.
+    The lease is not affected, but certificates, request signatures and log timestamps are.
     """
 
-    remedy = "Look at `timedatectl` and `chronyc tracking` on both."
+    remedy = "Check `timedatectl` and `chronyc tracking` on both hosts."
 
 
 class ClockRateUnbound(AgentError):
-    """The service that sets this clock may speed it up or slow it down by more than the lease allows for.
+    """The time service may change this clock's rate by more than the lease tolerates.
 
-    chrony runs without Primacy's limits or was not restarted since they were written, or another service
-    sets the clock. Two nodes could write for a moment while a clock is corrected.
+    chrony lacks Primacy's limits or has not been restarted since they were written, or another service sets
+    the clock. Two nodes could briefly accept writes while a clock is being corrected.
     """
 
     remedy = "Run `hosts.yml`, or the command in the hint."
 
 
 class CertificateUnfit(AgentError):
-    """A certificate has expired or has less than 14 days left, or is of another CA, key or node."""
+    """A certificate has expired, expires within 14 days, or does not match the CA, the key or the node."""
 
-    remedy = "Run `site.yml`: it makes new ones and brings them to the nodes."
+    remedy = "Run `site.yml` to issue and install new certificates."
 
 
 class NodeAlarm(AgentError):
-    """An alarm of this node: PostgreSQL makes no progress, or a disk hangs or is full."""
+    """This node raised an alarm: PostgreSQL is not making progress, or a volume is hung or full."""
 
-    remedy = "`failoverctl explain NAME` explains the alarm of that name, `disk-full` for example."
+    remedy = "Run `failoverctl explain NAME` with the alarm's name, for example `disk-full`."
 
 
 class DiskNearlyFull(AgentError):
-    """Less than a tenth is free of a volume that PostgreSQL or the agent must write to."""
+    """A volume that PostgreSQL or the agent writes to has less than 10% free space."""
 
     remedy = (
-        "Remove the `*.kept-*` and `diverged/*` folders beside the data directory once you know that nobody"
-        " needs them; the agent never removes them. Or make the volume bigger. Delete nothing in `pg_wal`."
+        "Enlarge the volume, or remove the `*.kept-*` and `diverged/*` directories next to the data"
+        " directory if you no longer need them; the agent never does. Never delete files in `pg_wal`."
     )
 
 
 class UnitDown(AgentError):
-    """A service that must run does not."""
+    """A required systemd unit is not running."""
 
-    remedy = "Look at `systemctl status UNIT` and `journalctl -u UNIT`."
+    remedy = "Check `systemctl status UNIT` and `journalctl -u UNIT`."
 
 
 class CheckTookTooLong(AgentError):
-    """A check of `failoverctl doctor` did not end in 30 s, so what it asks hangs."""
+    """A `failoverctl doctor` check did not finish within 30 s: the component that it checks is hung."""
 
-    remedy = "Look for a disk that hangs, or a network that drops packets."
+    remedy = "Look for a hung disk, or a network that drops packets."
 
 
 class NoAgent(AgentError):
-    """The agent of this node does not answer on its socket."""
+    """The agent on this node does not respond on its control socket."""
 
-    remedy = "Run `systemctl status failover-agent`. Only root may ask the agent."
+    remedy = "Run `systemctl status failover-agent`. Only root can connect to the socket."

@@ -1,7 +1,6 @@
-"""What is wrong with what was found, as errors that name object, value and remedy. Pure.
+"""Checks that turn observations into errors with an object, a value and a remedy. Pure.
 
-Each function takes what somebody saw and gives the errors it amounts to; empty means that it is fine.
-A thing that could not be seen is no verdict: whoever looked has the error already.
+Each returns no errors if the check passes. A failure to observe is reported by the caller, not here.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ from failover_agent.errors import (
     VipRouteMissing,
 )
 
-# A Date header tells whole seconds, and its way takes time. AWS itself bears five minutes, our logs do not.
+# A Date header has 1 s resolution, plus latency. AWS tolerates five minutes of skew; our logs do not.
 CLOCKS_APART_S = 5.0
 CERTIFICATE_DAYS = 14.0
 DISK_FREE_SHARE = 0.10
@@ -49,7 +48,7 @@ class TableSeen:
     blackholes: frozenset[str] = frozenset()  # destinations
 
     def target_of(self, vip: str) -> str:
-        """The interface that the VIP's own route leads to; empty where none does."""
+        """Return the interface that the virtual IP's own route points to; empty if there is none."""
         return self.targets.get(str(ipaddress.ip_network(vip)), "")
 
 
@@ -68,7 +67,7 @@ def source_dest_check(interface_id: str, on: bool) -> Errors:
 
 
 def tables_exist(wanted: Collection[str], seen: Collection[TableSeen]) -> Errors:
-    """Every route table of the configuration; none at all is a mistake, too: nobody would be routed."""
+    """Check that every configured route table exists, and that at least one is configured."""
     missing = sorted(set(wanted) - {table.id for table in seen})
     if not wanted:
         return (_no_table("ec2.route_table_ids", "empty"),)
@@ -80,21 +79,21 @@ def _no_table(about: str, value: str) -> RouteTableMissing:
         about,
         value=value,
         expected="the private route tables of this VPC",
-        hint="Run playbooks/site.yml: it finds the private tables and writes them into agent.yml.",
+        hint="Run playbooks/site.yml: it discovers the private route tables and writes them to agent.yml.",
     )
 
 
 LED_TO = {
-    "primary": "the interface of the holder",
-    "reader": "the interface of a standby, or of the primary where no standby is fit",
-    "pool": "the interface of a node whose pooler is well",
+    "primary": "the interface of the lease holder",
+    "reader": "the interface of a standby, or of the primary if no standby is healthy",
+    "pool": "the interface of a node whose pooler is healthy",
 }
 
 
 def route(
     name: str, vip: str, table: TableSeen, interfaces: Mapping[str, str], leads_to: LeadsTo = "primary"
 ) -> Errors:
-    """A VIP's route in one table. `interfaces`: the members' that are known, by name."""
+    """Check a virtual IP's route in one table. `interfaces`: the members' known interfaces, by name."""
     destination = str(ipaddress.ip_network(vip))
     target = table.targets.get(destination)
     if target is None:
@@ -102,7 +101,7 @@ def route(
     elif destination in table.blackholes:
         value = f"a blackhole ({target or 'no interface'})"
     elif interfaces and target not in interfaces.values():
-        value = f"leads to {target or 'no interface'}, which is no member's"
+        value = f"points to {target or 'no interface'}, which is not a cluster node"
     else:
         return ()
     members = ", ".join(f"{member} ({interface})" for member, interface in sorted(interfaces.items()))
@@ -111,14 +110,14 @@ def route(
             f"route {destination} of endpoint {name} in {table.id}",
             value=value,
             expected=f"{LED_TO[leads_to]}{', one of ' + members if members else ''}",
-            hint="The primary repairs it within seconds. If it stays, run `failoverctl doctor` on the"
-            " primary, and there `journalctl -u failover-agent | grep routing`.",
+            hint="The primary repairs it within seconds. If the error persists, run `failoverctl doctor` and"
+            " `journalctl -u failover-agent | grep routing` on the primary.",
         ),
     )
 
 
 def vip_outside(name: str, vip: str, tables: Iterable[TableSeen]) -> Errors:
-    """AWS routes an address inside the VPC to the VPC itself."""
+    """Check that the virtual IP is outside the VPC: AWS routes addresses inside it locally."""
     address = ipaddress.ip_address(vip)
     cidrs = sorted({cidr for table in tables for cidr in table.vpc_cidrs})
     inside = [cidr for cidr in cidrs if _holds(cidr, address)]
@@ -129,7 +128,7 @@ def vip_outside(name: str, vip: str, tables: Iterable[TableSeen]) -> Errors:
             f"virtual address {vip} of endpoint {name}",
             value=f"inside the VPC's network {', '.join(inside)}",
             expected=f"an address outside {', '.join(cidrs)}",
-            hint="Choose one that nothing near the VPC uses, 172.16.52.1 for example, in primacy_endpoints;"
+            hint="Set an address that no connected network uses, such as 172.16.52.1, in primacy_endpoints,"
             " then run playbooks/site.yml.",
         ),
     )
@@ -141,7 +140,7 @@ def _holds(cidr: str, address: ipaddress.IPv4Address | ipaddress.IPv6Address) ->
 
 
 def lease_present(cluster: str, item: LeaseItem | None, fresh: bool) -> Errors:
-    """`fresh`: no data here, and the leave to make a new cluster."""
+    """Check that the lease item exists. `fresh`: this node has no data and may create a new cluster."""
     if item is not None or fresh:
         return ()
     return (
@@ -149,14 +148,13 @@ def lease_present(cluster: str, item: LeaseItem | None, fresh: bool) -> Errors:
             f"lease item of cluster {cluster}",
             value="not in the table",
             expected="one item with the sort key 'lease'",
-            hint="The agents touch nothing until a person decides. `failoverctl explain LeaseMissing` has"
-            " the steps.",
+            hint="The agents wait for an operator. Follow the steps in `failoverctl explain LeaseMissing`.",
         ),
     )
 
 
 def holder_is_ours(item: LeaseItem, members: Iterable[Member]) -> Errors:
-    """Two clusters of one name write into one item: its holder, or a candidate, is none of our machines."""
+    """Check that the holder and all candidates are our nodes; if not, two clusters share the item."""
     ours = {member.name: member.instance_id for member in members}
     strangers = [name for name in item.may_claim if name not in ours]
     if item.holder is not None and ours.get(item.holder.name) != item.holder.instance_id:
@@ -166,12 +164,11 @@ def holder_is_ours(item: LeaseItem, members: Iterable[Member]) -> Errors:
     return (
         ClusterNameTaken.about(
             f"lease of cluster {item.cluster}",
-            value=f"{', '.join(strangers)} at epoch {item.epoch},"
-            f" system {item.system_identifier or 'not made'}",
+            value=f"{', '.join(strangers)} at epoch {item.epoch}, system"
+            f" {item.system_identifier or 'not initialized'}",
             expected="one of " + ", ".join(f"{name} ({machine})" for name, machine in sorted(ours.items())),
-            hint="Two clusters use this name and table: give one of them another primacy_cluster. If a"
-            " node's machine was replaced, run playbooks/site.yml, so that every node knows the new"
-            " one.",
+            hint="Two clusters share this name and table: change primacy_cluster for one of them. If a"
+            " node's instance was replaced, run playbooks/site.yml so that every node learns its ID.",
         ),
     )
 
@@ -181,7 +178,7 @@ def _holder(holder: Holder) -> str:
 
 
 def data_is_ours(where: str, system_identifier: str, item: LeaseItem | None) -> Errors:
-    """The data directory against the lease. While the lease has no system yet, nothing can be said."""
+    """Check the data directory's system identifier against the lease's, once the lease has one."""
     if item is None or not item.system_identifier or system_identifier in ("", item.system_identifier):
         return ()
     return (
@@ -189,14 +186,14 @@ def data_is_ours(where: str, system_identifier: str, item: LeaseItem | None) -> 
             f"data directory {where}",
             value=f"system {system_identifier}",
             expected=f"system {item.system_identifier} of the lease of {item.cluster}",
-            hint="Attach the right volume. If nobody needs this data here, move the directory aside: the"
-            " node then clones the primary.",
+            hint="Attach the right volume. If this data is not needed, move the directory aside: the node"
+            " then clones the primary.",
         ),
     )
 
 
 def clocks(here: str, there: str, offset_s: float) -> Errors:
-    """`offset_s`: how far the clock of `there` is ahead."""
+    """Check the clock skew. `offset_s`: how far the clock of `there` is ahead."""
     if abs(offset_s) <= CLOCKS_APART_S:
         return ()
     return (
@@ -204,8 +201,8 @@ def clocks(here: str, there: str, offset_s: float) -> Errors:
             f"clock of {here} against {there}",
             value=f"{there} is {abs(offset_s):.0f} s {'ahead' if offset_s > 0 else 'behind'}",
             expected=f"at most {CLOCKS_APART_S:g} s apart",
-            hint="Look at `timedatectl` on both: chrony must run, against 169.254.169.123 on EC2. The lease"
-            " does not depend on it, certificates and journals do.",
+            hint="Check `timedatectl` on both: chrony must be running, with 169.254.169.123 as its source on"
+            " EC2. The lease is not affected, but certificates and log timestamps are.",
         ),
     )
 
@@ -217,7 +214,7 @@ def certificate(path: str, now: float, not_before: float, not_after: float) -> E
     elif days < 0:
         value = f"expired {-days:.1f} days ago"
     elif days < CERTIFICATE_DAYS:
-        value = f"ends in {days:.1f} days"
+        value = f"expires in {days:.1f} days"
     else:
         return ()
     return (certificate_unfit(path, value),)
@@ -227,22 +224,22 @@ def certificate_unfit(path: str, value: str) -> CertificateUnfit:
     return CertificateUnfit.about(
         f"certificate {path}",
         value=value,
-        expected=f"of this cluster's CA, with its key, for {CERTIFICATE_DAYS:g} more days",
-        hint="Run playbooks/site.yml: it makes and brings new ones. If the date is odd, look at the clock.",
+        expected=f"signed by this cluster's CA, matching its key, valid for {CERTIFICATE_DAYS:g} more days",
+        hint="Run playbooks/site.yml to issue new certificates. If the date looks wrong, check the clock.",
     )
 
 
 def unprotected_commits(mode: str, settings: Sequence[str]) -> Errors:
-    """What is acknowledged by these settings a failover may lose, in a mode that promises otherwise (S8)."""
+    """Report settings that let a failover lose acknowledged commits in a synchronous mode (S8)."""
     if mode == "async" or not settings:
         return ()
     error = CommitsUnprotected.about(
         "synchronous_commit",
         value="; ".join(settings),
         expected=f"on or remote_apply in mode {mode}",
-        hint="If a failover may lose these commits, leave it. Else: ALTER ROLE (or DATABASE) … RESET"
-        " synchronous_commit, for new sessions. `failoverctl explain CommitsUnprotected` says what to"
-        " do where a file sets it.",
+        hint="Unless a failover may lose these commits, run ALTER ROLE (or DATABASE) … RESET"
+        " synchronous_commit; it applies to new sessions. If a file sets it, see `failoverctl explain"
+        " CommitsUnprotected`.",
     )
     return (error,)
 
@@ -255,8 +252,8 @@ def disk(path: str, free_bytes: int, size_bytes: int) -> Errors:
             f"volume of {path}",
             value=f"{free_bytes / 2**20:.0f} MiB of {size_bytes / 2**20:.0f} MiB free",
             expected=f"at least {DISK_FREE_SHARE:.0%} free",
-            hint="Remove the `*.kept-*` and `diverged/*` folders beside the data directory that nobody"
-            " needs any more, or make the volume bigger. A full disk stops PostgreSQL.",
+            hint="Enlarge the volume, or remove the `*.kept-*` and `diverged/*` directories next to the data"
+            " directory if you no longer need them. A full disk stops PostgreSQL.",
         ),
     )
 
@@ -267,10 +264,10 @@ def gate(intact: bool) -> Errors:
     return (
         GateDisturbed.about(
             "nftables table inet failover_gate",
-            value="gone, or not as `failoverctl gate-table` prints it",
-            expected="as it was written",
-            hint="The agent restores it, closed: check that it runs (`systemctl status failover-agent`)."
-            " Find out who ran `nft flush ruleset` or restarted nftables.service.",
+            value="missing, or different from the output of `failoverctl gate-table`",
+            expected="unmodified",
+            hint="The agent restores it in the closed state: check `systemctl status failover-agent`. Find"
+            " out what ran `nft flush ruleset` or restarted nftables.service.",
         ),
     )
 
@@ -290,38 +287,39 @@ def unit(name: str, state: str, wanted: Collection[str] = ("active",)) -> Errors
 
 @dataclass(frozen=True, slots=True)
 class PacemakerSeen:
-    """What Pacemaker shows of the cluster."""
+    """Pacemaker's view of the cluster."""
 
     has_quorum: bool
     hands_off: bool  # maintenance mode
-    fences: bool  # whether it is allowed to
-    away: tuple[str, ...]  # nodes
-    fence_devices: int  # that run
+    fences: bool  # stonith-enabled
+    away: tuple[str, ...]  # offline nodes
+    fence_devices: int  # running
     left_by_moves: tuple[str, ...]  # ids of constraints
 
 
 def pacemaker_is_able(seen: PacemakerSeen | Unknown, item: LeaseItem) -> Errors:
-    """What would keep it from replacing a lost primary, or make it move one for no reason."""
+    """Report anything that would keep Pacemaker from replacing a failed primary, or move a healthy one."""
     if isinstance(seen, Unknown):
         return (
             PacemakerSilent.about(
                 "Pacemaker on this node",
                 value=seen.why,
-                expected="an answer, as the lease says that it decides",
-                hint="Run `systemctl start corosync pacemaker`. Without it: `failoverctl stack agents`.",
+                expected="a response, because Pacemaker controls failover",
+                hint="Run `systemctl start corosync pacemaker`. To do without it: `failoverctl stack"
+                " agents`.",
             ),
         )
     found = []
     if not seen.has_quorum:
-        found.append(("has no quorum", "most nodes", f"Start {', '.join(seen.away) or 'the other nodes'}."))
+        found.append(("has no quorum", "a majority", f"Start {', '.join(seen.away) or 'the other nodes'}."))
     if seen.hands_off and not item.paused:
-        hint = "If nobody works on the cluster: `failoverctl resume`."
-        found.append(("is in maintenance mode, so it replaces no lost primary", "hands on", hint))
+        hint = "Unless maintenance is in progress, run `failoverctl resume`."
+        found.append(("is in maintenance mode and will not fail over", "normal operation", hint))
     if not seen.fences or not seen.fence_devices:
-        value = "has no fence device that runs" if seen.fences else "may not fence (stonith-enabled is false)"
-        found.append((value, "a fence before each promotion", "Run `site.yml`, then `crm_mon -1` here."))
+        value = "has no running fence device" if seen.fences else "may not fence (stonith-enabled is false)"
+        found.append((value, "fencing before each promotion", "Run `site.yml`, then `crm_mon -1` here."))
     if seen.left_by_moves:
-        value = f"keeps constraints of an earlier move: {', '.join(seen.left_by_moves)}"
+        value = f"has constraints left by an earlier move: {', '.join(seen.left_by_moves)}"
         hint = "Run `crm_resource --clear --resource postgresql-clone` here."
         found.append((value, "none, as they move the primary again", hint))
     return tuple(

@@ -1,13 +1,11 @@
-"""Alive means progress (N4): what the probes' silence means, of PostgreSQL and of its volumes.
+"""Decide from probe results whether PostgreSQL and its volumes are making progress (N4).
 
-The intuition that fails first is "slow is dead": a look that takes seconds on a loaded host says nothing.
-So only silence of *both* kinds counts for PostgreSQL, clients' commits and fresh sessions, and however
-late one of them shows itself, it counts. For a volume a small synced write that does not come back
-counts, unless WAL goes on reaching that very volume.
+Slow is not dead: a probe can take seconds on a loaded host. PostgreSQL is stuck only if there are *neither*
+client commits nor new sessions; either counts as progress, however late. A volume is hung if a small synced
+write does not complete, unless WAL still reaches that same volume.
 
-Invariants: a silence grows only while somebody was asked (a probe that could not be started says
-nothing), and only by the time in which the probes themselves ran: who stood still, or died, has not
-watched meanwhile.
+Invariants: time without progress accumulates only while a probe is outstanding (one that could not start
+proves nothing), and only while the probes themselves run: a stalled or dead agent has observed nothing.
 """
 
 from __future__ import annotations
@@ -17,14 +15,14 @@ from dataclasses import dataclass
 from failover_agent.core.model import Server, ServerState, Timings, Unknown
 from failover_agent.core.monitoring.health import Health, Limits, Renewals
 
-PROBE_EVERY_S = 2.0  # a fresh session is tried
-FSYNC_EVERY_S = 1.0  # a small write is synced
-STEP_S = 1.0  # most that two rounds of the probes may be apart and still count as watching all the while
+PROBE_EVERY_S = 2.0  # interval between connection attempts
+FSYNC_EVERY_S = 1.0  # interval between small synced writes
+STEP_S = 1.0  # longest gap between probe rounds that counts as continuous observation
 PROBES_SILENT_S = 10.0
-ALARM_AT = 0.5  # of a limit: people hear of it before anything is done
-IDLE_BYTES = 64 << 10  # received and not replayed yet: what the background writes at any moment
-FULL_BYTES = 32 << 20  # two WAL segments: with less PostgreSQL is about to stop by itself
-ROOM_BYTES = 4 * FULL_BYTES  # on top of the ballast: worth handing over for
+ALARM_AT = 0.5  # fraction of a limit: operators are warned before the agent acts
+IDLE_BYTES = 64 << 10  # replay backlog that background writes can cause at any time
+FULL_BYTES = 32 << 20  # two WAL segments: with less, PostgreSQL is about to stop
+ROOM_BYTES = 4 * FULL_BYTES  # free space beyond the ballast that justifies a handover
 
 LIMITS = {
     "fast": Limits(8, 6),
@@ -35,33 +33,33 @@ LIMITS = {
 
 @dataclass(frozen=True, slots=True)
 class Volume:
-    """The probe of one volume, so far."""
+    """The state of one volume's probe."""
 
     where: str  # data, WAL
     has_wal: bool
-    fsyncs: int = 0  # that came back
-    waits: bool = False  # one is out
+    fsyncs: int = 0  # completed
+    waits: bool = False  # one is outstanding
 
 
 @dataclass(frozen=True, slots=True)
 class Readings:
-    """What the probes have shown so far; counters only grow while the same probes run."""
+    """Cumulative probe results. Counters only grow while the same probes run."""
 
     at: float | None = None  # when their last round began; None: nothing is probed here
     watched_s: float = 0.0  # for how long they have run, by `watched`
-    sessions: int = 0  # fresh sessions that were answered
-    asking: bool = False  # one is being tried, or the last was refused
-    unanswered: int = 0  # tried and neither answered nor refused: they may have caused a commit each
-    commits: int | None = None  # of everybody, newest reading
+    sessions: int = 0  # new sessions that got a response
+    asking: bool = False  # an attempt is in progress, or the last was refused
+    unanswered: int = 0  # attempts without any response; each may have caused a commit
+    commits: int | None = None  # latest reading, for all sessions
     volumes: tuple[Volume, ...] = ()
-    free_bytes: int = -1  # on the data volume, for others than root; -1: not known
+    free_bytes: int = -1  # on the data volume, for non-root users; -1: not known
     ballast: bool = False
     full: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class HealthHistory:
-    """Silences as they have grown up to `at`, on the decision round's clock."""
+    """Time without progress, accumulated up to `at` on the decision loop's clock."""
 
     at: float
     readings: Readings
@@ -76,7 +74,7 @@ class HealthHistory:
 def beat(
     before: HealthHistory | None, now_read: Readings, server: Server | Unknown, was_primary: bool, now: float
 ) -> HealthHistory:
-    """The history one round later. `was_primary`: the last look that was answered found a primary."""
+    """Advance the history by one round. `was_primary`: the last successful check found a primary."""
     if before is None:
         waits = (0.0,) * len(now_read.volumes)
         return HealthHistory(now, now_read, now_read.commits, _flushed(server), fsync_waits_s=waits)
@@ -101,7 +99,7 @@ def beat(
 
 
 def watched(so_far_s: float, last: float, now: float) -> float:
-    """For how long probes have run whose last two rounds began at `last` and `now`."""
+    """Return the probes' total running time, given that their last two rounds began at `last` and `now`."""
     return so_far_s + min(max(0.0, now - last), STEP_S)
 
 
@@ -118,15 +116,15 @@ def _waits(before: HealthHistory, now_read: Readings, dt: float) -> tuple[float,
 
 
 def _clients_commit(before: HealthHistory, now_read: Readings) -> bool:
-    """More commits since the last progress than our own unanswered probes can have caused."""
+    """True if there are more new commits than our own unanswered probes can have caused."""
     if now_read.commits is None or before.commits is None:
         return False
     since = now_read.commits - before.commits
-    return since < 0 or since > now_read.unanswered  # below zero: the statistics were reset by somebody
+    return since < 0 or since > now_read.unanswered  # below zero: the statistics were reset
 
 
 def judge(history: HealthHistory, limits: Limits, renewals: Renewals) -> Health:
-    """What the history means."""
+    """Derive the node's health from the history."""
     waits, volume = max(
         zip(history.fsync_waits_s, history.readings.volumes, strict=True),
         key=lambda pair: pair[0],
@@ -152,14 +150,14 @@ def judge(history: HealthHistory, limits: Limits, renewals: Renewals) -> Health:
 
 
 def _hangs(volume: Volume, waits_s: float, history: HealthHistory, limits: Limits) -> bool:
-    """WAL that goes on reaching the volume proves that it works, however slow; only a primary shows it."""
+    """True if the volume is hung. WAL that still reaches it disproves that, but only on a primary."""
     if waits_s < limits.storage_hung_after_s:
         return False
     return not (volume.has_wal and history.flushed and history.no_flush_s < limits.storage_hung_after_s)
 
 
 def stuck_s(health: Health) -> float:
-    """For how long PostgreSQL has shown neither a client's commit nor a fresh session (N4)."""
+    """Return the time since PostgreSQL last completed a client commit or a new session (N4)."""
     return min(health.no_session_s, health.no_commit_s)
 
 
@@ -168,25 +166,25 @@ def is_stuck(health: Health, limits: Limits) -> bool:
 
 
 def alarms(health: Health, limits: Limits) -> dict[str, str]:
-    """Name, of `alarms.ALARMS`, and sentence of everything that people should know of."""
+    """Return the active alarms: name (see `alarms.ALARMS`) and message."""
     found: dict[str, str] = {}
     if health.unwatched_s >= PROBES_SILENT_S:
-        found["probes-silent"] = "the probes of this node do not run; what they last showed is not believed"
+        found["probes-silent"] = "this node's probes are not running; their last results are ignored"
     if stuck_s(health) >= ALARM_AT * limits.stuck_after_s:
-        found["no-progress"] = "PostgreSQL shows neither a commit of a client nor a fresh session"
+        found["no-progress"] = "PostgreSQL completes neither client commits nor new sessions"
     elif health.no_session_s >= ALARM_AT * limits.stuck_after_s:
-        found["no-new-sessions"] = "PostgreSQL takes no new session; those that are open still commit"
+        found["no-new-sessions"] = "PostgreSQL accepts no new sessions; open sessions still commit"
     if health.hung:
-        found["storage-hung"] = f"a small write to the {health.fsync_where} volume does not come back"
+        found["storage-hung"] = f"a small write to the {health.fsync_where} volume does not complete"
     elif health.fsync_waits_s >= ALARM_AT * limits.storage_hung_after_s:
         found["storage-slow"] = f"a small write to the {health.fsync_where} volume takes seconds"
     if health.full:
-        found["disk-full"] = "the data volume has no room; the ballast is given up until there is room again"
+        found["disk-full"] = "the data volume is full; the ballast is deleted until there is space again"
     return found
 
 
 def is_full(was_full: bool, free_bytes: int, ballast_stands: bool, limits: Limits) -> bool:
-    """Full from the limit on, and until there is room for the ballast again and some to spare."""
+    """True from when space falls below the limit until the ballast fits again with some to spare."""
     if free_bytes < 0:
         return was_full
     if free_bytes < FULL_BYTES:
@@ -207,12 +205,12 @@ def free_ballast(free_bytes: int, ballast_stands: bool) -> bool:
 
 
 def has_room(health: Health, limits: Limits) -> bool:
-    """Whether a node's volume can take what this one's cannot. Not measured is no room."""
+    """True if a node has enough free space to take over. Unmeasured space counts as none."""
     return not health.full and not health.hung and health.free_bytes >= ROOM_BYTES + limits.ballast_bytes
 
 
 def complaints(limits: Limits, timings: Timings) -> list[str]:
-    """Every relation that `limits` breaks, with the sum; empty when all hold (L5)."""
+    """Return every inequality that `limits` violates, with its sum (L5)."""
     found = []
     for name, value, every in (
         ("stuck_after_s", limits.stuck_after_s, PROBE_EVERY_S),

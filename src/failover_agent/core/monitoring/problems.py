@@ -1,7 +1,6 @@
-"""What of one moment a person should know or repair, by class and fields.
+"""The problems in a snapshot that need an operator's attention, as errors. Pure.
 
-The same facts that stop the rules (`foreign-data`, `lease-missing`, `store-silent`, `blind`, …), said so
-that a program can tell them apart. Pure.
+They mirror the rules that block (`foreign-data`, `lease-missing`, `store-silent`, `blind`, …), for programs.
 """
 
 from __future__ import annotations
@@ -33,11 +32,11 @@ from failover_agent.errors import (
 )
 
 HERE = "of this node"
-NOBODY_AFTER_S = 10.0  # a failover that needs no person is over by then
+NOBODY_AFTER_S = 10.0  # an automatic failover has completed by then
 
 
 def problems(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
-    """Empty when nothing of this moment needs a person."""
+    """Return every problem that needs an operator's attention."""
     at_risk = logical_loss.errors(logical_loss.logical_slots_at_risk(s))
     here = (*_of_the_data(s), *_of_the_sync_set(s), *_alarms(s))
     here = (*here, *_of_the_archive(s.archiving))
@@ -45,13 +44,13 @@ def problems(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
 
 
 def _of_the_archive(archiving: Archiving | None) -> tuple[AgentError, ...]:
-    """Only a primary archives."""
+    """Report failing WAL archiving. Only a primary archives."""
     if archiving is None or not archiving.failing:
         return ()
     return (
         WalNotArchived.about(
-            "archive of this cluster's WAL",
-            value=f"a segment has waited for {archiving.waits_s:.0f} s; the last that it got is"
+            "WAL archive",
+            value=f"a segment has waited for {archiving.waits_s:.0f} s; last archived:"
             f" {archiving.last_wal or 'not known'}",
             expected="each segment archived as soon as it is complete",
             hint=WalNotArchived.remedy,
@@ -60,7 +59,7 @@ def _of_the_archive(archiving: Archiving | None) -> tuple[AgentError, ...]:
 
 
 def _of_nobody(s: Snapshot) -> tuple[AgentError, ...]:
-    """Why nobody takes a free lease; a paused failover is a problem of its own."""
+    """Report why no node claims a free lease. A pause is reported separately."""
     if not isinstance(s.lease, LeaseSeen) or s.lease.item.paused:
         return ()
     if s.now < expires_at(s.lease) + NOBODY_AFTER_S or other_facts.serving_holder(s):
@@ -84,7 +83,7 @@ def _alarms(s: Snapshot) -> tuple[AgentError, ...]:
             f"alarm {name}",
             value=sentence,
             expected="none",
-            hint=f"`failoverctl explain {name}` says what the agent does about it, and what you can do.",
+            hint=f"`failoverctl explain {name}` describes the agent's reaction and what you can do.",
         )
         for name, sentence in sorted(liveness.alarms(s.health, s.limits).items())
     )
@@ -124,14 +123,14 @@ def _restores(order: Restoring) -> AgentError:
         return RestoreFailed.about(
             f"restore to {order.until}",
             value=order.why,
-            expected="a primary that serves",
+            expected="a running primary",
             hint="Unless a standby takes over, restore the old data on this node: "
             + forward_command(order.left, order.left_timeline),
         )
     return RestoreUnderWay.about(
         "the cluster's data",
-        value=f"being put back to {order.until}, step `{order.step}`",
-        expected="an end of it, and a primary that serves",
+        value=f"being restored to {order.until}, step `{order.step}`",
+        expected="a completed restore and a running primary",
         hint=RestoreUnderWay.remedy,
     )
 
@@ -141,13 +140,12 @@ def _replay_held(why: str) -> ReplayHeld:
         f"replay {HERE}",
         value=f"paused by PostgreSQL: {why}",
         expected="settings at least as high as the primary's",
-        hint="Run `systemctl stop primacy-postgresql` here. The agent starts PostgreSQL again, with the"
-        " primary's value.",
+        hint="Run `systemctl stop primacy-postgresql` here. The agent restarts it with the primary's value.",
     )
 
 
 def _of_the_sync_set(s: Snapshot) -> tuple[AgentError, ...]:
-    """Only the holder can tell."""
+    """Report commits that wait for standbys. Only the lease holder knows of them."""
     if s.mine is None or s.mine.item.mode == "async" or not facts.i_am_primary(s):
         return ()
     if facts.the_sync_set_is_awaited(s):
@@ -159,24 +157,19 @@ def _sync_set_awaited(item: LeaseItem, waiting_for: str) -> SyncSetAwaited:
     return SyncSetAwaited.about(
         f"sync set of epoch {item.epoch}, mode {item.mode}",
         value=f"waiting for {waiting_for}",
-        expected="enough standbys that confirm every commit, before clients are let in",
-        hint="Start the standbys that it names. Mode quorum needs fewer: `failoverctl config --mode quorum`.",
+        expected="enough standbys to acknowledge commits before clients are admitted",
+        hint="Start the listed standbys. Mode quorum needs fewer: `failoverctl config --mode quorum`.",
     )
 
 
 def _commits_hang(item: LeaseItem, sync: SyncProgress) -> CommitsWait:
-    told = f"; {sync.waiting} sessions wait, one for {sync.longest_wait_s:.0f} s" if sync.waiting else ""
-    leaves = (
-        "; a standby that stays away is no longer waited for after leave_after_s"
-        if item.mode == "quorum"
-        else ""
-    )
+    told = f"; {sync.waiting} sessions waiting, one for {sync.longest_wait_s:.0f} s" if sync.waiting else ""
+    leaves = "; commits stop waiting for it after leave_after_s" if item.mode == "quorum" else ""
     return CommitsWait.about(
         f"commits, which wait for any {item.sync.k} of {', '.join(item.sync.members)}",
-        value=f"they hang: {', '.join(sync.away)} not streaming{told}",
-        expected=f"{item.sync.k} that stream",
-        hint=f"Bring one back{leaves}."
-        " `failoverctl config --mode async` lets commits go on without a standby.",
+        value=f"blocked: {', '.join(sync.away)} not streaming{told}",
+        expected=f"{item.sync.k} streaming",
+        hint=f"Bring one back{leaves}. To commit without a standby, run `failoverctl config --mode async`.",
     )
 
 
@@ -184,34 +177,33 @@ def half_rewound(where: str) -> HalfRewoundDirectory:
     return HalfRewoundDirectory.about(
         f"data directory {where}",
         value="a rewind was interrupted after it began to overwrite it",
-        expected="a whole data directory",
-        hint="Nothing to do: the agent sets it aside and clones as soon as there is a primary.",
+        expected="a consistent data directory",
+        hint="Nothing to do: the agent moves it aside and clones as soon as there is a primary.",
     )
 
 
 def _unreachable(s: Snapshot) -> NetworkUnreachable:
     return NetworkUnreachable.about(
         f"network {HERE}",
-        value=f"neither the store nor {', '.join(m.name for m in s.others)} answers",
-        expected="an answer of any of them",
-        hint="Look at this host's interface and security group, its subnet's network ACL and route table.",
+        value=f"neither DynamoDB nor {', '.join(m.name for m in s.others)} answers",
+        expected="a response from any of them",
+        hint="Check this host's interface and security group, and its subnet's network ACL and route table.",
     )
 
 
 def _store_silent(answer: Unknown) -> StoreUnreachable:
     return StoreUnreachable.about(
-        "the store of the lease",
+        "the lease table in DynamoDB",
         value=answer.why,
-        expected="an answer",
-        hint="Keep every node up, and start no PostgreSQL by hand. `failoverctl explain StoreUnreachable`"
-        " says more.",
+        expected="a response",
+        hint="Keep all nodes up; never start PostgreSQL by hand. See `failoverctl explain StoreUnreachable`.",
     )
 
 
 def postgres_silent(answer: Unknown) -> PostgresFailed:
     return PostgresFailed.about(
-        "PostgreSQL of this node",
+        "PostgreSQL on this node",
         value=answer.why,
-        expected="an answer",
-        hint="Look at `journalctl -u primacy-postgresql` and at the disk.",
+        expected="a response",
+        hint="Check `journalctl -u primacy-postgresql` and the disk.",
     )

@@ -1,13 +1,11 @@
-"""What this node does next.
+"""The decision rules, which choose this node's next action.
 
-Everything that can change a node's course is in this folder; nothing here touches the
-world. Which standby may take the lease is a question that rules ask: `core/failover/election.py`.
-Rules are tried from the top and the first that holds wins, so a rule may rely on every
-rule above it having failed.
+Every decision about a node's role is made in this package, without I/O. `core/failover/election.py` ranks the
+standbys. Rules are tried in order and the first match wins, so each may assume that none above matched.
 
-Invariant: no rule below `fence` can be reached by a node that might be writing without a
-lease it can prove, and only rules that name `the_lease_is_mine` promote, start a primary
-or serve. tests/unit/core/test_rules_exhaustive.py enumerates this.
+Invariant: a node that might be writing without a valid lease never reaches a rule below `fence`, and only
+rules that require `the_lease_is_mine` promote, start a primary or serve.
+tests/unit/core/test_rules_exhaustive.py checks this exhaustively.
 """
 
 from __future__ import annotations
@@ -25,7 +23,7 @@ RULES = (*SAFETY, *RESTORING, *LEASE_HOLDER, *TAKEOVER, *STANDBY)
 
 def decide(seen: Snapshot) -> Decision:
     """Choose the next step. Same snapshot, same decision, on every node."""
-    known: dict[Fact, bool] = {}  # facts are pure, and many rules ask the same
+    known: dict[Fact, bool] = {}  # facts are pure, and many rules share them
     for rule in RULES:
         for fact in rule.when:
             if fact not in known:

@@ -1,4 +1,4 @@
-"""Actions that carry a value of the snapshot, and what a rule's sentence says of it."""
+"""Actions that need a value from the snapshot, and the details appended to a rule's explanation."""
 
 from __future__ import annotations
 
@@ -36,14 +36,14 @@ def follow_by_my_slot(s: Snapshot) -> tuple[Action, ...]:
 
 
 def take_nothing_more(s: Snapshot) -> tuple[Action, ...]:
-    """From whoever is left of the old primary: while more comes, replay has no end."""
+    """Stop streaming from the old primary: replay cannot finish while WAL keeps arriving."""
     streams = isinstance(s.server, Server) and s.server.streaming
     return (Follow(""),) if streams else ()
 
 
 def what_is_not_replayed(s: Snapshot) -> str:
-    """In halves, so that it is not said anew at every look."""
-    return f"less than {1 << (f.unreplayed(s) >> 20).bit_length()} MiB are left"
+    """Describe the backlog as a power of two, so that it is not logged again in every round."""
+    return f"less than {1 << (f.unreplayed(s) >> 20).bit_length()} MiB left"
 
 
 def what_holds_replay(s: Snapshot) -> str:
@@ -52,13 +52,13 @@ def what_holds_replay(s: Snapshot) -> str:
 
 def what_it_lacks(s: Snapshot) -> str:
     assert isinstance(s.server, Server), "asked only of a copy that was looked at"
-    return f"its WAL ends at {show(s.server.received_lsn)}, consistent from {show(s.server.whole_from)} on"
+    return f"its WAL ends at {show(s.server.received_lsn)}, but it needs {show(s.server.whole_from)}"
 
 
 def which_wal(s: Snapshot) -> str:
     report = o.serving_holder(s)
     need = s.server.received_lsn if isinstance(s.server, Server) else 0
-    return f"from {show(need)} on; it begins at {show(report.kept.oldest_wal if report else 0)}"
+    return f"needs {show(need)}; the primary's WAL begins at {show(report.kept.oldest_wal if report else 0)}"
 
 
 def epoch(s: Snapshot) -> int:
@@ -71,7 +71,7 @@ def claim(s: Snapshot) -> tuple[Action, ...]:
 
 
 def stop_a_standby(s: Snapshot) -> tuple[Action, ...]:
-    """So that nobody reads from it, and a person can move its directory: its unit is not theirs to stop."""
+    """Stop a standby, so that no client reads from it and an operator can move its data directory."""
     return (StopPostgres(),) if f.i_am_a_standby(s) else ()
 
 
@@ -94,11 +94,11 @@ def who_is_missing(s: Snapshot) -> str:
 
 def both_systems(s: Snapshot) -> str:
     here = s.server.system_identifier if isinstance(s.server, Server) else ""
-    return f"the token names {s.adopts}, the data directory is {here or 'not there'}"
+    return f"the token names {s.adopts}, the data directory is {here or 'missing'}"
 
 
 def gather(s: Snapshot) -> tuple[Action, ...]:
-    """Of who was heard lately: whoever is silent is asked when it answers again."""
+    """Request seals from recently heard members; the others are asked once they respond again."""
     assert isinstance(s.lease, LeaseSeen), "asked only where seals are missing"
     members = s.lease.item.sync.members
     return (GatherSeals(s.lease, tuple(m for m in members if m == s.me.name or s.report_of(m))),)
@@ -121,9 +121,9 @@ def why_not_me(s: Snapshot) -> str:
     if c.seals_decide(s):
         return c.why_not(s)
     chosen = c.verdict(s)
-    waits = [f"waiting a moment for {name}" for name in o.unheard(s)]
+    waits = [f"waiting briefly for {name}" for name in o.unheard(s)]
     waits += [
-        f"waiting up to {o.STARTING_WAIT_S:g} s for {name}, which replays its WAL"
+        f"waiting up to {o.STARTING_WAIT_S:g} s for {name}, which is replaying its WAL"
         for name in o.still_starting(s)
     ]
     waits += [

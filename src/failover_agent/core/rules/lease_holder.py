@@ -1,6 +1,6 @@
-"""The rules of the node whose lease it is: from the first initdb to serving, and what makes it give way.
+"""Rules for the lease holder: from initdb to serving clients, and when to step down.
 
-Each names `the_lease_is_mine` itself: only such rules promote, start a primary or serve.
+Each requires `the_lease_is_mine` itself: only such rules may promote, start a primary or serve.
 """
 
 from __future__ import annotations
@@ -31,38 +31,37 @@ LEASE_HOLDER = (
         "step-down",
         when=(f.the_lease_is_mine, m.it_takes_my_role),
         then=do(StepDown()),
-        because="Pacemaker takes the primary's role from this node: I stop PostgreSQL and give the lease to"
-        " whom it promotes",
+        because="Pacemaker is demoting this node: stopping PostgreSQL and releasing the lease",
     ),
     Rule(
         "rest-holding",
         when=(f.the_lease_is_mine, f.nothing_runs_here, f.i_rest_after_a_failure),
-        because="the lease is mine and a job failed a moment ago; I try again shortly",
-        do="Read the `event=trouble` before it in `journalctl -u failover-agent`.",
+        because="this node holds the lease and a job has just failed; retrying shortly",
+        do="Read the preceding `event=trouble` in `journalctl -u failover-agent`.",
     ),
     Rule(
         "init",
         when=(f.the_lease_is_mine, f.i_may_bootstrap, f.initdb_is_not_done),
         then=do(Init()),
-        because="I hold the first lease of a new cluster and nobody has data: I make the database",
+        because="this node holds the first lease of a new cluster and no node has data: running initdb",
     ),
-    # Paused: kept, for whoever moves a data directory away puts it back; a release would be final.
+    # Keep the lease during a pause: the operator may put the directory back, and a release is final.
     Rule(
         "data-awaited",
         when=(f.the_lease_is_mine, f.i_have_no_data, u.failover_is_paused),
-        because="my data directory is gone and failover is paused, so I keep the lease: put the directory"
-        " back, or `failoverctl resume` gives the lease to a node that has the data",
+        because="the data directory is missing and failover is paused, so this node keeps the lease: put the"
+        " directory back, or run `failoverctl resume` to let a node with data take over",
         do="Put the directory back, or run `failoverctl resume`.",
     ),
     Rule(
         "lost-data",
         when=(f.the_lease_is_mine, f.i_have_no_data),
         then=do(Release("", data_lost=True)),
-        because="I hold the lease and my data directory is gone; I release the lease, because another node"
-        " may have the data",
-        do="Run `mountpoint /srv/postgresql` first: a volume that is not mounted is not lost. If it is"
-        " mounted and empty, the node clones the next primary. If no node has data, restore a"
-        " snapshot of a data volume onto one node; the system identifier must be the lease's.",
+        because="the data directory is missing: releasing the lease, because another node may have the data",
+        do="Run `mountpoint /srv/postgresql` first: the volume may only be unmounted. If it is mounted and"
+        " empty, the node clones the next primary. If no node has data, restore an EBS snapshot of a data"
+        " volume on one node (its system identifier must match the lease's), or build a new cluster from the"
+        " backups with `restore.yml`.",
     ),
     Rule(
         "give-up",
@@ -74,8 +73,7 @@ LEASE_HOLDER = (
             u.failover_is_not_paused,
         ),
         then=do(*p.SHUT_OUT, StopPostgres(), Release("")),
-        because="PostgreSQL fails to start or to be promoted here again and again; I release the lease for"
-        " another node",
+        because="PostgreSQL repeatedly failed to start or to be promoted: releasing the lease",
         do="Repair PostgreSQL on this node: `journalctl -u primacy-postgresql`.",
     ),
     Rule(
@@ -89,66 +87,62 @@ LEASE_HOLDER = (
             u.failover_is_not_paused,
         ),
         then=do(RecoverPrimary()),
-        because="PostgreSQL runs, but no client commits and no new session gets in, while a standby is"
-        " idle: I kill PostgreSQL and hand over",
+        because="PostgreSQL completes no commits and accepts no sessions, while a standby is idle: killing"
+        " PostgreSQL and handing over",
         do="See `failoverctl explain no-progress`.",
     ),
     Rule(
         "recover-in-place",
         when=(f.the_lease_is_mine, f.i_am_stopped, f.i_was_primary_in_this_epoch, u.failover_is_paused),
         then=do(RecoverPrimary(in_place=True)),
-        because="PostgreSQL is down and failover is paused: I start it again here, as often as it takes",
+        because="PostgreSQL is down and failover is paused: restarting it here until it stays up",
         do="Run `failoverctl resume` when the work on the cluster is done.",
     ),
     Rule(
         "recover",
         when=(f.the_lease_is_mine, f.i_am_stopped, f.i_was_primary_in_this_epoch),
         then=do(RecoverPrimary()),
-        because="PostgreSQL, the primary, is down: I hand over to a standby that has every commit, or"
-        " start it again here",
-        do="Find out why it died: `journalctl -u primacy-postgresql`.",
+        because="the primary is down: handing over to a standby with every commit, or restarting in place",
+        do="Find out why it stopped: `journalctl -u primacy-postgresql`.",
     ),
     Rule(
         "start-to-promote",
         when=(f.the_lease_is_mine, f.i_am_stopped),
         then=do(StartStandby("")),
-        because="the lease is mine and PostgreSQL is stopped; it starts as a standby and is promoted then",
+        because="this node holds the lease and PostgreSQL is stopped: starting it as a standby for promotion",
     ),
     Rule(
         "fence-first",
         when=(f.the_lease_is_mine, f.i_am_a_standby, f.an_old_holder_is_not_fenced),
         then=lambda s: (FenceFirst(p.epoch(s)),),
-        because="I claimed the lease of a node that did not give it away; that node is fenced before I am"
-        " promoted",
+        because="the previous holder did not release the lease: fencing it before promotion",
         detail=p.who_is_not_fenced,
-        do="If it lasts: `failoverctl explain FencePending`.",
+        do="If this persists: `failoverctl explain FencePending`.",
     ),
-    # PostgreSQL ends recovery only when all is replayed, and the round that tells it waits for that within
-    # bounds: replay that takes longer would be broken off, and begin again, until this node gives up.
+    # Promotion replays all WAL first, and the agent waits only a limited time for it. A longer replay would
+    # be interrupted and restarted until this node gave up.
     Rule(
         "await-replay",
         when=(f.the_lease_is_mine, f.i_am_a_standby, f.much_is_not_replayed, f.my_replay_goes_on),
         then=p.take_nothing_more,
-        because="the lease is mine and PostgreSQL still replays the WAL that it received; it is promoted"
-        " then",
+        because="this node holds the lease and is replaying the WAL that it received before promotion",
         detail=p.what_is_not_replayed,
-        do="Wait: a promotion needs all of it, and would begin anew if interrupted. `SELECT"
-        " pg_last_wal_replay_lsn()` shows the progress; if it stands still for 30 s, the node is"
-        " promoted at once.",
+        do="Wait: promotion needs all of it, and would start over if interrupted. `SELECT"
+        " pg_last_wal_replay_lsn()` shows the progress. If replay stalls for 30 s, the node is promoted at"
+        " once.",
     ),
     Rule(
         "promote",
         when=(f.the_lease_is_mine, f.i_am_a_standby),
         then=lambda s: (TakeOver(p.epoch(s)),),
-        because="the lease is mine and PostgreSQL here is still a standby: I promote it",
+        because="this node holds the lease and PostgreSQL is still a standby: promoting it",
     ),
     Rule(
         "publish",
         when=(f.the_lease_is_mine, f.i_am_primary, f.the_lease_does_not_name_my_line),
         then=do(PublishIdentity()),
-        because="before anybody writes, the lease must name the system identifier and the timeline of this"
-        " primary",
-        do="If it lasts, DynamoDB does not accept the write: `failoverctl explain StoreUnreachable`.",
+        because="recording the system identifier and timeline in the lease before accepting writes",
+        do="If this persists, the DynamoDB write is failing: `failoverctl explain StoreUnreachable`.",
     ),
     Rule(
         "disk-full",
@@ -161,41 +155,40 @@ LEASE_HOLDER = (
             u.failover_is_not_paused,
         ),
         then=do(LeaveFullDisk()),
-        because="my data volume is full and a standby has room: I hand over as in a switchover",
-        do="Make room: `failoverctl explain disk-full`.",
+        because="the data volume is full and a standby has free space: switching over",
+        do="Free up space: `failoverctl explain disk-full`.",
     ),
     Rule(
         "switchover",
         when=(f.the_lease_is_mine, f.i_am_primary, f.a_switchover_was_ordered),
         then=p.switch_over,
-        because="a person ordered a switchover",
+        because="an operator requested a switchover",
     ),
     Rule(
         "await-sync-set",
         when=(f.the_lease_is_mine, f.i_am_primary, f.the_sync_set_is_awaited),
         then=lambda s: (AwaitSyncSet(p.epoch(s)),),
-        because="I am primary, and the gate stays closed until enough standbys confirm every commit",
+        because="this node is primary; the gate stays closed until enough standbys acknowledge commits",
         detail=p.choose_sync_standbys,
-        do="If it lasts, start the standbys that it names: `failoverctl explain SyncSetAwaited`.",
+        do="If this persists, start the listed standbys: `failoverctl explain SyncSetAwaited`.",
     ),
-    # Nothing to win by giving up before the lease's end: others cannot know it sooner, and it may be a blip.
+    # Giving up early gains nothing: other nodes cannot act before expiry, and the outage may be brief.
     Rule(
         "serve-cut-off",
         when=(f.the_lease_is_mine, f.i_am_primary, f.my_renewal_has_no_answer, o.nobody_answers),
         then=lambda s: (Serve(p.epoch(s)),),
-        because="neither DynamoDB nor any other node answers, so the network of this node is broken; I am"
-        " primary until the lease ends",
+        because="this node reaches neither DynamoDB nor any other node; serving until the lease expires",
         do="See `failoverctl explain NetworkUnreachable`.",
     ),
     Rule(
         "serve",
         when=(f.the_lease_is_mine, f.i_am_primary),
         then=lambda s: (Serve(p.epoch(s)),),
-        because="I am primary and the lease is mine",
+        because="this node is primary and holds the lease",
     ),
     Rule(
         "hold-lease",
         when=(f.the_lease_is_mine,),
-        because="the lease is mine; I wait for PostgreSQL to show its state",
+        because="this node holds the lease; waiting for PostgreSQL to report its state",
     ),
 )

@@ -1,6 +1,6 @@
-"""The rules of a node on which a person has the cluster put back to an earlier moment (B1).
+"""Rules for a node that performs an in-place point-in-time recovery (B1).
 
-Above all others but safety: none of them may start, promote or follow with data that is half made.
+They come right after the safety rules: no later rule may start, promote or follow with half-restored data.
 """
 
 from __future__ import annotations
@@ -16,22 +16,22 @@ RESTORING = (
         "restore-names-standbys",
         when=(f.the_lease_is_mine, r.a_standby_is_locked_out),
         then=lambda s: (LetClaim(r.locked_out_standbys(s)),),
-        because="I took a new lease during a restore, and name in it the standbys that have all the old data:"
-        " they may take over if the restore is given up",
+        because="this node claimed a new lease during a restore: listing the standbys that have all the old"
+        " data, so that they can take over if the restore is canceled",
     ),
     Rule(
         "restore-given-up",
         when=(f.the_lease_is_mine, r.a_person_gave_it_up),
         then=do(*p.SHUT_OUT, StopPostgres(), Release("", data_lost=True)),
-        because="failover was resumed while the cluster was put back to an earlier moment: I give the lease"
-        " to a node that still has all data, and clone it then",
+        because="failover was resumed during the restore: releasing the lease to a node that still has all"
+        " data, to clone it afterwards",
     ),
     Rule(
         "restore-undo",
         when=(f.the_lease_is_mine, r.the_restore_failed, r.a_standby_has_the_old_data),
         then=do(Restore()),
-        because="the restore failed and a standby has all the old data: I resume failover, so that it"
-        " takes over",
+        because="the restore failed and a standby has all the old data: resuming failover so that it takes"
+        " over",
     ),
     Rule(
         "restore-failed",
@@ -43,47 +43,45 @@ RESTORING = (
     Rule(
         "restore-rests",
         when=(f.the_lease_is_mine, r.i_have_to_restore, f.i_rest_after_a_failure),
-        because="putting the cluster back to an earlier moment failed; I try again shortly",
-        do="Read the `event=trouble` before it in `journalctl -u failover-agent`. `failoverctl resume` gives"
-        " it up: another node then takes over, with all data.",
+        because="a step of the restore failed; retrying shortly",
+        do="Read the preceding `event=trouble` in `journalctl -u failover-agent`. `failoverctl resume`"
+        " cancels the restore, and another node takes over with all data.",
     ),
     Rule(
         "restore",
         when=(f.the_lease_is_mine, r.i_have_to_restore),
         then=do(Restore()),
-        because="a person ordered it: I put the cluster back to an earlier moment",
-        do="Wait. `failoverctl status` shows how far it is.",
+        because="running the in-place point-in-time recovery that an operator requested",
+        do="Wait. `failoverctl status` shows its progress.",
     ),
     Rule(
         "restore-claims",
         when=(f.the_lease_is_not_mine, r.i_am_half_restored, r.i_may_go_on),
         then=p.claim,
-        because="I put the cluster back to an earlier moment, and take the lease to go on",
+        because="claiming the lease to continue the in-place restore",
     ),
     Rule(
         "late-unasked",
         when=(f.the_lease_is_not_mine, r.i_get_ready_for_the_primary, r.the_primary_asks_no_more),
         then=do(StopPostgres(), FollowAgain()),
-        because="the primary no longer asks me to go back to an earlier moment: I follow again, late as"
-        " before",
+        because="the primary no longer requests the restore: resuming as a delayed standby",
     ),
     Rule(
         "late-goes-back",
         when=(f.the_lease_is_not_mine, r.i_get_ready_for_the_primary, r.my_data_is_not_ready),
         then=do(Restore()),
-        because="I replay late, and the primary asked me to bring the cluster back: I replay up to the moment"
-        " that a person ordered",
-        do="Wait. `failoverctl status` shows how far it is.",
+        because="the primary asked this delayed standby to restore the cluster: replaying up to the target",
+        do="Wait. `failoverctl status` shows its progress.",
     ),
     Rule(
         "late-ready",
         when=(f.the_lease_is_not_mine, r.i_get_ready_for_the_primary),
-        because="I am at the moment that a person ordered, and wait for the primary to give me its lease",
+        because="this delayed standby has reached the target; waiting for the primary to hand over the lease",
     ),
     Rule(
         "restore-waits",
         when=(f.the_lease_is_not_mine, r.i_am_half_restored, r.nobody_else_serves),
-        because="my data is half restored: I wait for my lease, or for a primary to clone from",
-        do="If it lasts: `failoverctl explain not-me`.",
+        because="the data is half restored; waiting to reclaim the lease, or for a primary to clone from",
+        do="If this persists: `failoverctl explain not-me`.",
     ),
 )

@@ -1,4 +1,4 @@
-"""The form of a rule: facts that must hold, what is done then, and the sentence that an operator reads."""
+"""The structure of a rule: its conditions, its actions and its explanation for operators."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ def silent(_: Snapshot) -> str:
 class Rule:
     name: str
     when: tuple[Fact, ...]
-    because: str  # what the journal says, with `detail` after it
+    because: str  # logged in the journal, followed by `detail`
     then: Callable[[Snapshot], tuple[Action, ...]] = nothing
     detail: Callable[[Snapshot], str] = silent
-    do: str = ""  # what a person does; empty where nothing is to be done
+    do: str = ""  # advice for the operator; empty if no action is needed
 
 
 @dataclass(frozen=True, slots=True)

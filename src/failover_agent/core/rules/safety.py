@@ -1,6 +1,6 @@
-"""The rules above all others: what a node drops, shuts and stops that cannot prove its right.
+"""Safety rules, tried first: they shut down a node that cannot prove that it holds the lease.
 
-Below them nothing runs that might write without a lease, and nothing touches a volume that hangs.
+No later rule is reached while PostgreSQL might write without a lease, and none touches a hung volume.
 """
 
 from __future__ import annotations
@@ -21,68 +21,65 @@ SAFETY = (
         "woke",
         when=(f.slept_longer_than_the_lease,),
         then=do(ResetState()),
-        because="this process stood still for longer than a lease lasts, so nothing that it knew counts any"
-        " more",
-        do="Find out why the host stood still.",
+        because="the agent was suspended for longer than the lease lasts, so it discards its state",
+        do="Find out why the host stalled.",
     ),
     Rule(
         "fence",
         when=(f.the_lease_is_not_mine, f.i_might_be_writing),
         then=do(*p.SHUT_OUT, StopPostgres()),
-        because="PostgreSQL here may accept writes and I cannot prove that I hold the lease: I close the"
-        " gate, remove the virtual IP and stop PostgreSQL",
+        because="PostgreSQL may be accepting writes without a valid lease: closing the gate, removing the"
+        " virtual IP and stopping PostgreSQL",
         do="Nothing if another node takes over. If none does: `failoverctl explain StoreUnreachable`.",
     ),
     Rule(
         "tidy",
         when=(f.the_lease_is_not_mine, f.something_of_a_primary_is_left),
         then=do(*p.SHUT_OUT),
-        because="I do not hold the lease, so I close the gate and remove the virtual IP that were left over",
+        because="this node does not hold the lease: closing the gate and removing the leftover virtual IP",
     ),
-    # Above `busy`: a job that hangs on the volume must not keep the lease for ever.
+    # Above `busy`: a job that hangs on the volume must not hold the lease forever.
     Rule(
         "leave-hung-storage",
         when=(f.the_lease_is_mine, f.my_storage_hangs, o.a_successor_answers, u.failover_is_not_paused),
         then=do(LeaveHungStorage()),
-        because="I close the gate, kill PostgreSQL as far as the kernel allows, and give the lease to a"
-        " standby, because a volume does not answer",
+        because="closing the gate, killing PostgreSQL as far as the kernel allows, and handing the lease to"
+        " a standby, because storage is hung",
         detail=p.which_volume,
         do="See `failoverctl explain storage-hung`.",
     ),
-    # Above `busy`: the job that started it waits for minutes. It lacks WAL, so no replay is lost by it.
+    # Above `busy`: the start job would wait for minutes. The server lacks WAL, so no replay is lost.
     Rule(
         "start-anew",
         when=(f.the_lease_is_not_mine, o.another_node_serves, o.i_wait_for_the_wrong_primary),
         then=do(StopPostgres()),
-        because="PostgreSQL here waits for WAL from another node than the present primary; it is stopped,"
-        " and starts for the right one",
+        because="PostgreSQL is waiting for WAL from the wrong node: restarting it to follow the primary",
     ),
     Rule(
         "busy",
         when=(f.a_job_runs,),
-        because="a long job runs here",
+        because="a long-running job is in progress",
         detail=lambda s: s.job,
-        do="Wait. `failoverctl status` shows how far the job is.",
+        do="Wait. `failoverctl status` shows its progress.",
     ),
     Rule(
         "blind",
         when=(f.the_lease_is_not_mine, f.postgres_does_not_answer),
-        because="PostgreSQL does not tell its state; the gate stays closed",
-        do="Look at `journalctl -u primacy-postgresql` and at the disk.",
+        because="PostgreSQL's state is unknown; the gate stays closed",
+        do="Check `journalctl -u primacy-postgresql` and the disk.",
     ),
     Rule(
         "foreign-data",
         when=(f.the_lease_is_not_mine, f.my_data_is_foreign),
         then=p.stop_a_standby,
-        because="the data directory belongs to another cluster than the lease; PostgreSQL does not run on"
-        " it, and I leave it alone",
+        because="the data directory belongs to another cluster: keeping PostgreSQL stopped",
         do="See `failoverctl explain ForeignDataDirectory`.",
     ),
     Rule(
         "storage-hung",
         when=(f.the_lease_is_not_mine, f.my_storage_hangs),
-        because="nothing here touches my storage, because it does not answer",
+        because="taking no action, because storage is hung",
         detail=p.which_volume,
-        do="Look at the volume's status check in EC2. See `failoverctl explain storage-hung`.",
+        do="Check the volume's status in EC2. See `failoverctl explain storage-hung`.",
     ),
 )

@@ -1,6 +1,6 @@
-"""The rules of who takes a lease that nobody has, or whose holder is missed and sealed off.
+"""Rules for claiming a lease that is free, or whose holder is suspected and sealed off.
 
-The lease is not mine here, and nothing here can write.
+At this point the node does not hold the lease and cannot write.
 """
 
 from __future__ import annotations
@@ -17,87 +17,84 @@ TAKEOVER = (
     Rule(
         "claiming",
         when=(f.i_am_claiming,),
-        because="I sent a claim and do not know yet whether it was accepted",
+        because="a claim was sent and its outcome is not known yet",
     ),
-    # Above whatever takes a lease, follows somebody, or starts: it is to be off.
+    # Above every rule that claims, follows or starts: PostgreSQL must stay down.
     Rule(
         "kept-stopped",
         when=(m.it_has_me_stopped,),
         then=p.stop,
-        because="Pacemaker wants no PostgreSQL on this node",
-        do="`crm_mon -1` shows whether the node is in standby, or the resource `postgresql` disabled.",
+        because="Pacemaker wants PostgreSQL stopped on this node",
+        do="`crm_mon -1` shows whether the node is in standby, or the `postgresql` resource is disabled.",
     ),
     Rule(
         "bootstrap",
         when=(f.there_is_no_lease_item, f.i_may_bootstrap, o.everybody_has_no_data, o.i_am_first_by_name),
         then=p.claim,
-        because="a new cluster: there is a bootstrap token, no lease, and no data on any member; I am the"
-        " first by name and begin",
+        because="creating a new cluster: there is a bootstrap token, no lease and no data on any node, and"
+        " this node is first by name",
     ),
     Rule(
         "bootstrap-wait",
         when=(f.there_is_no_lease_item, f.i_may_bootstrap, lambda s: not o.somebody_has_data(s)),
-        because="a new cluster begins when every member has said that it is empty; the first by name makes"
-        " the database",
+        because="the first node by name creates the cluster once every node has reported that it is empty",
         detail=p.who_is_missing,
-        do="Start the node that it waits for.",
+        do="Start the listed nodes.",
     ),
     Rule(
         "adopt",
         when=(f.there_is_no_lease_item, f.i_may_adopt, o.everybody_has_no_data),
         then=p.claim,
-        because="a person gave this node's data to a new cluster, there is no lease, and no other member"
-        " has data",
+        because="adopting this node's data as requested: there is no lease, and no other node has data",
     ),
     Rule(
         "adopt-wait",
         when=(f.there_is_no_lease_item, f.i_may_adopt),
-        because="this node's data is adopted when every other member has said that it is empty",
+        because="this node's data is adopted once every other node has reported that it is empty",
         detail=lambda s: "waiting for " + ", ".join(o.missing_for_bootstrap(s)),
-        do="Start the node that it waits for.",
+        do="Start the listed nodes.",
     ),
     Rule(
         "adopt-refused",
         when=(f.there_is_no_lease_item, f.the_token_names_other_data),
-        because="ALARM: the data to adopt is not the data in this data directory; nothing is touched",
+        because="ALARM: the data directory does not contain the data to adopt; taking no action",
         detail=p.both_systems,
-        do="Attach the right volume, or name the right host and directory in `postgresql_adopt_host`"
-        " and `postgresql_adopt_data_dir`, then run `site.yml`.",
+        do="Attach the right volume, or correct `postgresql_adopt_host` and `postgresql_adopt_data_dir`,"
+        " then run `site.yml`.",
     ),
     Rule(
         "lease-missing",
         when=(f.there_is_no_lease_item,),
-        because="ALARM: DynamoDB has no lease for this cluster; nothing is touched",
+        because="ALARM: DynamoDB has no lease for this cluster; taking no action",
         do="See `failoverctl explain LeaseMissing`.",
     ),
     Rule(
         "outdated",
         when=(f.the_lease_is_too_new,),
-        because="ALARM: a newer agent wrote the lease; I neither claim nor write it: upgrade the agent of"
-        " this node",
+        because="ALARM: a newer agent wrote the lease, so this one neither claims nor writes it: upgrade it",
         detail=lambda s: getattr(s.lease, "why", ""),
         do="Run `upgrade_agent.yml`.",
     ),
     Rule(
         "cut-off",
         when=(f.my_read_has_no_answer, o.nobody_answers),
-        because="neither DynamoDB nor any other node answers, so the network of this node is broken",
+        because="this node reaches neither DynamoDB nor any other node, so its network has probably failed",
         detail=lambda s: getattr(s.lease, "why", ""),
         do="See `failoverctl explain NetworkUnreachable`.",
     ),
     Rule(
         "store-silent",
         when=(f.the_store_is_silent,),
-        because="DynamoDB does not answer; that does not mean that the lease is free",
+        because="DynamoDB is unreachable; the lease may still be held",
         detail=lambda s: getattr(s.lease, "why", ""),
         do="See `failoverctl explain StoreUnreachable`.",
     ),
     Rule(
         "promised",
         when=(f.the_lease_is_free_for_me, f.i_am_bound_by_a_promise),
-        because="the lease was not renewed, and I promised its holder not to take it for one ttl",
+        because="the lease has expired, but this node promised its holder not to claim it for one TTL",
         detail=p.whom_i_promised,
-        do="Nothing: the promise ends by itself, or the holder renews the lease.",
+        do="Nothing: the promise expires, or the holder renews the lease.",
     ),
     Rule(
         "bootstrap-again",
@@ -110,8 +107,8 @@ TAKEOVER = (
             u.a_pause_lets_me_claim,
         ),
         then=p.claim,
-        because="the node that began the new cluster is gone, and no member has data; I am the first by"
-        " name and begin anew",
+        because="the node that began the new cluster is gone and no node has data: starting over here, on"
+        " the first node by name",
     ),
     Rule(
         "claim",
@@ -123,10 +120,10 @@ TAKEOVER = (
             c.i_am_the_choice,
         ),
         then=p.claim,
-        because="the lease is free, or enough standbys are sealed against its old holder, and nobody has"
-        " more WAL than I have: I claim it",
+        because="claiming the lease: it is free, or enough standbys are sealed against its holder, and no"
+        " candidate has more WAL",
     ),
-    # Above `campaign`: a person's word is for where seals cannot be had.
+    # Above `campaign`: an operator accepts a loss precisely when seals cannot be obtained.
     Rule(
         "claim-with-loss",
         when=(
@@ -136,47 +133,47 @@ TAKEOVER = (
             o.a_person_accepted_the_loss,
         ),
         then=p.claim,
-        because="the lease is free, and a person accepted what is lost if I take it",
+        because="claiming the lease: it is free, and an operator accepted the data loss",
     ),
-    # Above `campaign`: nobody is sealed off for who may not claim.
+    # Above `campaign`: a node that may not claim must not seal any standby.
     Rule(
         "paused",
         when=(c.the_lease_may_be_taken, f.i_am_a_standby, u.a_pause_keeps_me_from_claiming),
-        because="the lease could be taken, but failover is paused: only its last holder takes it by itself;"
-        " `failoverctl resume` lets others, `failoverctl failover` orders one to",
+        because="the lease is available, but failover is paused, so only its last holder claims it; run"
+        " `failoverctl resume` or `failoverctl failover` to let another node take over",
         detail=u.since,
-        do="`failoverctl resume` lets any node take over; `failoverctl failover --to NODE"
-        " --accept-loss` orders one to.",
+        do="`failoverctl resume` lets any node take over; `failoverctl failover --to NODE --accept-loss`"
+        " promotes a specific node.",
     ),
-    # Above `campaign`, too: a seal would cost the old primary, which may live, a standby.
+    # Also above `campaign`: a seal would cost the old primary, which may be alive, a standby.
     Rule(
         "not-promoted",
         when=(c.the_lease_may_be_taken, f.i_am_a_standby, m.it_has_not_promoted_me),
-        because="the lease could be taken, and Pacemaker has not promoted this node",
+        because="the lease is available, but Pacemaker has not promoted this node",
         detail=p.why_not_promoted,
-        do="`crm_mon -1A` shows what Pacemaker waits for: quorum, a fence, or a node that may be promoted."
-        " If a node to be fenced is off for certain: `failoverctl confirm-fenced NODE`.",
+        do="`crm_mon -1A` shows what Pacemaker is waiting for: quorum, fencing, or a promotable node. If you"
+        " are certain that the node to be fenced is off, run `failoverctl confirm-fenced NODE`.",
     ),
-    # Above everything that follows a primary: while it is missed there is none to follow.
+    # Above every rule that follows a primary: there is none to follow while it is suspected.
     Rule(
         "campaign",
         when=(c.the_lease_may_be_taken, f.i_am_a_standby, c.seals_are_missing),
         then=p.gather,
-        because="the primary does not answer; before anybody takes over, enough standbys of the sync set"
-        " must take no more WAL from it",
+        because="the primary is unreachable; before a failover, enough standbys of the sync set must stop"
+        " replicating from it",
         detail=p.who_is_not_sealed,
-        do="If it lasts: start the nodes that it names; any of them will do. Or bring the old primary"
-        " back: it has every commit. Both are gone for good: `failoverctl failover --to NODE"
-        " --accept-loss` says what would be lost, and asks.",
+        do="If this persists, start any of the listed nodes, or the old primary, which has every commit. If"
+        " all are lost permanently, `failoverctl failover --to NODE --accept-loss` shows what would be lost"
+        " and asks for confirmation.",
     ),
     Rule(
         "not-me",
         when=(c.the_lease_may_be_taken, f.i_am_a_standby),
-        because="the lease could be taken, and I am not the one to claim it",
+        because="the lease is available, but this node is not the one to claim it",
         detail=p.why_not_me,
-        do="It lists each node with its reason. If nobody takes over: start every node that is off;"
-        " the old primary takes its own lease again, and nothing is lost. If the missing nodes are"
-        " gone for good: `failoverctl failover --to NODE --accept-loss` says what would be lost, and"
-        " asks.",
+        do="The message gives the reason for each node. If none takes over, start every node that is down:"
+        " the old primary reclaims its lease, and nothing is lost. If the missing nodes are lost"
+        " permanently, `failoverctl failover --to NODE --accept-loss` shows what would be lost and asks for"
+        " confirmation.",
     ),
 )
