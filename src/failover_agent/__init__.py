@@ -1,1 +1,1 @@
-"""Keeps exactly one writable PostgreSQL among the nodes of a cluster."""
+"""The failover agent, which keeps exactly one PostgreSQL server of a cluster writable."""

@@ -1,4 +1,4 @@
-"""The gate that a configuration asks for. Apart from `wiring`, which takes a second to load its clients."""
+"""Derive the gate's plan from the configuration. Separate from `wiring`, which takes a second to import."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Values of the core as JSON: between agents, and from one life of an agent to the next.
+"""JSON encoding of core values, for peers and for the agent's next run.
 
-Types are checked and never bent: `true` is no epoch. Fields that this agent does not know are left out, since
-agents may be a release apart; only an item that is to be written again must be known whole (`decode_item`).
+Types are never coerced: `true` is not an epoch. Unknown fields are ignored, since agents may be a release
+apart, except in a lease item that will be written again (`decode_item`).
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from pydantic_core import core_schema as schema
 from failover_agent.core.model import LEASE_SCHEMA_VERSION, LeaseItem, Unknown
 
 T = TypeVar("T")
-_adapters: dict[type, TypeAdapter[Any]] = {}  # each takes a while to make
+_adapters: dict[type, TypeAdapter[Any]] = {}  # cached: slow to build
 
 
 class NotUnderstood(Exception):
-    """What came is none of ours: nothing is done for it, and it is no answer."""
+    """The input is not a valid value. It is ignored and does not count as a response."""
 
 
 def encode(value: object) -> dict[str, Any]:
@@ -28,12 +28,12 @@ def encode(value: object) -> dict[str, Any]:
 
 
 def decode(kind: type[T], plain: object) -> T:
-    """Raises NotUnderstood."""
+    """Decode a value of type `kind`. Raises NotUnderstood."""
     return decode_text(kind, json.dumps(plain))
 
 
 def decode_text(kind: type[T], text: str | bytes) -> T:
-    """Raises NotUnderstood."""
+    """Decode a value of type `kind`. Raises NotUnderstood."""
     try:
         value: T = _adapter(kind).validate_json(text, strict=True)
     except ValidationError as error:
@@ -44,7 +44,7 @@ def decode_text(kind: type[T], text: str | bytes) -> T:
 
 
 def decode_item(plain: object) -> LeaseItem:
-    """A lease item that will be written, or gone on with, as it is: out as it went in, or not at all.
+    """Decode a lease item that must survive a round trip unchanged.
 
     Raises NotUnderstood.
     """
@@ -64,7 +64,7 @@ def _adapter(kind: type) -> TypeAdapter[Any]:
 
 
 def _unknown_schema(*_: object) -> schema.CoreSchema:
-    """Only why: the error behind it is of this process."""
+    """Encode only the reason: the underlying error is local to this process."""
     why = schema.typed_dict_schema({"unknown": schema.typed_dict_field(schema.str_schema(), required=True)})
     return schema.no_info_after_validator_function(
         lambda plain: Unknown(plain["unknown"]),
@@ -73,12 +73,12 @@ def _unknown_schema(*_: object) -> schema.CoreSchema:
     )
 
 
-# The core does not know pydantic: this says for it how an Unknown is written.
+# The core does not import pydantic, so the encoding of Unknown is attached here.
 Unknown.__get_pydantic_core_schema__ = _unknown_schema  # type: ignore[attr-defined]
 
 
 def _item_for_older_agents(source: Any, handler: GetCoreSchemaHandler) -> schema.CoreSchema:
-    """Without what only newer agents know, where it says no more than they take for granted."""
+    """Omit fields that older agents do not know, as long as they have the value that those assume."""
 
     def dump(item: LeaseItem, dump_fields: Any) -> dict[str, Any]:
         plain: dict[str, Any] = dump_fields(item)

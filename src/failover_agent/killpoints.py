@@ -1,7 +1,7 @@
-"""Where an agent can be made to die, by name, so that what its next life repairs can be tried.
+"""Named crash points, for testing that the agent's next run recovers from a crash at each.
 
-`FAILOVER_AGENT_DIE_AT=NAME` kills the process (SIGKILL, nothing is tidied) the first time it passes that
-point. Read once, when the process starts; without it a point costs one comparison.
+`FAILOVER_AGENT_DIE_AT=NAME` kills the process with SIGKILL the first time it passes that point. The variable
+is read once at startup; without it, a point costs one comparison.
 """
 
 from __future__ import annotations
@@ -12,72 +12,72 @@ from collections.abc import Callable
 
 VARIABLE = "FAILOVER_AGENT_DIE_AT"
 
-# Every name, and what is true at that moment.
+# Each point's name, and the state at that point.
 POINTS = {
     # takeover
-    "claimed-before-bind": "the lease is ours, nothing else is",
-    "fenced-before-note": "the cloud shows the old holder fenced, the lease names it as one that is not",
-    "noted-before-fence": "what undoes the fence is noted, the fence was not asked for",
-    "shut-before-intent": "the address is bound, every session ended, nothing noted",
-    "intended-before-promote": "the promotion is noted, PostgreSQL was not told",
+    "claimed-before-bind": "the lease is claimed, nothing else is done",
+    "fenced-before-note": "EC2 shows the old holder fenced, the lease still lists it as unfenced",
+    "noted-before-fence": "the undo state is recorded, fencing was not requested",
+    "shut-before-intent": "the address is bound, every session ended, nothing recorded",
+    "intended-before-promote": "the promotion is recorded, PostgreSQL was not told",
     "offered-before-promote": "what the archive may lack is marked for it, PostgreSQL was not told",
     "promoted-before-publish": "PostgreSQL is primary, the lease does not name its timeline",
-    "published-before-open": "the lease names the new timeline, the gate is shut",
+    "published-before-open": "the lease names the new timeline, the gate is closed",
     "opened-before-record": "clients are served, the history does not say so",
     # sync set
     "waits-before-item": "PostgreSQL waits for the new set of standbys, the lease does not count on them",
     "item-before-waits": "the lease names the new sync set, PostgreSQL may wait for more than it needs",
     "switched-before-sync": "the lease names another mode, PostgreSQL waits as before",
     # where Pacemaker decides
-    "stack-switched": "the lease names the other one who decides, nobody was told",
-    "ordered-before-done": "Pacemaker's order is noted, nothing was done for it",
+    "stack-switched": "the lease names the new stack, no node was notified",
+    "ordered-before-done": "Pacemaker's request is recorded, but not carried out",
     "stopped-before-release": "PostgreSQL was stopped for Pacemaker, the lease is still ours",
-    "noted-before-ordered-fence": "what undoes Pacemaker's fence is noted, the fence was not asked for",
+    "noted-before-ordered-fence": "the undo state is recorded, Pacemaker's fence was not requested",
     # start, in a data directory
     "allowed-before-start": "PostgreSQL may start, as a primary without standby.signal, and was not told to",
-    "started-before-signal": "PostgreSQL runs, the leave to start stands, and no standby.signal of a primary",
+    "started-before-signal": "PostgreSQL runs, the start permission remains, a primary lacks standby.signal",
     # bootstrap
     "claimed-before-init": "the first lease is ours, there is no data",
-    "initialised-before-note": "the data is whole, nobody noted that it may start as primary",
+    "initialised-before-note": "initdb is complete, the permission to start as primary is not recorded",
     "recovered-before-publish": "the first primary runs, the lease names no system",
     # seal
-    "noted-before-cut": "the seal is noted, nothing is cut",
-    "cut-before-answer": "nothing comes in any more, nobody was told",
-    "uncut-before-note": "the seal is over and cut no more, its note still stands",
+    "noted-before-cut": "the seal is recorded, nothing is cut",
+    "cut-before-answer": "replication is blocked, no answer was sent",
+    "uncut-before-note": "the seal has ended and the block is removed, its state file remains",
     "sealed-before-claim": "enough are sealed, this node among them, and the lease was not claimed",
     # clone
     "granted-before-copy": "the holder granted the slot; the old data directory is untouched",
-    "copied-before-place": "the copy is whole, beside the data directory",
-    "aside-before-place": "the old directory is moved aside, nothing has its place",
-    "placed-before-tablespaces": "the copy has its place, its tablespaces lie beside theirs",
-    "tablespace-aside-before-place": "an old tablespace is moved aside, the copied one has not its place",
-    "tablespace-placed-before-link": "a copied tablespace has its place, the data directory links elsewhere",
-    "cloned-before-notes": "the copy has its place, the notes are of the old one",
-    "cloned-before-start": "the copy has its place, and nothing runs",
-    # another zone's way out
-    "repair-noted-before-route": "the store says that we repair a route table, which was not touched",
+    "copied-before-place": "the copy is complete, beside the data directory",
+    "aside-before-place": "the old directory is moved aside, nothing replaces it yet",
+    "placed-before-tablespaces": "the copy is in place, its tablespaces are not",
+    "tablespace-aside-before-place": "an old tablespace is moved aside, the copied one is not in place",
+    "tablespace-placed-before-link": "a copied tablespace is in place, the data directory links elsewhere",
+    "cloned-before-notes": "the copy is in place, the state files describe the old one",
+    "cloned-before-start": "the copy is in place, and nothing runs",
+    # another zone's egress
+    "repair-noted-before-route": "the repair is recorded in DynamoDB, the route table is unchanged",
     # leaving a volume that hangs
-    "shut-before-kill": "the gate is shut, PostgreSQL runs on behind it, the lease is ours",
+    "shut-before-kill": "the gate is closed, PostgreSQL runs on behind it, the lease is ours",
     "killed-before-release": "PostgreSQL was killed as far as that goes, the lease is still ours",
-    # back to an earlier moment
+    # in-place restore
     "left-before-stop": "all WAL is archived, clients are shut out, PostgreSQL is primary",
     "abandoned-before-removal": "data from before a restore is moved aside, and still takes its space",
     "failed-before-undo": "a restore has failed for good, and failover is still paused",
     "stopped-before-restore": "nothing runs, no file was changed",
     "restored-before-replay": "the backup's files are in place, nothing was replayed",
-    "replayed-before-ready": "PostgreSQL rests at the moment that was ordered, the note says that it replays",
+    "replayed-before-ready": "recovery is paused at the target, the state file says `replay`",
     "ready-before-release": "the data is ready to be promoted, the lease is of the old epoch",
-    # back to an earlier moment, by a standby that replays late
+    # in-place restore on a delayed standby
     "late-ready-before-stop": "that standby is ready, the primary runs behind its closed gate",
-    "stopped-before-handing": "the primary is stopped, and its note says that it waits",
-    "handed-before-release": "the note says that the lease was given away, and it is still the primary's",
+    "stopped-before-handing": "the primary is stopped, its state file says `waits`",
+    "handed-before-release": "the state file says `handed`, the primary still holds the lease",
     # rewind
     "granted-before-stop": "the holder granted the slot, PostgreSQL may run",
-    "noted-before-rewind": "the shell noted the rewind, nothing was changed",
-    "marked-before-overwrite": "the mark stands, pg_rewind was not started",
-    "overwritten-before-unmark": "pg_rewind has ended, the mark still stands",
-    "rewound-before-notes": "the directory is whole, the shell's notes still say rewinding",
-    "rewound-before-start": "the directory is whole, and nothing runs",
+    "noted-before-rewind": "the rewind is recorded, nothing was changed",
+    "marked-before-overwrite": "the marker exists, pg_rewind was not started",
+    "overwritten-before-unmark": "pg_rewind has ended, the marker still exists",
+    "rewound-before-notes": "the directory is consistent, the state file still says rewinding",
+    "rewound-before-start": "the directory is consistent, and nothing runs",
 }
 
 

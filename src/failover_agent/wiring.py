@@ -1,4 +1,4 @@
-"""From a configuration to a running agent: the only place that knows every implementation."""
+"""Build an agent from its configuration. This is the only module that knows every adapter."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ from failover_agent.runtime.agent import Agent, Ports, Settings
 from failover_agent.runtime.context import NoPooler
 from failover_agent.runtime.fencing.fence import NoFencing
 
-WAL_SOCKET = ".failover-agent"  # beside PostgreSQL's own: its user does not get into run_dir
+WAL_SOCKET = ".failover-agent"  # next to PostgreSQL's socket: its user cannot access run_dir
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
 @dataclass(frozen=True, slots=True)
 class Wired:
-    """A made agent, its doors and its peers, none of them started."""
+    """An agent with its listeners and peers, none of them started yet."""
 
     agent: Agent
     listeners: HttpServers
@@ -55,9 +55,9 @@ class Wired:
 
 
 def wire(config: Config, version: str, unit: Unit | None = None) -> Wired:
-    """Raises AgentError. Takes the node's lock first: two agents must never keep one lease.
+    """Build the agent. Takes the node's lock first: two agents must never share a lease.
 
-    `unit` holds PostgreSQL; systemd's of the configuration when not given.
+    `unit` runs PostgreSQL; the default is the configured systemd unit. Raises AgentError.
     """
     lock = take_lock(config.run_dir)
     clock = SystemClock()
@@ -72,9 +72,9 @@ def wire(config: Config, version: str, unit: Unit | None = None) -> Wired:
 
 
 def open_listeners(config: Config, wired: Wired) -> None:
-    """Answer people and peers, and begin to ask the others. Raises AgentError."""
+    """Start listening for operators and peers, and start polling the peers. Raises AgentError."""
     wired.listeners.open_unix(config.run_dir / "control.sock")
-    try:  # what PostgreSQL asks for its archive; nobody else needs it
+    try:  # only PostgreSQL's archive and restore commands need this socket
         wired.listeners.open_unix(config.postgres.socket_dir / WAL_SOCKET, config.postgres.user)
     except CannotListen as error:
         wired.agent.context.journal.problem("the socket for PostgreSQL's archive", error)
@@ -87,7 +87,7 @@ def open_listeners(config: Config, wired: Wired) -> None:
 
 
 def take_lock(run_dir: Path) -> int:
-    """Raises AlreadyRunning."""
+    """Take the lock that allows one agent per node. Raises AlreadyRunning."""
     run_dir.mkdir(mode=0o755, parents=True, exist_ok=True)
     fd = os.open(run_dir / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
@@ -99,7 +99,7 @@ def take_lock(run_dir: Path) -> int:
             hint="See `systemctl status failover-agent`.",
             object=str(run_dir / "lock"),
             value="held by another agent",
-            expected="held by nobody",
+            expected="not held",
         ) from error
     return fd
 

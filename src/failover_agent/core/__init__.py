@@ -1,1 +1,1 @@
-"""What a node knows and decides: pure values and functions, no clock, no I/O, no logging."""
+"""The decision logic: pure values and functions, with no clock, I/O or logging."""

@@ -1,8 +1,7 @@
-"""What the agents talk about. Values only; `rules` decides over them.
+"""The values that agents exchange and that `rules` decides on.
 
-Times are seconds on CLOCK_BOOTTIME of the node that holds the value (it goes on through
-suspend, and never steps); they mean nothing on another node. LSNs are byte positions in
-the WAL as integers.
+Times are seconds on the local node's CLOCK_BOOTTIME, which counts suspend and never steps; they are
+meaningless on another node. LSNs are integer byte positions in the WAL.
 """
 
 from __future__ import annotations
@@ -23,28 +22,27 @@ LeadsTo = Literal["primary", "reader", "pool"]  # which node an endpoint is for
 
 Role = Literal["stopped", "standby", "primary"]  # that Pacemaker gives a node
 
-# Version 2 knows modes in which not everybody may claim, version 3 a pause in which hardly anybody may,
-# version 4 that Pacemaker says who may. An item is of the lowest version that says all it says, so that older
-# agents go on with it while a cluster is upgraded.
+# Version 2 adds the synchronous modes, 3 the pause and 4 Pacemaker; each restricts who may claim. An item
+# uses the lowest version that can express it, so that older agents keep working during an upgrade.
 LEASE_SCHEMA_VERSION = 4
 
 
 @dataclass(frozen=True, slots=True)
 class Unknown:
-    """We asked and got no answer we trust. Never the same as a no."""
+    """No trustworthy answer was received. Never the same as "no"."""
 
     why: str
-    cause: AgentError | None = field(default=None, compare=False)  # where we know it by class
+    cause: AgentError | None = field(default=None, compare=False)  # if it can be classified
 
 
 @dataclass(frozen=True, slots=True)
 class NotListening(Unknown):
-    """A peer's host refused the connection: it lives, and its agent does not run, or not yet."""
+    """The peer's host refused the connection: the host is up, but its agent is not running."""
 
 
 @dataclass(frozen=True, slots=True)
 class TooNew(Unknown):
-    """The lease item is of a form that only a newer agent may judge, or write."""
+    """The lease item has a schema that only a newer agent may interpret or write."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,16 +55,16 @@ class Fork:
 
 @dataclass(frozen=True, slots=True)
 class Holder:
-    """Who holds the lease: a name is not enough, two hosts may come from one snapshot (L2)."""
+    """The lease holder. A name is not enough: two hosts may come from one volume snapshot (L2)."""
 
     name: str
     instance_id: str
-    nonce: str  # fresh at every start of an agent
+    nonce: str  # new at every start of an agent
 
 
 @dataclass(frozen=True, slots=True)
 class SyncSet:
-    """Any |members| - k + 1 of the members together hold every acknowledged commit (S1)."""
+    """The synchronous standbys. Any |members| - k + 1 together hold every acknowledged commit (S1)."""
 
     members: tuple[str, ...] = ()
     k: int = 0
@@ -76,28 +74,28 @@ class SyncSet:
 
 @dataclass(frozen=True, slots=True)
 class LeaseItem:
-    """The lease as it stands in the store (L1). Every write replaces it whole, under condition."""
+    """The lease item in DynamoDB (L1). Every write is conditional and replaces the entire item."""
 
     cluster: str
     system_identifier: str  # empty until initdb has run
     holder: Holder | None  # None: released
     epoch: int  # grows by one with every claim, never shrinks
-    token: str  # fresh at every write
+    token: str  # new at every write
     ttl_s: float
     timeline: int
     lsn: int  # the holder's WAL position when it wrote this
     sync: SyncSet = SyncSet()
     may_claim: tuple[str, ...] = ()
-    claim_needs: Literal["any"] = "any"  # agents of a42a8e5 want it said
-    offered_to: str = ""  # with no holder: only this node may claim within one ttl; empty: anybody
+    claim_needs: Literal["any"] = "any"  # required by agents of a42a8e5
+    offered_to: str = ""  # with no holder: only this node may claim within one ttl; empty: any node
     schema_version: int = 1
-    history: tuple[Fork, ...] = ()  # of `timeline`, its last lines; empty: not known (an older agent's item)
-    agent: str = ""  # version of the agent that wrote it, for people
-    mode: Mode = "async"  # what commits are promised; switched at run time, by the holder
-    released_by: str = ""  # with no holder: the last one, whom seals are against
-    unfenced: tuple[Holder, ...] = ()  # held it, did not give it away, not known to be fenced (`fencing`)
-    paused: str = ""  # since when (UTC) a person has failover paused (`pausing`); empty: it is not
-    suspect_after_s: float = 0.0  # by which its holder keeps the gate open (F6); 0: an older agent's item
+    history: tuple[Fork, ...] = ()  # the last lines of `timeline`'s history; empty: unknown (older agent)
+    agent: str = ""  # version of the agent that wrote it, for operators
+    mode: Mode = "async"  # replication mode; changed at run time by the holder
+    released_by: str = ""  # with no holder: the last one, which seals refer to
+    unfenced: tuple[Holder, ...] = ()  # earlier holders that neither released it nor are fenced (`fencing`)
+    paused: str = ""  # when (UTC) an operator paused failover (`pausing`); empty: not paused
+    suspect_after_s: float = 0.0  # the value that bounds the holder's gate (F6); 0: older agent
     stack: Stack = "agents"  # switched at run time, by the holder (D1)
     reserved_timeline: int = 0  # a holder may have begun it, and standbys may have followed (N2)
 
@@ -107,7 +105,7 @@ class LeaseItem:
 
     @property
     def last_holder(self) -> str:
-        """Name of the holder, or of the node that released; empty: nobody known."""
+        """The name of the holder, or of the node that released the lease; empty if unknown."""
         return self.holder.name if self.holder else self.released_by
 
     def but(self, **changes: object) -> LeaseItem:
@@ -116,12 +114,12 @@ class LeaseItem:
 
 @dataclass(frozen=True, slots=True)
 class Absent:
-    """Condition of a first write: there is no item."""
+    """The condition of the first write: the item does not exist."""
 
 
 @dataclass(frozen=True, slots=True)
 class Version:
-    """Condition of every other write: the item still shows this epoch and token (L2, F5)."""
+    """The condition of every later write: the item still has this epoch and token (L2, F5)."""
 
     epoch: int
     token: str
@@ -129,12 +127,12 @@ class Version:
 
 @dataclass(frozen=True, slots=True)
 class WriteAccepted:
-    """The store took the write."""
+    """DynamoDB accepted the write."""
 
 
 @dataclass(frozen=True, slots=True)
 class Refused:
-    """The condition did not hold; `current` is what stood there instead."""
+    """The write's condition failed; `current` is the item found instead."""
 
     current: LeaseItem | None
 
@@ -144,7 +142,7 @@ WriteOutcome = WriteAccepted | Refused | Unknown
 
 @dataclass(frozen=True, slots=True)
 class LeaseSeen:
-    """The lease as a node that does not hold it knows it (L4)."""
+    """The lease as observed by a node that does not hold it (L4)."""
 
     item: LeaseItem
     token_seen_at: float  # when the answer that first showed this token was received
@@ -154,14 +152,14 @@ class LeaseSeen:
 class ServerState(Enum):
     ABSENT = "absent"  # no data directory
     STOPPED = "stopped"
-    STARTING = "starting"  # runs and does not take connections yet
+    STARTING = "starting"  # running, not yet accepting connections
     STANDBY = "standby"  # in recovery
     PRIMARY = "primary"
 
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """PostgreSQL on this node, as the last look found it."""
+    """The last observed state of PostgreSQL on this node."""
 
     state: ServerState
     system_identifier: str = ""
@@ -173,16 +171,16 @@ class Server:
     clean: bool = False  # stopped: the control file says so
     history: tuple[Fork, ...] = ()  # of its own timeline, oldest first
     replicas: tuple[str, ...] = ()  # primary: application names of streaming standbys
-    standby_signal: bool = False  # not running or starting: standby.signal stands, so a start is a standby's
-    slot: str = ""  # standby: the slot at its upstream by which it streams, or tries to
-    held: str = ""  # standby: by which settings, lower than the primary's, its replay is held
-    replay_waits: bool = False  # standby: paused, or told to stay behind; a promotion ends both
-    whole_from: int = 0  # stopped or starting: not consistent before it has replayed up to here
+    standby_signal: bool = False  # stopped or starting: standby.signal exists
+    slot: str = ""  # standby: the upstream slot that it uses, or tries to
+    held: str = ""  # standby: the settings, lower than the primary's, that pause replay
+    replay_waits: bool = False  # standby: replay is paused or delayed; promotion ends both
+    whole_from: int = 0  # stopped or starting: the LSN at which it becomes consistent
 
 
 @dataclass(frozen=True, slots=True)
 class PacemakerRequest:
-    """What Pacemaker last ordered on this node, and when it last asked about that."""
+    """The role that Pacemaker last assigned to this node, and when it last checked that role."""
 
     role: Role
     at: float
@@ -190,12 +188,12 @@ class PacemakerRequest:
 
 @dataclass(frozen=True, slots=True)
 class SyncProgress:
-    """How far the sync set of this primary has come, as the last round found it (S2)."""
+    """The state of this primary's sync set, as of the last round (S2)."""
 
-    in_place: bool = True  # the item and PostgreSQL say what the mode wants, and that lets clients in
-    waiting_for: str = ""  # the operator's words; empty when nothing is waited for
-    away: tuple[str, ...] = ()  # commits hang until enough of these stream again
-    waiting: int = 0  # sessions whose commit waited at that look
+    in_place: bool = True  # the lease and PostgreSQL match the mode, so clients may connect
+    waiting_for: str = ""  # for operators; empty if nothing is awaited
+    away: tuple[str, ...] = ()  # commits block until enough of these stream again
+    waiting: int = 0  # sessions waiting to commit
     longest_wait_s: float = 0.0  # since the statement of one of them began
 
 
@@ -204,26 +202,26 @@ IN_PLACE = SyncProgress()
 
 @dataclass(frozen=True, slots=True)
 class ZoneRoute:
-    """Where the clients behind one route table are led, and why."""
+    """The node that one route table sends clients to, and why."""
 
     table_id: str
     az: str  # empty: several, or not known
-    node: str  # empty: to none of ours
+    node: str  # empty: none of our nodes
     because: str
 
 
 @dataclass(frozen=True, slots=True)
 class EndpointRoutes:
-    """What the holder of the lease wants of an endpoint that is not simply the primary's."""
+    """The lease holder's routing plan for a reader or pooler endpoint."""
 
     vip: str
-    endpoint_router: tuple[str, ...]  # who shall have the address: who is led to, and who may be next
+    endpoint_router: tuple[str, ...]  # nodes that must bind the address: current and possible targets
     zones: tuple[ZoneRoute, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class NodeReport:
-    """What a node tells the others about itself."""
+    """A node's report to its peers. Fields that an older agent omits take their defaults."""
 
     name: str
     az: str
@@ -233,37 +231,37 @@ class NodeReport:
     holds_lease: bool
     doing: str = ""  # empty, or clone, rewind, …, with progress: "clone 42 %"
     reaches_ec2: bool = False
-    reads_store: bool = True  # it read the lease lately; an older agent does not say
+    reads_store: bool = True  # it read the lease recently
     nofailover: bool = False
-    stands_back: bool = False  # it is nofailover only after trouble of its own: it vouches all the same
+    stands_back: bool = False  # in cooldown: nofailover is temporary, and it still acknowledges commits
     priority: int = 0
     version: str = ""
     serving: bool = False  # primary, and its gate is open to clients
     interface_id: str = ""  # where a route must point to reach it
-    incarnation: str = ""  # of its data directory; another one after every replacement (S5)
+    incarnation: str = ""  # of its data directory; changes with every replacement (S5)
     sealed: tuple[int, int] = (0, 0)  # epoch and version it is sealed for; zeros: not
     reads_open: bool = False  # a standby whose gate is open to readers (G6)
-    rejoins: bool = False  # it does what cannot be undone, under a holder's grant (N5)
-    sync: SyncProgress | None = None  # of who holds the lease in a mode in which commits wait
+    rejoins: bool = False  # running a destructive step, with the holder's grant (N5)
+    sync: SyncProgress | None = None  # from the holder, in a synchronous mode
     health: Health = WELL
-    noted: int = 0  # the epoch in which who asked says to hold the lease, noted before this was made (F6)
-    kept: RetainedWal = NOTHING_TOLD  # what WAL it keeps, and for whom; an older agent does not say
+    noted: int = 0  # the epoch that the asking holder stated, recorded before this report was built (F6)
+    kept: RetainedWal = NOTHING_TOLD  # its retained WAL and slots
     promised: int = 0  # the epoch whose holder it promised not to claim (P1); 0: none
-    paused: bool = False  # the lease, as it last knew it, says so; an older agent does not say
-    way_out: EgressState = ""  # as it finds its own (W1); an older agent does not say
-    suspects_after_s: float = 0.0  # of silence of who holds the lease, and no sooner (F6); 0: it does not say
-    carries: tuple[str, ...] | None = None  # addresses that a holder has it bind; None: an older agent
-    led: tuple[EndpointRoutes, ...] = ()  # of who holds the lease
-    pooler: bool | None = None  # whether its connection pooler is well; None: none is looked after
-    knows_schema: int = 3  # of the lease item; an older agent does not say
-    archiving: Archiving | None = None  # of a primary that archives; an older agent does not say
-    replay_delay_min: int = 0  # by which it is to replay late; an older agent does not say
-    clients: tuple[str, ...] = ()  # of who serves, for members alone (`tickles`); an older agent does not say
+    paused: bool = False  # according to the lease as it last read it
+    way_out: EgressState = ""  # the state of its own egress (W1)
+    suspects_after_s: float = 0.0  # it suspects a silent holder no sooner than this (F6); 0: not reported
+    carries: tuple[str, ...] | None = None  # addresses bound at the holder's request; None: older agent
+    led: tuple[EndpointRoutes, ...] = ()  # from the holder
+    pooler: bool | None = None  # whether its connection pooler is healthy; None: it has none
+    knows_schema: int = 3  # of the lease item
+    archiving: Archiving | None = None  # of a primary that archives
+    replay_delay_min: int = 0  # of a delayed standby
+    clients: tuple[str, ...] = ()  # from the primary, to members only (`connection_reset`)
 
 
 @dataclass(frozen=True, slots=True)
 class PeerReport:
-    """A report and when its answer was received."""
+    """A peer's report and the time at which it was received."""
 
     report: NodeReport
     at: float
@@ -271,7 +269,7 @@ class PeerReport:
 
 @dataclass(frozen=True, slots=True)
 class Timings:
-    """All seconds. `core.timings` holds the relations between them (L5)."""
+    """Timings in seconds. `core.timings` checks the inequalities between them (L5)."""
 
     ttl_s: float
     beat_s: float
@@ -279,38 +277,38 @@ class Timings:
     poll_s: float
     request_timeout_s: float
     margin_s: float
-    pulse_s: float = 0.0  # between two pulses of the holder (`pulses`); 0: it sends none
-    pulse_suspect_after_s: float = 0.0  # suspect_after_s where members answer them
+    pulse_s: float = 0.0  # interval between the holder's UDP heartbeats; 0: disabled
+    pulse_suspect_after_s: float = 0.0  # replaces suspect_after_s while members answer heartbeats
 
     @property
     def shortest_suspect_after_s(self) -> float:
-        """No node that goes by these timings misses a holder sooner, whatever that one wrote."""
+        """The earliest that a node with these timings suspects a holder, whatever the lease says."""
         return self.pulse_suspect_after_s if self.pulse_s else self.suspect_after_s
 
     @property
     def ask_s(self) -> float:
-        """Between two questions to a member; one may be lost before the gate of a primary misses it (F6).
+        """The interval between requests to a member. The primary's gate tolerates one lost request (F6).
 
-        Not every poll: what was heard last is what suspect_after counts from (F1), so each further question a
-        second makes a dead primary's absence known later.
+        Less often than polls: suspect_after counts from the last contact (F1), so more frequent requests
+        would delay the detection of a dead primary.
         """
         return self.beat_s / 2
 
 
 @dataclass(frozen=True, slots=True)
 class Endpoint:
-    """A name, a virtual address and a port that clients use."""
+    """A name, a virtual IP and a port that clients use."""
 
     name: str
     vip: str
     port: int
     leads_to: LeadsTo = "primary"
-    nodes: tuple[str, ...] = ()  # only these, the first that can; empty: any
+    nodes: tuple[str, ...] = ()  # allowed nodes, in order of preference; empty: any
 
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """A node of the cluster as the configuration names it."""
+    """A node of the cluster as configured."""
 
     name: str
     address: str

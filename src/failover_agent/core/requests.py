@@ -1,7 +1,7 @@
-"""What a person orders: a kind, and the words that belong to it.
+"""An operator's request: its kind and its arguments.
 
-An order travels unchanged from the command that was typed to the node that must act. What each kind means
-stands in one module of `runtime/commands`; nothing between the two knows more of it than this.
+A request travels unchanged from the command line to the node that must act. Only the modules of
+`runtime/commands` interpret it.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from failover_agent.errors import AgentError
 
 PATH = "/orders"
-# Agents of release a42a8e5 take each of these at a path of its own, with the same words.
+# Agents of release a42a8e5 accept each of these at its own path, with the same arguments.
 WITH_A_PATH = ("switchover", "failover", "mode", "pause", "unfence", "confirm-fenced")
 
 
@@ -22,7 +22,7 @@ class OperatorRequest:
     words: Mapping[str, object] = field(default_factory=dict)
 
     def text(self, word: str) -> str:
-        """Raises ValueError where it is none; empty where it was not said."""
+        """Return a string argument; empty if it is absent. Raises ValueError if it is not a string."""
         value = self.words.get(word, "")
         if not isinstance(value, str):
             raise ValueError(f"{word} must be a string")
@@ -36,7 +36,7 @@ class OperatorRequest:
 
 
 class Impossible(Exception):
-    """No node could carry this order out, at any time."""
+    """No node could ever carry out this request."""
 
     def __init__(self, error: AgentError) -> None:
         super().__init__(str(error))
@@ -44,4 +44,4 @@ class Impossible(Exception):
 
 
 class LocalOnly(Exception):
-    """Only a person on this very node may order this; another node asked."""
+    """The request came from another node, but is only accepted from an operator on this one."""

@@ -1,4 +1,4 @@
-"""What one decision looks at, and what it may ask for. Values only."""
+"""The input of a decision (`Snapshot`) and the actions that it can return."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ from failover_agent.core.replication.slots import NOTHING_TOLD, RetainedWal
 class HeldLease:
     """The lease as its holder knows it."""
 
-    item: LeaseItem  # as it last landed
-    valid_until: float  # exclusive; margin already taken off (L3)
-    was_primary: bool  # this node was seen as primary in this very epoch
+    item: LeaseItem  # as last written successfully
+    valid_until: float  # exclusive; the margin is already subtracted (L3)
+    was_primary: bool  # this node was seen as primary in this epoch
     beat_sent: float = 0.0  # when the token in `item` was first sent (F6)
-    promised: tuple[tuple[str, float], ...] = ()  # until when which member neither seals nor claims (P1)
+    promised: tuple[tuple[str, float], ...] = ()  # member, and until when it neither seals nor claims (P1)
 
     @property
     def epoch(self) -> int:
@@ -46,7 +46,7 @@ class HeldLease:
 
 @dataclass(frozen=True, slots=True)
 class SwitchoverRequest:
-    """A person asked this holder to hand over; `to` is empty for the best standby."""
+    """An operator's switchover request. An empty `to` means the best standby."""
 
     number: int
     to: str
@@ -54,7 +54,7 @@ class SwitchoverRequest:
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """Everything one decision may look at. Built by shell.observe, read by rules."""
+    """Everything that one decision may read. The runtime builds it, and the rules read it."""
 
     now: float
     me: Member
@@ -62,38 +62,36 @@ class Snapshot:
     timings: Timings
     lag_limit_bytes: int
     server: Server | Unknown
-    lease: LeaseSeen | Unknown | None  # None: the store says that there is no item
+    lease: LeaseSeen | Unknown | None  # None: DynamoDB has no item
     mine: HeldLease | None = None
     heard: tuple[PeerReport, ...] = ()
-    slept_s: float = 0.0  # since the end of the last round, waits that were meant taken off
-    server_before: Server | None = None  # the last look that found an answer
+    slept_s: float = 0.0  # since the end of the last round, minus intended waits
+    server_before: Server | None = None  # the last successful observation
     blind_s: float = 0.0  # for how long `server` has been Unknown
     unstreamed_s: float = 0.0  # for how long a running standby has not streamed
     unmoved_s: float = 0.0  # for how long a standby that does not stream got no WAL from anywhere either
     replay_still_s: float = 0.0  # for how long a standby has replayed nothing
-    waiting_for_wrong_primary_s: float = (
-        0.0  # for how long it has waited for WAL, to get ready, from another than who serves
-    )
-    unanswered: bool = False  # a write of this holder to the store, and nothing came back at all
-    claiming: bool = False  # a claim was sent and its fate is not known yet
-    gathered: Gathered = NOTHING_GATHERED  # what members of S answered to this node, for the item in `lease`
-    promised: ActivePromise | None = None  # to a holder that the store is away from: not to claim (P1)
-    serving_epoch: int = 0  # the gate is kept open for this epoch; 0: shut
+    waiting_for_wrong_primary_s: float = 0.0  # starting, and waiting for WAL from a non-primary
+    unanswered: bool = False  # this holder's last lease write got no response at all
+    claiming: bool = False  # a claim was sent and its outcome is not known yet
+    gathered: Gathered = NOTHING_GATHERED  # the sync set's answers, for the item in `lease`
+    promised: ActivePromise | None = None  # not to claim, given to a holder that cannot reach DynamoDB (P1)
+    serving_epoch: int = 0  # the gate is kept open for this epoch; 0: closed
     reading_epoch: int = 0  # the gate is kept open for a standby's readers in this epoch; 0: not
-    vips_bound: bool = False  # some virtual address is on this node
-    job: str = ""  # the long job that runs
-    resting: bool = False  # a job failed a moment ago
+    vips_bound: bool = False  # a virtual IP is bound on this node
+    job: str = ""  # the long-running job in progress
+    resting: bool = False  # a job has just failed
     failed_starts: int = 0  # starts or promotions, in a row
     bootstrap_token: bool = False
-    adopts: str = ""  # the system identifier that the playbook's token lets this node begin a cluster with
+    adopts: str = ""  # the system identifier that the bootstrap token lets this node adopt
     half_rewound: bool = False  # a rewind began and did not end (N5)
     standing: PromotionStatus = PromotionStatus.IN_LINE  # of this node's own last promotion (N2)
     order: SwitchoverRequest | None = None
-    pause_sent: bool = False  # in a write of this holder whose fate is not known yet
-    accepted_loss: int = 0  # the epoch that a person gave up, with what may be lost by it
+    pause_sent: bool = False  # in a lease write whose outcome is not known yet
+    accepted_loss: int = 0  # the epoch whose data loss an operator accepted
     nofailover: bool = False
-    replay_delay_min: int = 0  # by which this node is to replay late
-    stands_back: bool = False  # after trouble of its own: others go first
+    replay_delay_min: int = 0  # of a delayed standby
+    stands_back: bool = False  # in cooldown after a failure: other nodes go first
     priority: int = 0
     reaches_ec2: bool = False
     health: Health = WELL
@@ -101,36 +99,36 @@ class Snapshot:
     sync: SyncProgress = IN_PLACE
     fencing: Fencing = OFF
     fences: Fences = NOTHING_KNOWN
-    kept: RetainedWal = NOTHING_TOLD  # what WAL this node keeps, and for whom
+    kept: RetainedWal = NOTHING_TOLD  # this node's retained WAL and slots
     told: PacemakerRequest | None = None  # by Pacemaker, on this node; None: nothing yet
     followed: int = 0  # the epoch whose holder this standby streamed from to the end
     archiving: Archiving | None = None  # of this node's primary, where it archives
-    restoring: Restoring | None = None  # the last order to put the cluster back to an earlier moment
-    unasked_s: float = 0.0  # for how long no primary has asked this delayed standby to do it
+    restoring: Restoring | None = None  # the last in-place restore request
+    unasked_s: float = 0.0  # since the primary last asked this delayed standby to restore
 
     def but(self, **changes: object) -> Snapshot:
-        """The same moment, differing only as stated."""
+        """Return a copy with these fields changed."""
         return replace(self, **changes)  # type: ignore[arg-type]  # names are checked by replace itself
 
     def fresh(self) -> Iterator[NodeReport]:
-        """What other nodes said lately enough to count."""
+        """Return the peers' reports that are recent enough to count."""
         return (h.report for h in self.heard if self.now - h.at <= self.timings.suspect_after_s)
 
     def report_of(self, name: str) -> NodeReport | None:
         return next((r for r in self.fresh() if r.name == name), None)
 
     def item(self) -> LeaseItem | None:
-        """The lease as the store last showed it; None: that is not known, or there is none."""
+        """Return the lease item as last read; None if it is unknown or absent."""
         return self.lease.item if isinstance(self.lease, LeaseSeen) else None
 
     def state(self) -> ServerState | None:
-        """None: unknown."""
+        """Return PostgreSQL's state; None if it is unknown."""
         return self.server.state if isinstance(self.server, Server) else None
 
 
 @dataclass(frozen=True, slots=True)
 class ResetState:
-    """Shut the gate, then forget the lease, the peers and every timer (N7)."""
+    """Close the gate, then forget the lease, the peers and every timer (N7)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,14 +145,14 @@ class StopPostgres: ...
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """Take the lease under the condition that it still stands as `seen`; None: that there is no item."""
+    """Claim the lease if it still equals `seen`; with None, if there is no item."""
 
     seen: LeaseSeen | None
 
 
 @dataclass(frozen=True, slots=True)
 class GatherSeals:
-    """Ask members of S, this node included, to seal the version in `seen` (F1, F2)."""
+    """Ask members of the sync set, this node included, to seal the version in `seen` (F1, F2)."""
 
     seen: LeaseSeen
     members: tuple[str, ...]
@@ -163,7 +161,7 @@ class GatherSeals:
 @dataclass(frozen=True, slots=True)
 class Release:
     offered_to: str
-    data_lost: bool = False  # this node has nothing any more of what it acknowledged
+    data_lost: bool = False  # this node has lost the commits that it acknowledged
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,7 +172,7 @@ class Init: ...
 class RecoverPrimary:
     """The primary's process died: hand over to a node that has everything, else restart in place (N3)."""
 
-    in_place: bool = False  # hand over to nobody
+    in_place: bool = False  # never hand over
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,7 +182,7 @@ class TakeOver:
 
 @dataclass(frozen=True, slots=True)
 class FenceFirst:
-    """Have those fenced who held the lease before and did not give it away."""
+    """Fence the earlier holders that did not release the lease."""
 
     epoch: int
 
@@ -196,14 +194,14 @@ class Serve:
 
 @dataclass(frozen=True, slots=True)
 class AwaitSyncSet:
-    """Bring the sync set of `epoch` into place; open as soon as it is."""
+    """Establish the sync set of `epoch`, then open the gate."""
 
     epoch: int
 
 
 @dataclass(frozen=True, slots=True)
 class PublishIdentity:
-    """Renew at once, so that the lease item names the system and its timeline before anybody writes."""
+    """Renew at once, so that the lease item names the system and its timeline before any client writes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,12 +211,12 @@ class SwitchOver:
 
 @dataclass(frozen=True, slots=True)
 class StepDown:
-    """Stop as in a switchover, and give the lease to nobody by name: Pacemaker says who takes it."""
+    """Stop as in a switchover and release the lease to no particular node: Pacemaker chooses."""
 
 
 @dataclass(frozen=True, slots=True)
 class Restore:
-    """Go on with putting the cluster back to an earlier moment, from the step that was noted."""
+    """Continue the in-place restore from the recorded step."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -230,17 +228,17 @@ class LetClaim:
 
 @dataclass(frozen=True, slots=True)
 class FollowAgain:
-    """Forget that the primary wanted this standby at an earlier moment: its data is whole."""
+    """Drop the primary's restore request and resume as a delayed standby: the data is intact."""
 
 
 @dataclass(frozen=True, slots=True)
 class LeaveHungStorage:
-    """Shut, kill what can be killed, and give the lease away without touching the volume."""
+    """Close the gate, kill what can be killed, and release the lease without touching the volume."""
 
 
 @dataclass(frozen=True, slots=True)
 class LeaveFullDisk:
-    """Hand over as in a switchover to a standby that has room."""
+    """Hand over as in a switchover to a standby with free space."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -251,7 +249,7 @@ class StartStandby:
 @dataclass(frozen=True, slots=True)
 class Follow:
     upstream: str
-    slot: str = ""  # by which to stream; empty: without
+    slot: str = ""  # empty: stream without a slot
 
 
 @dataclass(frozen=True, slots=True)

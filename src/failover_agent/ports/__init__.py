@@ -1,9 +1,8 @@
-"""What the runtime asks of the world. Implementations live in `adapters`, one suite of
-contract tests per port runs over all of them.
+"""The interfaces between the runtime and the outside world.
 
-Every call is bounded in time by its implementation. A call that may change something is
-"look, change what differs, look again" and safe to repeat. Silence becomes `Unknown`,
-a foreseen refusal an `AgentError`.
+The implementations are in `adapters`; one contract test suite per port covers them all. Every call has a
+timeout. A call that changes something checks, changes what differs and checks again, so it is safe to repeat.
+No response becomes `Unknown`, and an anticipated refusal an `AgentError`.
 """
 
 from __future__ import annotations
@@ -37,98 +36,97 @@ __all__ = [
     "BootstrapToken",
     "Clients",
     "Clock",
+    "Egress",
     "Fence",
     "Gate",
+    "Heartbeats",
     "InPlaceRestore",
     "LeaseStore",
-    "Notebook",
     "Pacemaker",
     "Peers",
     "Pooler",
     "Postgres",
     "Probes",
     "Progress",
-    "Pulses",
     "RouteTables",
+    "StateFiles",
     "Supervisor",
-    "WayOut",
 ]
 
 
 class Clock(Protocol):
     def now(self) -> float:
-        """Seconds on CLOCK_BOOTTIME."""
+        """Return seconds on CLOCK_BOOTTIME."""
 
     def wall(self) -> float:
-        """Seconds since 1970; for people and for the gate's absolute bound, never compared between nodes."""
+        """Return Unix time, for display and the gate's absolute bound. Never compared between nodes."""
 
     def wait(self, wake: object, timeout_s: float) -> bool:
         """Wait until the threading.Event `wake` is set or the time is over; True when it was set."""
 
 
 class LeaseStore(Protocol):
-    """One item per cluster that changes only under condition, and small notes beside it."""
+    """One conditionally written lease item per cluster, plus small auxiliary records."""
 
     def read(self) -> LeaseItem | Unknown | None:
-        """A consistent read. None: the store says that there is no item (an alarm, L6)."""
+        """Read consistently. None: the item does not exist, which is an alarm (L6)."""
 
     def write(self, item: LeaseItem, *, only_if: Absent | Version) -> WriteOutcome:
         """Replace the item if the condition holds, atomically. One attempt, no retry (L3, R1).
 
-        `Unknown` means that it may have landed, now or later.
+        `Unknown` means that the write may have been applied, or may still be.
         """
 
     def note(self, key: str, value: Mapping[str, str]) -> Unknown | None:
-        """Unconditional side note, e.g. `member#db1`, `history#7`. Last writer wins."""
+        """Write an auxiliary record such as `member#db1` or `history#7`. The last writer wins."""
 
     def notes(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown: ...
 
     def replace_note(
         self, key: str, value: Mapping[str, str], *, before: Mapping[str, str] | None
     ) -> bool | Unknown:
-        """`note`, if the note still reads `before` (None: there is none), atomically; False: it does not."""
+        """Replace a record atomically if it still equals `before` (None: absent); False if it does not."""
 
 
 class Gate(Protocol):
-    """The kernel's say over who may talk to PostgreSQL (G1 to G7)."""
+    """The kernel firewall that controls access to PostgreSQL (G1 to G7)."""
 
     def open_until(self, deadline: float) -> None:
-        """Let traffic pass until `deadline` (CLOCK_BOOTTIME), then never again by itself.
+        """Let traffic pass until `deadline` (CLOCK_BOOTTIME), when the kernel closes the gate.
 
-        Raises GateFailed when the kernel did not take it; the gate is then shut or as before,
-        never open longer.
+        Raises GateFailed if the kernel rejects it. The gate is then closed or unchanged, never open longer.
         """
 
     def shut(self) -> None:
-        """Shut at once. Raises GateFailed."""
+        """Close the gate at once. Raises GateFailed."""
 
     def end_sessions(self) -> int:
-        """Destroy every TCP socket of PostgreSQL's port, orphans too (G7); how many there were.
+        """Destroy every TCP socket on PostgreSQL's port, including orphans (G7); return their number.
 
-        To be called while shut. Raises GateFailed when one could not be ended.
+        Call only while the gate is closed. Raises GateFailed if a socket survives.
         """
 
     def dismiss(self) -> int:
-        """Destroy the sockets of PostgreSQL's clients, so that they hear at once; how many there were.
+        """Destroy the clients' sockets, so that they notice at once; return their number.
 
-        Members' are spared: they still replicate. To be called while shut. Raises GateFailed.
+        Members' sockets stay, for replication. Call only while the gate is closed. Raises GateFailed.
         """
 
     def can_end_sessions(self) -> bool:
-        """Whether this kernel can; where it cannot, nobody may come in who would have to go again."""
+        """True if the kernel can destroy sockets. If not, admit no client that would have to be evicted."""
 
     def intact(self) -> bool:
-        """Whether our table stands in the kernel as we wrote it."""
+        """True if our table in the kernel is unmodified."""
 
     def restore(self) -> None:
-        """Put the table back, shut (G5)."""
+        """Recreate the table in the closed state (G5)."""
 
     def watch(self, disturbed: Callable[[], None]) -> None:
-        """Call `disturbed` from a thread of the adapter whenever somebody else changes our table."""
+        """Call `disturbed` from a thread of the adapter whenever another program changes our table."""
 
 
 class Addresses(Protocol):
-    """Virtual addresses on this node (R1: bound before routed)."""
+    """The virtual IPs on this node. An address is bound before it is routed (R1)."""
 
     def bind(self, vip: str) -> None: ...
 
@@ -138,140 +136,140 @@ class Addresses(Protocol):
 
 
 class Clients(Protocol):
-    """Their TCP connections to virtual addresses (R2)."""
+    """The clients' TCP connections to the virtual IPs (R2)."""
 
     def connected(self, vips: frozenset[str]) -> list[Connection]:
-        """Those that this host has, as of at most a second ago. Raises ClientsNotTold."""
+        """Return this host's connections, at most a second old. Raises ClientsNotTold."""
 
     def tickle(self, connections: tuple[Connection, ...]) -> None:
-        """Have their other ends send a segment, which this host resets unless it has that connection.
+        """Send tickle ACKs. Each client answers, and this host resets the connection if it is unknown.
 
-        The addresses are bound here. Raises ClientsNotTold.
+        The addresses must be bound here. Raises ClientsNotTold.
         """
 
 
 class Pacemaker(Protocol):
-    """The cluster manager that runs on this node, where it decides who is primary."""
+    """The local Pacemaker, for clusters in which it chooses the primary."""
 
     def offer(self, score: int, node: str = "") -> None:
-        """How much this node is to be promoted, or `node`, until that says another. Raises AgentError."""
+        """Set the promotion score of this node, or of `node` until it sets its own. Raises AgentError."""
 
     def hands_off(self, off: bool) -> None:
-        """Have it move, start and stop nothing in the whole cluster (maintenance mode). Raises AgentError."""
+        """Turn cluster-wide maintenance mode on or off. Raises AgentError."""
 
     def standing(self, node: str) -> Membership | Unknown:
-        """What it takes another node for. Unknown also where this node has no quorum."""
+        """Return Pacemaker's view of another node. Also Unknown if this node has no quorum."""
 
     def confirm_off(self, node: str) -> None:
-        """Pass on a person's word that a lost node runs no more. Raises AgentError."""
+        """Pass on an operator's confirmation that a lost node is off. Raises AgentError."""
 
 
 class Pooler(Protocol):
-    """This node's connection pooler. systemd starts it again, not the agent."""
+    """This node's connection pooler. systemd restarts it, not the agent."""
 
     def is_well(self) -> bool | None:
-        """Whether its main process lives and its port takes connections. None: there is no pooler here."""
+        """True if its main process is alive and its port accepts connections. None: there is no pooler."""
 
 
 class RouteTables(Protocol):
     """The VPC's route tables. One attempt per call, no SDK retry (R1)."""
 
     def targets(self, vip: str) -> Mapping[str, str] | Unknown:
-        """Route table id → interface id of the VIP's /32, "" where there is no route or a blackhole."""
+        """Map each route table ID to the interface of the VIP's /32; "" for no route or a blackhole."""
 
     def point(self, table_id: str, vip: str, interface_id: str) -> Unknown | None:
-        """Replace the route, or create a missing one. Raises RouteDidNotMove when the API says no."""
+        """Replace the route, or create a missing one. Raises RouteDidNotMove if EC2 refuses."""
 
     def zones(self) -> Mapping[str, str] | Unknown:
-        """Route table id → the one availability zone whose subnets use it, "" where it is not one."""
+        """Map each route table ID to its subnets' Availability Zone; "" unless there is exactly one."""
 
     def source_dest_check_on(self, interface_id: str) -> bool | Unknown:
-        """Whether the source/destination check of an interface is on: the VIP's packets are dropped then."""
+        """True if the interface's source/destination check is on, which drops the VIP's packets."""
 
 
 class Egress(Protocol):
-    """This node's way to what lies outside the VPC, and the default routes that lead there (W1 to W4)."""
+    """This node's egress from the VPC, and the default routes that provide it (W1 to W4)."""
 
     def is_open(self) -> bool:
-        """Whether EC2's API can be reached by this node's own way: not whether it is well."""
+        """True if the EC2 API is reachable from this node, whether or not the API is healthy."""
 
     def look(self) -> NatsSeen | Unknown:
-        """The cluster's private route tables and NAT instances."""
+        """Return the cluster's private route tables and NAT instances."""
 
     def leads_to(self, table_id: str) -> str | Unknown:
-        """The interface that a table's default route leads to; empty: none."""
+        """Return the interface that a table's default route points to; empty if none."""
 
     def lead(self, table_id: str, interface_id: str) -> Unknown | None:
-        """Replace a table's default route, once. Raises RouteDidNotMove when the API says no."""
+        """Replace a table's default route, once. Raises RouteDidNotMove if EC2 refuses."""
 
 
 class Fence(Protocol):
-    """The cloud's hand on another node's machine, by one method. One attempt per call, no SDK retry.
+    """One method of fencing another node's instance through EC2. One attempt per call, no SDK retry.
 
-    The holder of the lease fences, or whom Pacemaker asks. Silence is never a fence.
+    The lease holder fences, or the node that Pacemaker asks. No response never counts as fenced.
     """
 
     def is_fenced(self, instance_id: str) -> bool | Unknown:
-        """Whether the cloud shows that the machine does not run, or that nothing reaches or leaves it."""
+        """True if EC2 shows that the instance is not running, or is completely isolated."""
 
     def before(self, instance_id: str) -> Mapping[str, str] | Unknown:
-        """What `undo` has to put back, to be kept before `fence`; empty: nothing."""
+        """Return the state that `undo` must restore, to be saved before `fence`; may be empty."""
 
     def fence(self, instance_id: str) -> Unknown | None:
-        """Ask for it; that it was taken is no proof yet. Raises FenceRefused: it never will be."""
+        """Request fencing. Acceptance does not prove completion. Raises FenceRefused if it cannot succeed."""
 
     def undo(self, instance_id: str, before: Mapping[str, str]) -> Unknown | None:
-        """Let the machine run, or reach others, again. Raises FenceRefused."""
+        """Start or reconnect the instance. Raises FenceRefused."""
 
 
 class Probes(Protocol):
-    """Whoever keeps trying whether PostgreSQL here and its volumes make progress (N4). Never blocks."""
+    """Background probes of the progress of PostgreSQL and its volumes (N4). No call blocks."""
 
     def start(self) -> None: ...
 
     def watch_primary(self, primary: bool) -> None:
-        """Whether PostgreSQL here is a primary whose sessions and commits are to be watched."""
+        """Turn the probes of sessions and commits on or off. They apply only to a primary."""
 
     def readings(self) -> Readings:
-        """What the probes have shown up to now."""
+        """Return the results so far."""
 
 
 class Peers(Protocol):
     """The other nodes' agents."""
 
     def reports(self) -> Mapping[str, PeerReport | Unknown]:
-        """What each other member said last; a silent one is Unknown."""
+        """Return each other member's last report; Unknown if it does not respond."""
 
     def refusing(self) -> frozenset[str]:
-        """Whose host refused the last question: it lives, and its agent does not run, or not yet."""
+        """Return the members whose host refused the last connection: it is up, but its agent is not."""
 
     def ask(self, name: str) -> PeerReport | Unknown:
         """Ask one node now; the answer is newer than this call."""
 
     def carry(self, epoch: Callable[[], int], heard_by: Callable[[NodeReport, float], None]) -> None:
-        """Say in every question that we hold the lease in `epoch()` (0: we do not), from now on.
+        """State in every later request that this node holds the lease in `epoch()` (0: it does not).
 
-        Calls `heard_by`, from any thread, with the report of each member that noted it and is not sealed, and
-        with the time right before the question was sent (F6).
+        Calls `heard_by`, from any thread, with the report of each unsealed member that recorded this, and the
+        time just before the request was sent (F6).
         """
 
     def ask_rejoin(self, name: str) -> bool | Unknown:
         """Ask the lease holder `name` for the one slot for destructive steps, or to keep it (N5)."""
 
     def ask_vote(self, name: str, seal: Seal) -> str | Unknown:
-        """Ask a member why it would not seal; empty: it would. Without effect (F1)."""
+        """Ask a member why it would not seal; empty if it would. Has no side effects (F1)."""
 
     def ask_seal(self, name: str, seal: Seal) -> Sealed | Unknown:
-        """Have a member seal. Unknown: refused or no answer; it may be sealed all the same."""
+        """Ask a member to seal. Unknown: refused or no response; it may be sealed nevertheless."""
 
     def ask_promise(self, name: str, promise: Promise) -> str | Unknown:
-        """Ask a member to promise not to claim; why it does not, empty: it has promised (P1)."""
+        """Ask a member to promise not to claim. Returns its reason to refuse; empty if it promised (P1)."""
 
     def relay_write(self, name: str, item: LeaseItem, only_if: Version) -> WriteOutcome:
-        """Have a member carry our own write of the lease, once, unchanged (P4)."""
+        """Have a member relay our lease write, once, unchanged (P4)."""
 
     def relay_targets(self, name: str, vip: str) -> Mapping[str, str] | Unknown:
-        """Have a member look at the route tables, see `RouteTables.targets`."""
+        """Have a member read the route tables, see `RouteTables.targets`."""
 
     def relay_point(self, name: str, change: RouteChange) -> Unknown | None:
         """Have a member change a route for us while our lease lasts (R1). Unknown: refused, or no answer."""
@@ -279,20 +277,20 @@ class Peers(Protocol):
     def forward(
         self, name: str, order: OperatorRequest, within_s: float, *, again: bool
     ) -> Mapping[str, object] | Unknown:
-        """Pass a person's order on to the node that must act; its answer, see `Agent.order`.
+        """Forward an operator's request to the node that must act. For the response see `Agent.order`.
 
         `again`: it may be sent twice.
         """
 
     def wake(self, name: str) -> None:
-        """Tell a node that the lease changed. A courtesy without authority; errors are swallowed."""
+        """Tell a node that the lease changed. Only a hint; errors are ignored."""
 
     def ask_every(self, seconds: float) -> None:
-        """How often each member is asked for its report from now on."""
+        """Set the interval at which each member is asked for its report."""
 
 
 class Heartbeats(Protocol):
-    """Questions of the holder that are small enough to come several times a second (`core.lease.heartbeats`)."""
+    """The holder's UDP heartbeats, sent several times a second (`core.lease.heartbeats`)."""
 
     def begin(
         self,
@@ -300,49 +298,49 @@ class Heartbeats(Protocol):
         answer: Callable[[str, Heartbeat], HeartbeatAnswer],
         answered: Callable[[HeartbeatAnswer, int, float], None],
     ) -> None:
-        """From now on send `pulse()` to every other member, unless it is None, and `answer` theirs.
+        """Start sending `heartbeat()` to every other member unless it is None, and `answer` theirs.
 
-        Calls `answered` with what came back, and with epoch and sending time of its pulse. All three are
-        called from a thread of the adapter.
+        Calls `answered` with each response and its heartbeat's epoch and send time. All three callbacks run
+        in a thread of the adapter.
         """
 
     def send(self) -> None:
-        """Once more now, from any thread: members are to know a new token as soon as it stands."""
+        """Send a heartbeat now, from any thread, so that members learn a new token at once."""
 
 
 class StateFiles(Protocol):
-    """Small notes on this node. One in run_dir (gone after a reboot), one in state_dir (survives it)."""
+    """Small local state files: in run_dir (lost on reboot) or in state_dir (persistent)."""
 
     def load(self, key: str) -> Mapping[str, object] | None:
-        """What `save` was last given (JSON values); None when there is none or it cannot be read whole."""
+        """Return the JSON values last saved; None if the file is missing or unreadable."""
 
     def save(self, key: str, value: Mapping[str, object]) -> None:
-        """Replace the note atomically and durably before returning. Raises AgentError."""
+        """Replace the file atomically and durably before returning. Raises AgentError."""
 
     def forget(self, key: str) -> None:
-        """Remove the note if it is there, durably."""
+        """Remove the file durably, if it exists."""
 
 
 class BootstrapToken(Protocol):
-    """The playbook's one-time leave to begin a cluster (L6): by initdb, or with data that exists."""
+    """The playbook's one-time permission to create a cluster (L6), with initdb or from existing data."""
 
     def present(self) -> bool:
-        """Leave to run initdb."""
+        """True if initdb is permitted."""
 
     def adopts(self) -> str:
-        """The system identifier of the data to begin with; empty: none."""
+        """Return the system identifier of the data to adopt; empty if none."""
 
     def spend(self) -> None:
-        """Remove it; nothing happens when it is gone already."""
+        """Remove the token, if it still exists."""
 
 
 class Supervisor(Protocol):
-    """systemd, which restarts us when we stop telling it that we live."""
+    """systemd, which restarts the agent when its watchdog notifications stop."""
 
     def ready(self, status: str) -> None: ...
 
     def alive(self, status: str) -> None: ...
 
     def ends_for_good(self) -> bool:
-        """Whether no next life was ordered: a stop, or the host going down. False where that is not known."""
+        """True if no restart will follow (the unit or the host is stopping). False if unknown."""
         ...

@@ -1,4 +1,4 @@
-"""The port behind which PostgreSQL stands."""
+"""The interfaces to the local PostgreSQL server."""
 
 from __future__ import annotations
 
@@ -19,61 +19,62 @@ Progress = Callable[[str], None]
 
 
 class InPlaceRestore(Protocol):
-    """Puts this node's data directory back to an earlier moment (B1): by a backup and the archive, or where
-    the node replays late, by its own data and WAL."""
+    """In-place point-in-time recovery (B1), from a backup and the archive or on a delayed standby."""
 
     def archive_all(self, timeout_s: float) -> tuple[str, int]:
-        """Archive all WAL of the running primary, whose clients are shut out. Returns a time and an LSN
-        after their last commit. Raises AgentError.
+        """Archive all WAL of the running primary, whose clients are shut out.
+
+        Returns a time and an LSN after their last commit. Raises AgentError.
         """
 
     def restore(self, order: Restoring, named: int, progress: Progress) -> None:
-        """Copy the files of the backup over those of the stopped server; where it ends early it can be done
-        again, and nothing starts on them until then. The files of a node that replays late stay as they are.
-        Raises AgentError.
+        """Restore the backup's files over those of the stopped server. A delayed standby keeps its files.
 
-        `named`: the highest timeline that a lease has named.
+        An interrupted call can be repeated; PostgreSQL cannot start until it completes. `named`: the highest
+        timeline that a lease has named. Raises AgentError.
         """
 
     def replay(self, order: Restoring, progress: Progress) -> None:
-        """Start in recovery, or find it going on, and return when it is paused at the target and verified.
+        """Start or rejoin recovery, and return once it is paused at the target and verified.
 
-        Raises RestoreFailed where another attempt cannot help, and AgentError.
+        Raises RestoreFailed if retrying cannot help, and AgentError otherwise.
         """
 
     def replayed(self) -> Replayed:
-        """How far the running standby here has replayed. Raises AgentError."""
+        """Return the running standby's replay position. Raises AgentError."""
 
     def discard_abandoned(self, upstream: str, *, half_restored: bool) -> None:
-        """Before a clone: remove the tables, if they are half restored or predate a restore of the primary
-        `upstream`. Raises AgentError.
+        """Remove the tables before a clone, if they are half restored or predate a restore of `upstream`.
+
+        Raises AgentError.
         """
 
 
 class BackupCopies(Protocol):
-    """Copies of the cluster from its backups, for which the primary reads nothing."""
+    """Clones from backups, which put no read load on the primary."""
 
     def take(self, upstream: str, progress: Progress) -> Source:
-        """Have a copy of the last backup take the data directory's place, as `Postgres.clone` does (N5).
+        """Replace the data directory with a copy of the latest backup, as `Postgres.clone` does (N5).
 
-        Only where that is quicker than from the primary `upstream`: else nothing is done, and the source is
-        the primary. Raises AgentError; the data directory is then as it was.
+        If cloning the primary `upstream` is faster, does nothing and returns the primary as the source.
+        Raises AgentError, leaving the data directory unchanged.
         """
 
 
 class Postgres(Protocol):
-    """The PostgreSQL of this node. It runs under its own systemd unit; only these calls start it (N1)."""
+    """The local PostgreSQL server. It runs in its own systemd unit, and only these calls start it (N1)."""
 
     def undo_interrupted_start(self) -> None:
-        """Take back what an earlier life of the agent left in the middle of a start: the leave to start,
-        and a missing standby.signal (N1). Raises AgentError.
+        """Revoke the start permission and restore standby.signal after an interrupted start (N1).
+
+        Raises AgentError.
         """
 
     def observe(self, *, fresh: bool = False) -> Server | Unknown:
-        """One look, bounded by a second. A server that runs and does not answer is Unknown, not stopped."""
+        """Observe the server, within a second. A running but unresponsive server is Unknown, not stopped."""
 
     def start_standby(self, upstream: str) -> None:
-        """Start in recovery, following `upstream` (empty: nobody). Returns when it takes connections.
+        """Start in recovery, following `upstream` (empty: none). Returns once it accepts connections.
 
         Settings that recovery needs as high as the primary's are raised to that for this start.
         """
@@ -81,15 +82,14 @@ class Postgres(Protocol):
     def start_primary(self, sync_sets_in_force: Iterable[SyncSet] = ()) -> None:
         """Start read-write in place (crash recovery included), then put standby.signal back (N1).
 
-        From the first commit on it waits for whom it was told to wait, never for less than all of
-        `sync_sets_in_force` permits (S1, S7). Raises PostgresFailed where these contradict each other.
+        From the first commit it waits for its configured standbys, and never for fewer than all of
+        `sync_sets_in_force` require (S1, S7). Raises PostgresFailed if these contradict each other.
         """
 
     def follow(self, upstream: str, slot: str = "") -> None:
         """Point a running standby at another node, or at its slot there, without a restart.
 
-        Without a slot (and after every `start_standby`) it streams by none: one that is missing at the
-        upstream would stop it.
+        With no `slot`, and after every `start_standby`, it uses none: a missing slot would stop streaming.
         """
 
     def promote(
@@ -97,86 +97,82 @@ class Postgres(Protocol):
     ) -> int:
         """Promote the running standby, put standby.signal back; returns the new timeline.
 
-        Before it is told, its own file names nobody to wait for and a fresh connection shows it (S7).
+        First its synchronous standby list is cleared, and a new connection verifies that (S7).
 
-        It gets a number greater than `above`, so that none of a timeline that a lease named is used twice.
-        It archives also what of its received WAL is `unarchived` (N8); None: only what it writes itself.
-        Raises LeaseMovedOn when it could not be told before `deadline` (CLOCK_BOOTTIME, N2).
+        The new timeline is greater than `above`, so that no timeline named by a lease is reused. The server
+        also archives the received WAL in `unarchived` (N8); with None, only what it writes itself. Raises
+        LeaseMovedOn if promotion could not be requested before `deadline` (CLOCK_BOOTTIME, N2).
         """
 
     def beginning(self) -> TimelineStart | Unknown:
-        """How the timeline that this primary is on began (N2)."""
+        """Return the start of this primary's current timeline (N2)."""
 
     def pause_poolers(self, limit_s: float) -> int | None:
-        """Have poolers let their clients wait: this primary is about to leave. Waits until they have ended
-        their transactions, `limit_s` at most; how many have not. None: no pooler listens.
+        """Ask poolers to hold their clients, and wait up to `limit_s` for their transactions to end.
 
-        Raises PostgresFailed.
+        Returns how many poolers did not finish; None if none is listening. Raises PostgresFailed.
         """
 
     def stop(self, timeout_s: float, *, archives: bool = True) -> None:
-        """Fast shutdown; when that takes longer than `timeout_s`, immediate, then `kill`.
+        """Do a fast shutdown; after `timeout_s`, an immediate one; then `kill`.
 
-        Where not `archives`, nobody waits for the archive: the next primary gives it the rest (N8).
-
-        Standbys that listen get everything up to the shutdown checkpoint. Once that is written, who keeps
-        the server from ending is waited for only briefly. Nothing of PostgreSQL is left when it returns.
+        If `archives` is false, do not wait for the archiver: the next primary archives the rest (N8).
+        Connected standbys receive all WAL up to the shutdown checkpoint. After that, processes that delay the
+        exit get only a short wait. No PostgreSQL process is left on return.
         """
 
     def kill(self, timeout_s: float = 10.0) -> None:
-        """Kill every process of the unit's cgroup (backends outlive a postmaster, N3) and see them gone.
+        """Kill every process in the unit's cgroup (backends outlive a postmaster, N3) and wait for them.
 
-        Raises PostgresFailed when some are still there after `timeout_s`: they hang in the kernel, and end
-        there before they run another instruction of their own.
+        Raises PostgresFailed if some remain after `timeout_s`. They are blocked in the kernel, and will die
+        before they execute another instruction.
         """
 
     def checkpoint(self) -> None: ...
 
     def wal_end(self) -> int | Unknown:
-        """End of the WAL on the disk of a stopped server, read from the segments themselves."""
+        """Return the end of a stopped server's WAL, read from the segments themselves."""
 
     def init(self, progress: Progress) -> None:
-        """initdb with checksums and the cluster's own roles; left stopped. Never over existing data."""
+        """Run initdb with checksums, create the internal roles, and stop. Never overwrites existing data."""
 
     def clone(self, upstream: str, progress: Progress) -> None:
-        """pg_basebackup into a new directory that takes the data directory's place only when whole (N5)."""
+        """Run pg_basebackup into a new directory, which replaces the data directory once complete (N5)."""
 
     def rewind(self, upstream: str, progress: Progress) -> Mapping[str, object]:
-        """pg_rewind against the running primary `upstream`; keeps a copy of the diverged WAL first (N5).
+        """Save a copy of the diverged WAL, then run pg_rewind against the running primary `upstream` (N5).
 
-        Returns what is told about the copy: where it is kept, and under `lost` transactions, bytes, tables.
-
-        Raises PostgresFailed when it cannot be done (then `clone` is the way).
+        Returns the copy's location and, under `lost`, its transactions, bytes and tables. Raises
+        PostgresFailed if a rewind is impossible; use `clone` then.
         """
 
     def sync(self) -> SyncSeen | Unknown:
-        """Whom the primary waits for, as a connection made since the last change shows it, and what standbys
-        have flushed."""
+        """Return the synchronous standbys, as a new connection sees them, and their flush positions."""
 
     def set_sync(self, wait: CommitQuorum) -> int:
         """Make the running primary wait for `wait` at every commit (S3, S7).
 
-        When it returns, no commit is acknowledged any more by an earlier list; what it returns is an LSN
-        from after that moment, the barrier. Raises PostgresFailed, and then either list may hold.
+        After it returns, no commit is acknowledged under an earlier list. The result is an LSN from after
+        that point, the barrier. Raises PostgresFailed, in which case either list may apply.
         """
 
     def block_peer(self, name: str) -> Position:
-        """Take nothing more from `name`, for good, and say what this standby has (F2). May be repeated.
+        """Permanently stop receiving from `name`, and return this standby's position (F2). Idempotent.
 
-        Raises PostgresFailed, and then the position is not final: it must not be answered.
+        Raises PostgresFailed, in which case the position is not final and must not be reported.
         """
 
     def keep_cut(self, name: str) -> None:
-        """The kernel's part of `block_peer`: before a start, after a restart, while sealed (F3).
+        """Apply the firewall part of `block_peer`: before a start, after a restart, while sealed (F3).
 
         From here on `start_standby` and `follow` refuse `name`. Raises PostgresFailed.
         """
 
     def unblock_peer(self) -> None:
-        """Let packets pass again; follows nobody by itself. Raises PostgresFailed."""
+        """Remove the block, without following any node. Raises PostgresFailed."""
 
     def slots(self) -> SlotsSeen | Unknown:
-        """What a running server shows of its slots and of the WAL it keeps."""
+        """Return the running server's slots and retained WAL."""
 
     def change_slots(self, changes: Sequence[Change]) -> None:
         """Carry out what `core.replication.slots.plan` asks for, in order.
@@ -185,13 +181,13 @@ class Postgres(Protocol):
         """
 
     def mend_roles(self) -> tuple[str, ...]:
-        """Give the cluster's own roles on this primary all that standbys need; returns what was missing.
+        """Grant the internal roles on this primary all that standbys need; return what was missing.
 
         Raises PostgresFailed.
         """
 
     def prove_upstream(self, upstream: str) -> None:
-        """Look for what keeps a standby here from following `upstream`, a server that runs.
+        """Check that a standby on this node could follow the running server `upstream`.
 
         Raises LoginRefused, TablespaceFolderMissing.
         """

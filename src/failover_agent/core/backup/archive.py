@@ -1,8 +1,8 @@
-"""Which WAL this node may put into the archive (N6), must offer to it again (N8), and may take from it (N6).
+"""Decide which WAL this node may archive (N6), must archive again (N8), and may restore (N6).
 
-Invariant: into the archive goes only what the holder of the lease wrote, and out of it comes only the
-line that the holder is on: an old timeline up to the recorded fork, never past it. Otherwise a deposed
-primary archives WAL beyond the fork, and a standby that has not heard of the fork yet replays it.
+Invariant: only WAL written by the lease holder is archived, and only WAL in the holder's timeline history is
+restored: an old timeline up to its fork, never beyond. Otherwise a deposed primary could archive WAL beyond
+the fork, and a standby that has not heard of the fork would replay it.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _HISTORY = re.compile(r"([0-9A-F]{8})\.history")
 
 @dataclass(frozen=True, slots=True)
 class TimelineHistory:
-    """The timelines of the cluster's history, as the node that serves knows them."""
+    """The cluster's timeline history, as the primary knows it."""
 
     timeline: int
     ends: tuple[tuple[int, int], ...]  # of its ancestors: timeline, where it was left
@@ -44,19 +44,20 @@ def is_segment(name: str) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Unarchived:
-    """What the archive may lack of the WAL that this standby received: PostgreSQL never archives it."""
+    """WAL that this standby received and the archive may lack: PostgreSQL never archives it."""
 
     after: str  # the last segment that is known to be archived; empty: none is
-    ends: tuple[tuple[int, int], ...]  # of the cluster's line: each timeline, and where it ends
+    ends: tuple[tuple[int, int], ...]  # the cluster's history: each timeline, and where it ends
 
     def among(self, names: Iterable[str], segment_bytes: int) -> list[str]:
-        """Those of these complete segments and histories of timelines that are to be archived again.
+        """Return the complete segments and history files among `names` that must be archived again.
 
-        No segment that reaches past its timeline's end. → a standby followed its new primary while it
-        received segment 8, PostgreSQL called what it had of it complete, and the archive had another
-        segment 8: it refused this one, and all that came after.
+        A segment that extends past its timeline's end is excluded. PostgreSQL may consider it complete after
+        a timeline switch, but the archive has a different version and would reject it, blocking all later
+        WAL.
 
-        Histories, because a restore finds the latest timeline by them, and stops at one that is missing.
+        History files are included because a restore finds the latest timeline through them, and stops at a
+        gap.
         """
         ends, archived, newest = dict(self.ends), 0, 0
         if (last := _SEGMENT.fullmatch(self.after)) and (left := ends.get(int(last[1], 16))):
@@ -77,46 +78,41 @@ def unarchived(standby: Server, last_archived: str) -> Unarchived:
 
 
 def why_not_archive(mine: HeldLease | None, name: str) -> str:
-    """Empty when the file may be archived. `mine` is the lease while it is valid."""
+    """Return why the file may not be archived; empty if it may. `mine` is the lease while it is valid."""
     if not (_SEGMENT.fullmatch(name) or _PART_OF_ONE.fullmatch(name) or _HISTORY.fullmatch(name)):
-        return f"{name!r} is no file of WAL"
+        return f"{name!r} is not a WAL file"
     return "" if mine is not None and _HISTORY.fullmatch(name) else why_not_back_up(mine)
 
 
 def why_not_back_up(mine: HeldLease | None) -> str:
-    """Empty when a backup may run here: beside the one primary of the cluster, and nowhere else."""
+    """Return why a backup may not run here; empty if it may. Backups run only on the primary."""
     if mine is None:
         return "this node does not hold the lease"
     return "" if mine.was_primary else f"this node was not seen as primary in epoch {mine.epoch} yet"
 
 
 def why_not_restore(line: TimelineHistory | None, name: str, segment_bytes: int) -> str:
-    """Empty when the file may be taken. `line` is None while no node serves, or none is heard."""
+    """Return why the file may not be restored; empty if it may. `line` is None if no primary is known."""
     if _PART_OF_ONE.fullmatch(name):
         return ""
     segment, history = _SEGMENT.fullmatch(name), _HISTORY.fullmatch(name)
     if not segment and not history:
-        return f"{name!r} is no file of WAL"
+        return f"{name!r} is not a WAL file"
     if line is None:
-        return "no node serves, so nobody can say where the old timelines end"
+        return "no node serves, so the ends of the old timelines are unknown"
     timeline = int(name[:8], 16)
     if timeline == line.timeline:
         return ""
     fork = line.end_of(timeline)
     if fork is None:
-        return (
-            f"timeline {timeline} is not in the history of timeline {line.timeline}, on which the primary is"
-        )
+        return f"timeline {timeline} is not in the history of the primary's timeline {line.timeline}"
     if segment and (end := _end(segment, segment_bytes)) > fork:
-        return f"it reaches up to {show(end)}, and timeline {timeline} was left at {show(fork)}"
+        return f"it extends to {show(end)}, but timeline {timeline} ended at {show(fork)}"
     return ""
 
 
 def is_streamed(line: TimelineHistory | None, oldest_wal: int, name: str, segment_bytes: int) -> bool:
-    """Whether the primary, whose WAL begins at `oldest_wal`, sends a standby what this file has.
-
-    Histories, too: a standby gets them before the first WAL.
-    """
+    """True if the primary, whose WAL begins at `oldest_wal`, can stream this segment or history file."""
     if line is None or not oldest_wal:
         return False
     segment = _SEGMENT.fullmatch(name)
@@ -124,7 +120,7 @@ def is_streamed(line: TimelineHistory | None, oldest_wal: int, name: str, segmen
 
 
 def is_of_today(line: TimelineHistory | None, name: str) -> bool:
-    """Whether it is a segment of the primary's own timeline."""
+    """True if `name` is a segment of the primary's current timeline."""
     return line is not None and is_segment(name) and int(name[:8], 16) == line.timeline
 
 

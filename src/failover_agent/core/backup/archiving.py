@@ -1,16 +1,16 @@
-"""How well a primary archives its WAL, as it tells the others. Values only."""
+"""The state of WAL archiving on a primary, as reported to its peers."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
-LATE_S = 180.0  # a complete segment that waits for so long waits for something that is broken
-TRIED_S = 10.0  # and for so long where the last attempt failed: PostgreSQL tries three times in a row
+LATE_S = 180.0  # a complete segment that has waited this long indicates a failure
+TRIED_S = 10.0  # the same after a failed attempt: PostgreSQL tries three times in a row
 
 
 @dataclass(frozen=True, slots=True)
 class Archiving:
-    """What PostgreSQL says of its archive command. Of a server that archives; else there is none."""
+    """The archiver's statistics. Absent on a server that does not archive."""
 
     last_wal: str = ""  # file that was archived last; empty: none since its statistics began
     last_wal_age_s: float | None = None
@@ -19,5 +19,5 @@ class Archiving:
 
     @property
     def failing(self) -> bool:
-        """An attempt that neither fails nor ends counts, too: a store may keep one busy for minutes."""
+        """True if archiving fails or hangs: an attempt can block on the repository for minutes."""
         return self.waits_s > (TRIED_S if self.refused else LATE_S)

@@ -1,13 +1,12 @@
-"""A person has this cluster put back to an earlier moment, in place: what is noted of it.
+"""The persistent state of an in-place point-in-time recovery.
 
-Acknowledged commits are thrown away, so everything that spoke for them must end with them: the restored data
-is promoted in an epoch of its own, with an empty sync set and a new timeline. Until that timeline stands in
-the lease, the data directory counts as half made (B1): it serves nobody, and is no source.
+Acknowledged commits are discarded, so all state that refers to them must go too: the restored data is
+promoted in a new epoch, with an empty sync set and a new timeline. Until the lease names that timeline, the
+data directory counts as incomplete (B1): it serves no clients and is not cloned.
 
-Only the node that was primary goes on with it, under the pause that keeps the others from taking over.
-
-Or a standby that replays late brings the cluster back: `by`. It gets ready while the primary shuts clients
-out and keeps its lease and all data (`waits`). Then the primary stops, and gives it the lease (`handed`).
+The former primary performs the restore, while a pause keeps the other nodes from taking over. Alternatively a
+delayed standby (`by`) performs it. The primary then shuts clients out but keeps its lease and data (`waits`)
+until that standby is ready, and then stops and hands over the lease (`handed`).
 
 A restore that cannot reach its target has `failed`. A standby with all the old data then takes over.
 """
@@ -27,20 +26,20 @@ Step = Literal[
 class Restoring:
     stanza: str  # pgBackRest's name for the cluster
     config: str  # its configuration
-    backup: str  # label of the one to begin with
+    backup: str  # label of the base backup
     until: str  # in UTC, such as 2026-12-24T16:40:00.123Z
-    timeline: int  # whose line is replayed
-    epoch: int = 0  # in which it was ordered, later: in which it became ready
+    timeline: int  # the timeline whose history is replayed
+    epoch: int = 0  # of the request; later, the one in which the data became ready
     step: Step = "ordered"
-    pauses: bool = False  # the order began the pause, and ends it
-    left: str = ""  # the last moment of what is thrown away: the way forward again
+    pauses: bool = False  # this request began the pause, and ends it
+    left: str = ""  # the end of the discarded history: the target that undoes the restore
     left_timeline: int = 0
     why: str = ""  # it was refused, or failed
-    ended_at: float = 0.0  # seconds since 1970
-    ordered_at: float = 0.0  # seconds since 1970: two nodes know by it that they mean the same order
-    by: str = ""  # the standby that replays late and brings the cluster back; empty: the primary, by a backup
-    whole_before: str = ""  # segments of WAL with lesser names lie whole on its disk
-    # The plan (`restore.plan.Plan`). An order of release 24e36fc has none, and recovers up to `until`.
+    ended_at: float = 0.0  # Unix time
+    ordered_at: float = 0.0  # Unix time; identifies the request between two nodes
+    by: str = ""  # the delayed standby that restores; empty: the primary, from a backup
+    whole_before: str = ""  # WAL segments with lower names are complete on its disk
+    # The plan (`restore.plan.Plan`). A request of release 24e36fc has none, and recovers up to `until`.
     recovery_timeline: str = ""
     wal: str = ""  # the segments to fetch: FIRST-LAST,…
     last_lsn: int = 0  # of the last record to replay
@@ -57,7 +56,7 @@ class Restoring:
 
     @property
     def can_be_given_up(self) -> bool:
-        """Or replaced by another: until the restored data is verified."""
+        """True until the restored data is verified. Until then another request can also replace this one."""
         return self.step in ("files", "replay", "failed")
 
     @property
@@ -72,11 +71,11 @@ class Restoring:
 
 
 def forward_command(left: str, left_timeline: int) -> str:
-    """The command that restores the data from before a restore."""
+    """Return the command that restores the data from before a restore."""
     return f"failoverctl restore --to {left} --timeline {left_timeline}"
 
 
 def from_plain(plain: Mapping[str, Any]) -> Restoring:
-    """Also of what another release noted, as long as it has the first fields. Raises TypeError."""
+    """Load the state, from any release that wrote the required fields. Raises TypeError."""
     known = {field.name for field in fields(Restoring)}
     return Restoring(**{name: value for name, value in plain.items() if name in known})

@@ -1,1 +1,1 @@
-"""The questions that rules may ask of a snapshot."""
+"""Predicates over a snapshot, used as the conditions of rules."""

@@ -1,7 +1,6 @@
-"""The named facts that the rules are made of, about this node and the lease. Each reads one snapshot.
+"""Predicates about this node and the lease. Those about other members are in `peers`.
 
-Where a field is Unknown, each fact takes the side that cannot lose data, and says so. What the other members
-told is read in `peers`.
+If a field is Unknown, each predicate gives the answer that cannot lose data.
 """
 
 from __future__ import annotations
@@ -14,9 +13,9 @@ from failover_agent.core.model import LeaseSeen, Server, ServerState, TooNew, Un
 from failover_agent.core.monitoring.liveness import is_stuck
 from failover_agent.core.snapshot import Snapshot
 
-GIVE_UP_AFTER_STARTS = 3  # failed starts or promotions in a row before others get the lease
-REPLAY_FIRST_BYTES = 16 << 20  # received and not replayed: more than any promotion should have to replay
-REPLAY_STILL_S = 30.0  # no replay for so long: a promotion may yet move it, waiting does not
+GIVE_UP_AFTER_STARTS = 3  # consecutive failed starts or promotions before the lease is released
+REPLAY_FIRST_BYTES = 16 << 20  # a larger backlog is replayed before promotion
+REPLAY_STILL_S = 30.0  # replay stalled this long: promotion may unblock it, waiting will not
 
 
 def slept_longer_than_the_lease(s: Snapshot) -> bool:
@@ -32,13 +31,11 @@ def the_lease_is_not_mine(s: Snapshot) -> bool:
 
 
 def i_might_be_writing(s: Snapshot) -> bool:
-    """Unknown counts, unless the last look found a standby and only we could have promoted it."""
+    """True if PostgreSQL may accept writes. If unknown, the last state counts: only the agent promotes."""
     if isinstance(s.server, Server):
         return _may_write(s.server)
     if s.server_before is None:
-        return (
-            s.blind_s >= s.timings.ttl_s
-        )  # a fresh agent's first look may be slow; the gate is shut meanwhile
+        return s.blind_s >= s.timings.ttl_s  # the first check may be slow; the gate is closed
     return _may_write(s.server_before)
 
 
@@ -96,7 +93,7 @@ def starts_keep_failing(s: Snapshot) -> bool:
 
 
 def my_data_is_foreign(s: Snapshot) -> bool:
-    """Of another system than the lease's; or the lease's has no name yet and another node is making it."""
+    """True if the system identifier differs from the lease's, or another node is creating the cluster."""
     if not isinstance(s.lease, LeaseSeen) or not isinstance(s.server, Server):
         return False
     ours, item = s.server.system_identifier, s.lease.item
@@ -118,7 +115,7 @@ def my_read_has_no_answer(s: Snapshot) -> bool:
 
 
 def my_renewal_has_no_answer(s: Snapshot) -> bool:
-    """The holder reads nothing: what becomes of its writes is all that it sees of the store."""
+    """True if the last renewal got no response. The holder only writes to DynamoDB, and never reads."""
     return s.unanswered
 
 
@@ -131,7 +128,7 @@ def i_may_bootstrap(s: Snapshot) -> bool:
 
 
 def i_may_adopt(s: Snapshot) -> bool:
-    """The token names the very data that lies here, made ready to start as a standby and not running."""
+    """True if the token names this data directory, which is stopped and prepared as a standby."""
     if not isinstance(s.server, Server) or not s.adopts:
         return False
     prepared = s.server.state is ServerState.STOPPED and s.server.standby_signal
@@ -143,20 +140,20 @@ def the_token_names_other_data(s: Snapshot) -> bool:
 
 
 def initdb_is_not_done(s: Snapshot) -> bool:
-    """As far as the lease item says."""
+    """True if the lease item has no system identifier yet."""
     item = s.mine.item if s.mine else s.item()
     return item is not None and not item.system_identifier
 
 
 def the_lease_does_not_name_my_line(s: Snapshot) -> bool:
-    """Neither its system nor the timeline PostgreSQL is on: positions of two lines would be compared."""
+    """True if the lease lacks this server's identifier or timeline, so that LSNs are not comparable."""
     if s.mine is None or not isinstance(s.server, Server):
         return False
     return not s.mine.item.system_identifier or s.mine.item.timeline < s.server.timeline
 
 
 def the_sync_set_is_awaited(s: Snapshot) -> bool:
-    """Nobody was let in yet in this epoch, or since PostgreSQL was started in it (S2)."""
+    """True if the gate has yet to open (in this epoch, or since a restart) and awaits the sync set (S2)."""
     if s.mine is None or s.mine.item.mode == "async" or s.serving_epoch == s.mine.epoch:
         return False
     return not s.sync.in_place
@@ -175,7 +172,7 @@ def the_lease_is_free_for_me(s: Snapshot) -> bool:
 
 
 def nobody_lives_by_the_lease(s: Snapshot) -> bool:
-    """Expired, released to anybody, or held by an earlier life of this agent: nobody to wait for."""
+    """True if the lease is expired, released to any node, or held by a previous run of this agent."""
     if not isinstance(s.lease, LeaseSeen):
         return False
     holder = s.lease.item.holder
@@ -194,7 +191,7 @@ def an_old_holder_is_not_fenced(s: Snapshot) -> bool:
 
 
 def not_fenced(s: Snapshot) -> list[str]:
-    """Instances that have to be fenced before this node is promoted; silence of the cloud is no fence."""
+    """Return the instances to fence before promotion. No response from EC2 does not count as fenced."""
     if s.mine is None:
         return []
     return [h.instance_id for h in waited_for(s.fencing, s.mine.item, s.fences, s.now)]
@@ -213,18 +210,18 @@ def much_is_not_replayed(s: Snapshot) -> bool:
 
 
 def unreplayed(s: Snapshot) -> int:
-    """Bytes that this node received and has not replayed."""
+    """Return the number of WAL bytes received but not replayed."""
     return s.server.received_lsn - s.server.replayed_lsn if isinstance(s.server, Server) else 0
 
 
 def my_replay_goes_on(s: Snapshot) -> bool:
-    """By itself, as fast as it can: what is held, paused or told to wait goes on only when it is promoted."""
+    """True if replay advances at full speed. Paused or delayed replay continues only on promotion."""
     free = isinstance(s.server, Server) and not s.server.held and not s.server.replay_waits
     return free and s.replay_still_s < REPLAY_STILL_S
 
 
 def a_rewind_was_interrupted(s: Snapshot) -> bool:
-    """Or a way back to an earlier moment: either way the data directory is not whole."""
+    """True if a rewind or an in-place restore has left the data directory inconsistent."""
     return s.half_rewound or (s.restoring is not None and s.restoring.is_half_made)
 
 
@@ -247,7 +244,7 @@ def i_serve_or_did_when_last_seen(s: Snapshot) -> bool:
 
 
 def nothing_moves_here(s: Snapshot) -> bool:
-    """Neither a client's commit nor a fresh session for as long as the limit says (N4)."""
+    """True if there was no client commit and no new session for `stuck_after_s` (N4)."""
     return is_stuck(s.health, s.limits)
 
 

@@ -1,6 +1,6 @@
-"""The named facts about the other members, by what they told, and how this node stands beside them.
+"""Predicates about the other members, based on their reports.
 
-As in `node`: silence and Unknown take the side that cannot lose data.
+As in `node`, a missing report or Unknown gives the answer that cannot lose data.
 """
 
 from __future__ import annotations
@@ -17,26 +17,26 @@ from failover_agent.core.replication.rejoin import RejoinMethod, choose_way
 from failover_agent.core.snapshot import Snapshot
 
 CONNECT_S = 5.0  # how long a running standby may take to stream before its WAL is doubted
-WRONG_PRIMARY_S = 3.0  # so long at least it is seen to wait in vain
-STARTING_WAIT_S = 30.0  # how long a free lease waits for who still replays
-READY_WAIT_S = 5.0  # and for who has yet to start, which it does as soon as it sees the lease free
+WRONG_PRIMARY_S = 3.0  # minimum time that it must be seen waiting in vain
+STARTING_WAIT_S = 30.0  # how long an election waits for a node that is replaying
+READY_WAIT_S = 5.0  # and for a stopped node, which starts as soon as it sees the lease free
 
 
 def nobody_answers(s: Snapshot) -> bool:
-    """No other member. With a silent store as well, the way is broken here rather than everywhere."""
+    """True if no other member responds. If DynamoDB does not either, the fault is probably local."""
     return bool(s.others) and not any(s.fresh())
 
 
 def everybody_has_no_data(s: Snapshot) -> bool:
-    """Silence is not emptiness: a node that does not answer may hold the data (L6)."""
+    """True if every member reports that it is empty. An unreachable node may have data (L6)."""
     return not missing_for_bootstrap(s)
 
 
 def missing_for_bootstrap(s: Snapshot) -> list[str]:
-    """The members that have not said that they are empty.
+    """Return the members that have not reported that they are empty.
 
-    Not counted: a silent node that held a lease without a system. Whatever it has was never
-    written to, because `publish` comes before `serve`.
+    An unreachable holder of a lease without a system identifier is ignored: no client wrote to it, because
+    `publish` precedes `serve`.
     """
     return [name for name in _who_counts(s) if not _says_it_is_empty(s.report_of(name))]
 
@@ -61,7 +61,7 @@ def i_am_first_by_name(s: Snapshot) -> bool:
 
 
 def who_is_bound_by_a_promise(s: Snapshot) -> list[str]:
-    """Of this node and those who answer: its holder may serve where nobody here sees it (P1)."""
+    """Return the nodes known to be bound by a promise: the holder may be serving unseen (P1)."""
     item = s.item()
     epoch = item.epoch if item else 0
     here = [s.me.name] if f.i_am_bound_by_a_promise(s) else []
@@ -69,7 +69,7 @@ def who_is_bound_by_a_promise(s: Snapshot) -> list[str]:
 
 
 def unheard(s: Snapshot) -> list[str]:
-    """Members still worth a short wait: silent, not the lost holder, not asked again since."""
+    """Return the members worth a short wait: unreachable, not the failed holder, not yet asked again."""
     assert isinstance(s.lease, LeaseSeen), "asked only where a lease was seen"
     if s.now >= free_since(s.lease, s.me.name) + s.timings.ask_s:
         return []
@@ -77,9 +77,9 @@ def unheard(s: Snapshot) -> list[str]:
 
 
 def still_starting(s: Snapshot) -> list[str]:
-    """Members that replay their own WAL: what they have is told only when they are through.
+    """Return the members that are replaying their own WAL, whose position is unknown until they finish.
 
-    → the whole cluster lost power; the node that had least to replay took over, and the rest was lost.
+    Otherwise, after a cluster-wide power loss, the node with the least WAL would finish first and win.
     """
     assert isinstance(s.lease, LeaseSeen), "asked only where a lease was seen"
     if s.now >= free_since(s.lease, s.me.name) + STARTING_WAIT_S:
@@ -93,9 +93,9 @@ def _may_yet_show_more(r: NodeReport) -> bool:
 
 
 def not_started_yet(s: Snapshot) -> list[str]:
-    """Members that are stopped and may have more WAL than this node: they start to be chosen, as it did.
+    """Return the stopped members that may have more WAL than this node. They are about to start.
 
-    → the whole cluster lost power; who was first to see the lease free took it, before the others ran.
+    Otherwise, after a cluster-wide power loss, the first node to see the lease free would take it.
     """
     assert isinstance(s.lease, LeaseSeen), "asked only where a lease was seen"
     if s.now >= free_since(s.lease, s.me.name) + READY_WAIT_S:
@@ -106,7 +106,7 @@ def not_started_yet(s: Snapshot) -> list[str]:
 
 
 def _may_start_with_more(r: NodeReport, than: int) -> bool:
-    """0: its end was not read yet."""
+    """True if a stopped candidate may have more WAL. A position of 0 has not been read yet."""
     if not isinstance(r.server, Server) or r.server.state is not ServerState.STOPPED:
         return False
     return (r.server.received_lsn == 0 or r.server.received_lsn > than) and r.reads_store and not r.nofailover
@@ -118,7 +118,7 @@ def _last_holder(s: Snapshot) -> str:
 
 
 def last_holders_az(s: Snapshot) -> str:
-    """Where clients were served; empty: not known."""
+    """Return the last holder's Availability Zone; empty if unknown."""
     return next((m.az for m in (s.me, *s.others) if m.name == _last_holder(s)), "")
 
 
@@ -139,16 +139,16 @@ def myself(s: Snapshot) -> Candidate:
 
 
 def _never_takes_over(s: Snapshot) -> bool:
-    """But who replays late, and was the last primary all the same, takes its own lease again.
+    """True if this node is nofailover, except for a delayed standby that held the lease last.
 
-    → it had brought the cluster back to an earlier moment, and lost power before anybody had followed.
+    It may have restored the cluster and lost power before any other node followed it.
     """
     item = s.item()
     return s.nofailover and not (s.replay_delay_min and item and item.last_holder == s.me.name)
 
 
 def candidate_of(r: NodeReport) -> Candidate:
-    """What counts in an election, of a node that told it itself."""
+    """Build a candidate from a node's own report."""
     return Candidate(
         r.name,
         r.az,
@@ -164,10 +164,10 @@ def candidate_of(r: NodeReport) -> Candidate:
 
 
 def serving_holder(s: Snapshot) -> NodeReport | None:
-    """Another node that holds the lease, says so itself, and is primary on the timeline the lease names.
+    """Return the report of another node that holds the lease and is primary on the lease's timeline.
 
-    Whoever followed a timeline that no lease names could meet its twin: the next to be promoted
-    begins above those that were named, not above those that were not (N2).
+    Following a timeline that no lease names is unsafe: the next promotion skips only the named timelines, and
+    may reuse its number (N2).
     """
     holder = _last_holder(s)
     report = s.report_of(holder) if holder and holder != s.me.name else None
@@ -188,7 +188,7 @@ def my_wal_has_diverged(s: Snapshot) -> bool:
     if s.server.streaming and s.server.upstream == holder.name:
         return False  # PostgreSQL itself refuses to stream over a fork
     if s.server.state is ServerState.STARTING:
-        return False  # where its WAL ends is known when it is through
+        return False  # the end of its WAL is known only after replay
     if s.server.state is ServerState.STANDBY and s.unstreamed_s < CONNECT_S:
         return False  # just started: its timeline is the control file's until WAL arrives
     return choose_way(s.server, s.server.received_lsn, holder.server) is RejoinMethod.REWIND
@@ -200,7 +200,7 @@ def i_follow_somebody_else(s: Snapshot) -> bool:
 
 
 def i_start_for_somebody_else(s: Snapshot) -> bool:
-    """Or for nobody. Whoever replays its own WAL gets ready all the same; who lacks some waits for ever."""
+    """True if a standby is starting with the wrong upstream, or none. If it lacks WAL, it waits forever."""
     starts = isinstance(s.server, Server) and s.server.state is ServerState.STARTING
     return starts and not f.i_might_be_writing(s) and i_follow_somebody_else(s)
 
@@ -210,10 +210,10 @@ def i_wait_for_the_wrong_primary(s: Snapshot) -> bool:
 
 
 def my_copy_can_never_be_whole(s: Snapshot) -> bool:
-    """Its own WAL ends before it is consistent, and the primary's line left before it would have been.
+    """True if local WAL ends before the consistency point, and the primary's timeline forked before it.
 
-    → the primary that a node was rewound against died before it had sent the rest. PostgreSQL ends at once
-    where it should go over, and pg_rewind would read the changed pages from WAL that is not there.
+    This happens if the source of a rewind dies before it has sent the remaining WAL. PostgreSQL then exits at
+    the timeline switch, and pg_rewind would need the missing WAL to find the changed pages.
     """
     holder = serving_holder(s)
     if holder is None or not f.i_am_stopped(s):
@@ -230,7 +230,7 @@ def a_person_accepted_the_loss(s: Snapshot) -> bool:
 
 
 def an_idle_standby_answers(s: Snapshot) -> bool:
-    """A standby of mine that has replayed what it received: it is not the load that holds everything up."""
+    """True if one of our standbys has replayed all that it received, so load is not causing the stall."""
     return any(
         isinstance(r.server, Server)
         and r.server.upstream == s.me.name
@@ -244,10 +244,9 @@ def a_successor_answers(s: Snapshot) -> bool:
 
 
 def somebody_may_replace_me(s: Snapshot) -> bool:
-    """As soon as it runs: who is stopped while I hold the lease starts when I give it up.
+    """True if another node could take over. A stopped node counts: it starts once the lease is released.
 
-    → three volumes hung one after the other. The last primary gave its lease up although nobody else could
-    take it, and for 90 s nobody served.
+    Otherwise the last working node would release the lease and leave the cluster without a primary.
     """
     return any(_may_take_over(s, r) and _has_data(r) for r in s.fresh())
 
@@ -264,7 +263,7 @@ def a_standby_has_room(s: Snapshot) -> bool:
 
 
 def successors(s: Snapshot) -> Iterator[NodeReport]:
-    """Standbys that could take the lease at once: for nobody else a primary gives it up."""
+    """Yield the standbys that could claim the lease at once. A primary hands over only to these."""
     for r in s.fresh():
         if isinstance(r.server, Server) and r.server.state is ServerState.STANDBY and _may_take_over(s, r):
             yield r

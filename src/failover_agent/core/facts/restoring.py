@@ -1,4 +1,4 @@
-"""The named facts about a node on which a person has the cluster put back to an earlier moment (B1)."""
+"""Predicates about a node that performs an in-place point-in-time recovery (B1)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def i_am_half_restored(s: Snapshot) -> bool:
 
 
 def i_have_to_restore(s: Snapshot) -> bool:
-    """Once it is ready, the lease's next epoch is for its promotion; if PostgreSQL ended, all begins anew."""
+    """True unless the data is ready for promotion in a new epoch. If PostgreSQL exits, it starts over."""
     if s.restoring is None or s.restoring.is_over:
         return False
     is_promoted_next = s.mine is not None and s.mine.epoch > s.restoring.epoch
@@ -24,7 +24,7 @@ def i_have_to_restore(s: Snapshot) -> bool:
 
 
 def a_person_gave_it_up(s: Snapshot) -> bool:
-    """By resuming failover before the data was ready. After a failure the agent does so itself."""
+    """True if failover was resumed before the data was ready: by an operator, or after a failure."""
     return s.restoring is not None and s.restoring.can_be_given_up and not failover_is_paused(s)
 
 
@@ -33,7 +33,7 @@ def the_restore_failed(s: Snapshot) -> bool:
 
 
 def _with_the_old_data(s: Snapshot) -> set[str]:
-    """Standbys that have every commit from before the restore. No client was let in since."""
+    """Return the standbys with every commit from before the restore. No client has connected since."""
     order = s.restoring
     if order is None or not order.can_be_given_up or not order.left_lsn:
         return set()
@@ -48,12 +48,12 @@ def _with_the_old_data(s: Snapshot) -> set[str]:
 
 
 def a_standby_has_the_old_data(s: Snapshot) -> bool:
-    """And can take over. The election then prefers it, or one that has as much."""
+    """True if such a standby can take over. The election then prefers it, or one with as much WAL."""
     return any(report.name in _with_the_old_data(s) for report in o.successors(s))
 
 
 def locked_out_standbys(s: Snapshot) -> tuple[str, ...]:
-    """Those with the old data that may not claim: a new epoch of this node has emptied the sync set (S2)."""
+    """Return the standbys with the old data that may not claim: a new epoch emptied the sync set (S2)."""
     if s.mine is None or s.mine.item.mode == "async" or s.mine.item.sync.members:
         return ()
     return tuple(sorted(_with_the_old_data(s) - set(s.mine.item.may_claim)))
@@ -64,8 +64,7 @@ def a_standby_is_locked_out(s: Snapshot) -> bool:
 
 
 def i_may_go_on(s: Snapshot) -> bool:
-    """My own lease, which ended meanwhile, or which I gave up for the next epoch; or the primary's, when it
-    gave it to me because I am ready."""
+    """True if the lease is free and was ours last, or was offered to this node because its data is ready."""
     item = s.item()
     if s.claiming or item is None or a_person_gave_it_up(s) or f.i_am_bound_by_a_promise(s):
         return False
@@ -74,17 +73,17 @@ def i_may_go_on(s: Snapshot) -> bool:
 
 
 def i_get_ready_for_the_primary(s: Snapshot) -> bool:
-    """I replay late, and it asked me to bring the cluster back."""
+    """True if the primary asked this delayed standby to restore the cluster."""
     return i_am_half_restored(s) and s.restoring is not None and s.restoring.by == s.me.name
 
 
 def my_data_is_not_ready(s: Snapshot) -> bool:
-    """Or PostgreSQL has ended since."""
+    """True if the restored data is not ready, or PostgreSQL has exited since."""
     return s.restoring is None or s.restoring.step != "ready" or f.nothing_runs_here(s)
 
 
 def the_primary_asks_no_more(s: Snapshot) -> bool:
-    """It serves again, or is gone. Whoever has had the lease for it goes on: nobody else may."""
+    """True if the primary stopped asking, unless this node has had the lease: then only it can continue."""
     item = s.item()
     return s.unasked_s > UNASKED_S and item is not None and not it_was_mine(s, item)
 

@@ -1,4 +1,4 @@
-"""The named facts of `rules` about slots and the WAL that the primary keeps. As in `node`."""
+"""Predicates about replication slots and the WAL that the primary retains."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from failover_agent.core.model import Server
 from failover_agent.core.replication.delayed_standby import delayed_first
 from failover_agent.core.snapshot import Snapshot
 
-SLOT_DOUBT_S = 2.0  # how long a standby tries to stream by its slot before it goes on without
+SLOT_DOUBT_S = 2.0  # how long a standby tries its slot before it streams without it
 SLOT_TAKEN_S = 15.0  # three times what a walsender waits for a silent standby
 WAL_GONE_S = 60.0  # an archive's next segment may take this long, and so may a conflict that holds up replay
 
 
 def the_primary_has_my_slot(s: Snapshot) -> bool:
-    """By its own word, and nobody streams by it: a walsender that missed my going would refuse me."""
+    """True if the primary reports our slot as inactive. A stale walsender on it would block us."""
     holder = serving_holder(s)
     if holder is None or not isinstance(s.server, Server):
         return False
@@ -24,9 +24,9 @@ def the_primary_has_my_slot(s: Snapshot) -> bool:
 
 
 def my_slot_may_stop_me(s: Snapshot) -> bool:
-    """Unless a walsender of mine holds it that has not noticed my going: it is waited for.
+    """True if streaming through the slot keeps failing. If a stale walsender holds it, wait longer.
 
-    → beside that one a second, without a slot, would be counted as another standby's acknowledgement.
+    A second walsender next to the stale one would count as another standby's acknowledgement.
     """
     if not isinstance(s.server, Server) or not s.server.slot or s.server.streaming:
         return False
@@ -40,7 +40,7 @@ def my_slot_may_stop_me(s: Snapshot) -> bool:
 
 
 def the_wal_i_need_is_gone(s: Snapshot) -> bool:
-    """From the primary, by its own word; and nothing has come from an archive either, for a while."""
+    """True if the primary no longer has the WAL we need, and none has come from an archive for a while."""
     holder = serving_holder(s)
     if holder is None or not isinstance(s.server, Server) or s.unmoved_s < WAL_GONE_S:
         return False

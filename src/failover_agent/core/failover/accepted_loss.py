@@ -1,6 +1,6 @@
-"""A person's word that a node may take over although others may have had more (S9).
+"""Manual failover: an operator lets a node take over although others may have more WAL (S9).
 
-It settles which loss is borne, never who may write: the lease must be free, and the claim names it.
+This decides which loss is acceptable, never who may write: the lease must still be free and be claimed.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from failover_agent.core.snapshot import Snapshot
 
 @dataclass(frozen=True, slots=True)
 class Loss:
-    """What the lease last named, and what of it this node has."""
+    """The last WAL position recorded in the lease, and this node's position."""
 
-    epoch: int  # the one that is given up
+    epoch: int  # the epoch being abandoned
     lease_timeline: int
     lease_lsn: int
     timeline: int
@@ -42,7 +42,7 @@ class Loss:
 
 
 def refusal(s: Snapshot) -> str:
-    """Why no word of a person may make this node primary now; empty when one may."""
+    """Return why not even an operator can make this node primary now; empty if one can."""
     if s.mine is not None:
         return f"{s.me.name} holds the lease"
     if not isinstance(s.lease, LeaseSeen):
@@ -52,11 +52,11 @@ def refusal(s: Snapshot) -> str:
         return f"{serves.name} serves as primary"
     if not f.the_lease_is_free_for_me(s):
         holder = s.lease.item.holder
-        return f"the lease of {holder.name if holder else s.lease.item.offered_to} has not ended"
+        return f"the lease of {holder.name if holder else s.lease.item.offered_to} has not expired"
     if bound := o.who_is_bound_by_a_promise(s):
-        return f"its holder goes on without the store, by promises of {', '.join(bound)}"
+        return f"its holder is running without DynamoDB, covered by promises of {', '.join(bound)}"
     if f.my_data_is_foreign(s):
-        return "the data directory belongs to another cluster than the lease"
+        return "the data directory belongs to another cluster"
     if not isinstance(s.server, Server):
         return "PostgreSQL does not answer here"
     if s.server.state is not ServerState.STANDBY:
@@ -65,7 +65,7 @@ def refusal(s: Snapshot) -> str:
 
 
 def loss(s: Snapshot) -> Loss:
-    """Asked only where `refusal` is empty."""
+    """Return the loss. Call only if `refusal` is empty."""
     assert isinstance(s.lease, LeaseSeen)
     assert isinstance(s.server, Server)
     item, server = s.lease.item, s.server
@@ -73,7 +73,7 @@ def loss(s: Snapshot) -> Loss:
 
 
 def waits_for(s: Snapshot) -> str:
-    """What keeps this node from being primary without anybody's word: a pause, or a promise."""
+    """Return what keeps this node from taking over automatically: a pause, or a promise."""
     if pausing.a_pause_keeps_me_from_claiming(s):
-        return f"failover is paused ({pausing.since(s)}), so nobody takes over by itself"
+        return f"failover is paused ({pausing.since(s)}), so no node takes over automatically"
     return claiming.why_not(s) if claiming.seals_decide(s) else ""

@@ -1,7 +1,7 @@
-"""Who should take a free lease, and for everybody else why not (S9).
+"""Choose the node that should claim a free lease, and give a reason for each of the others (S9).
 
-Every node ranks for itself; the store's compare-and-set settles what they see differently.
-The order is total and ends in the name, so the order in which reports come never matters.
+Each node ranks the candidates itself; DynamoDB's conditional write settles disagreements. The ranking is
+total, with the name as the last criterion, so the order of the reports never matters.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from failover_agent.core.replication.lsn import show
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """What counts in an election, of one node."""
+    """One node's attributes in an election."""
 
     name: str
     az: str
@@ -25,19 +25,19 @@ class Candidate:
     nofailover: bool = False
     reaches_ec2: bool = False
     reads_store: bool = True
-    hung: bool = False  # its storage does not answer
+    hung: bool = False  # its storage is hung
     full: bool = False
-    stands_back: bool = False  # it gave the lease up after trouble of its own, a moment ago
+    stands_back: bool = False  # in cooldown: it has just released the lease after a failure
 
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    winner: str  # empty: nobody may
-    why_not: tuple[tuple[str, str], ...]  # of everybody else: name, reason
+    winner: str  # empty: no node is eligible
+    why_not: tuple[tuple[str, str], ...]  # name and reason for every other node
 
 
 def unfit(candidate: Candidate, lease: LeaseItem, lag_limit_bytes: float) -> str:
-    """Why this node may not claim whatever the others have; empty when it may."""
+    """Return why this node is ineligible regardless of the others; empty if it is eligible."""
     server = candidate.server
     if not anybody_may_claim(lease) and candidate.name not in lease.may_claim:
         return f"only {', '.join(lease.may_claim)} may claim"  # P2
@@ -46,27 +46,29 @@ def unfit(candidate: Candidate, lease: LeaseItem, lag_limit_bytes: float) -> str
     if server.state is not ServerState.STANDBY:
         return f"its PostgreSQL is {server.state.value}, not a standby"
     if lease.system_identifier and server.system_identifier not in ("", lease.system_identifier):
-        return f"its data is of system {server.system_identifier}, the lease's is {lease.system_identifier}"
+        return (
+            f"its system identifier is {server.system_identifier}, the lease's is {lease.system_identifier}"
+        )
     if candidate.nofailover:
         return "it is marked nofailover"
     if candidate.hung:
-        return "its storage does not answer"
+        return "its storage is hung"
     if not candidate.reads_store:
-        return "it does not reach the store, so it cannot claim"
+        return "it cannot reach DynamoDB, so it cannot claim"
     if server.received_lsn == 0:
         return "its WAL position is unknown"
     if why := _off_the_line(server, lease):
         return why
     lag = lease.lsn - on_the_line(server, lease)
     if lag > lag_limit_bytes:
-        return f"it lags {lag} bytes, {lag_limit_bytes} are allowed"
+        return f"it lags by {lag} bytes; the limit is {lag_limit_bytes}"
     return ""
 
 
 def _off_the_line(server: Server, lease: LeaseItem) -> str:
-    """Why its WAL is not the lease's; empty when it is, or ends before the lease's timeline began.
+    """Return how its WAL diverges from the lease's timeline; empty if it does not.
 
-    → db2 was promoted and died within a second; nobody had seen its timeline, and all were unfit for ever.
+    WAL that ends before the fork is accepted: a new primary may die before any node sees its timeline.
     """
     if not 0 < server.timeline < lease.timeline:
         return ""
@@ -82,7 +84,7 @@ def _off_the_line(server: Server, lease: LeaseItem) -> str:
 
 
 def on_the_line(server: Server, lease: LeaseItem) -> int:
-    """How much of its WAL counts: on a timeline that no lease named, nobody was answered (`publish`)."""
+    """Return how much of its WAL counts. No commit was acknowledged on an unpublished timeline."""
     if server.timeline <= lease.timeline:
         return server.received_lsn
     left_at = next((fork.lsn for fork in server.history if fork.timeline == lease.timeline), None)
@@ -92,7 +94,7 @@ def on_the_line(server: Server, lease: LeaseItem) -> int:
 def elect(
     candidates: Iterable[Candidate], lease: LeaseItem, lag_limit_bytes: int, prefer_az: str = ""
 ) -> Verdict:
-    """Choose among `candidates`; `prefer_az` is the last holder's, where clients are near."""
+    """Choose among `candidates`; `prefer_az` is the last holder's, which is close to the clients."""
     everybody = sorted(candidates, key=lambda c: c.name)
     reasons = {c.name: unfit(c, lease, lag_limit_bytes) for c in everybody}
     fit = sorted((c for c in everybody if not reasons[c.name]), key=lambda c: _rank(c, lease, prefer_az))
@@ -106,13 +108,13 @@ def elect(
 
 
 def _rank(c: Candidate, lease: LeaseItem, prefer_az: str) -> tuple[object, ...]:
-    """Ascending: who does not stand back, most WAL received, then as `preference` has it."""
+    """Return the sort key: not in cooldown, most WAL received, then `preference`."""
     assert isinstance(c.server, Server), "only fit candidates are ranked"
     return (c.stands_back, -on_the_line(c.server, lease), *preference(c, prefer_az))
 
 
 def preference(c: Candidate, prefer_az: str) -> tuple[bool, bool, int, bool, int, str]:
-    """Among who has as much WAL: has room, reaches EC2 (P5), most replayed, near, priority, name."""
+    """Break ties by free space, EC2 access (P5), most WAL replayed, zone, priority and name."""
     replayed = c.server.replayed_lsn if isinstance(c.server, Server) else 0
     return (c.full, not c.reaches_ec2, -replayed, c.az != prefer_az, -c.priority, c.name)
 
@@ -121,8 +123,8 @@ def _behind(other: Candidate, best: Candidate, lease: LeaseItem) -> str:
     assert isinstance(other.server, Server)
     assert isinstance(best.server, Server)
     if other.stands_back and not best.stands_back:
-        return f"it gave the lease up a moment ago, and lets {best.name} go first"
+        return f"it is in cooldown after releasing the lease, so {best.name} goes first"
     most, less = on_the_line(best.server, lease), on_the_line(other.server, lease)
     if less < most:
         return f"{best.name} has received {show(most)}, it has {show(less)}"
-    return f"{best.name} has as much WAL and ranks before it"
+    return f"{best.name} has as much WAL and ranks higher"

@@ -1,12 +1,12 @@
-"""Who must be fenced before PostgreSQL here is promoted, and how long that is waited for. Pure.
+"""Decide which instances must be fenced before promotion, and how long to wait for that. Pure.
 
-Gate and seals keep the old holder from writing; a fence is a second hand that does not rely on anything
-that runs on its machine. It is asked for only after a claim: a holder that gave the lease away had shut
-its gate and stopped PostgreSQL before.
+The gate and the seals keep the old holder from writing. Fencing is a second safeguard that relies on nothing
+on its instance. It follows only a claim: a holder that released the lease had already closed its gate and
+stopped PostgreSQL.
 
-Invariant: who held the lease without giving it away stays named in the item (`unfenced`) until the cloud
-shows it fenced, a person vouches for it, or the policy lets somebody be promoted without. So a claimant
-that dies leaves the wish to its next life, or to whoever claims after it.
+Invariant: a holder that did not release the lease stays in the item's `unfenced` until EC2 shows it fenced,
+an operator confirms that, or the policy allows promotion without it. So if a claimant dies, its next run or
+the next claimant takes over the fencing.
 """
 
 from __future__ import annotations
@@ -19,17 +19,17 @@ from failover_agent.core.model import Holder, LeaseItem
 Method = Literal["none", "stop-instance", "isolate"]
 WhenUnanswered = Literal["promote", "wait"]
 Undo = Literal["person", "automatic"]
-# What Pacemaker takes a node for. A lost one has yet to be fenced; one that is off was, or left in order.
+# Pacemaker's view of a node. "lost": not fenced yet; "off": fenced, or left cleanly.
 Membership = Literal["member", "lost", "off"]
 
 
 @dataclass(frozen=True, slots=True)
 class Fencing:
-    """The configuration's part of that name."""
+    """The `fencing` section of the configuration."""
 
     method: Method = "none"
     when_unanswered: WhenUnanswered = "promote"
-    timeout_s: float = 60.0  # from the first asking; then the silence is a problem, or is passed over
+    timeout_s: float = 60.0  # from the first request; then no response is reported, or ignored
     undo: Undo = "person"
 
     @property
@@ -42,25 +42,25 @@ OFF = Fencing()
 
 @dataclass(frozen=True, slots=True)
 class Fences:
-    """What this life of the agent knows of the fences of one epoch. Keys are instance ids."""
+    """The fencing state of one epoch, as this run of the agent knows it. Keys are instance IDs."""
 
     epoch: int = 0
-    since: float = 0.0  # when the first of them was asked for
+    since: float = 0.0  # when the first fence was requested
     closed: frozenset[str] = frozenset()
-    refused: frozenset[str] = frozenset()  # the cloud said no, and asking again changes nothing
-    why: tuple[tuple[str, str], ...] = ()  # what is known of each that is open
+    refused: frozenset[str] = frozenset()  # EC2 refused, and retrying will not help
+    why: tuple[tuple[str, str], ...] = ()  # the status of each pending fence
 
     def why_open(self, instance_id: str) -> str:
-        return dict(self.why).get(instance_id, "not asked for yet")
+        return dict(self.why).get(instance_id, "not requested yet")
 
 
 NOTHING_KNOWN = Fences()
 
 
 def unfenced_after_claim(old: LeaseItem, me: Holder) -> tuple[Holder, ...]:
-    """Whom the item names once `me` has claimed what `old` shows.
+    """Return the item's `unfenced` list after `me` has claimed `old`.
 
-    A cluster that names no system was never written to: `publish` comes before `serve`.
+    No client has written to a cluster without a system identifier: `publish` precedes `serve`.
     """
     if not old.system_identifier:
         return ()
@@ -70,13 +70,13 @@ def unfenced_after_claim(old: LeaseItem, me: Holder) -> tuple[Holder, ...]:
 
 
 def still_open(item: LeaseItem, fences: Fences) -> tuple[Holder, ...]:
-    """Who is named and not known to be fenced."""
+    """Return the listed holders that are not known to be fenced."""
     known = fences.closed if fences.epoch == item.epoch else frozenset()
     return tuple(holder for holder in item.unfenced if holder.instance_id not in known)
 
 
 def waited_for(fencing: Fencing, item: LeaseItem, fences: Fences, now: float) -> tuple[Holder, ...]:
-    """Who has to be fenced before this item's holder may be promoted; nobody: it may."""
+    """Return the holders that must be fenced before this item's holder may be promoted."""
     if not fencing.on:
         return ()
     still = still_open(item, fences)

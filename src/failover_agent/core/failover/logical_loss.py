@@ -1,9 +1,8 @@
-"""Which logical slots a failover or a switchover would lose. Pure.
+"""Find the logical replication slots that a failover or switchover would lose. Pure.
 
-A consumer of the primary's changes (a subscription, a change data capture) reads by a logical slot.
-PostgreSQL before 17 keeps those on the primary alone, and later ones bring over only slots that ask for it.
-A slot that the next primary lacks is gone: its consumer must begin anew, and what it had not read is not sent
-again.
+Before PostgreSQL 17, logical slots exist only on the primary; later versions synchronize only failover slots.
+If the next primary lacks a slot, its consumer (a subscription, change data capture) must start over and never
+receives the changes that it had not read.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ Lost = Mapping[str, tuple[str, ...]]  # by the standby that would be promoted
 
 
 def logical_slots_at_risk(s: Snapshot) -> Lost:
-    """As this node knows it; empty where nothing would be lost, or nobody tells."""
+    """Return the slots that each standby lacks, as far as the reports show."""
     told = {r.name: r.kept for r in s.fresh() if _is_standby(r)}
     if s.mine is not None:
         primary = s.kept
@@ -46,8 +45,8 @@ def errors(lost: Lost) -> tuple[LogicalSlotsAtRisk, ...]:
 def at_risk(target: str, slots: tuple[str, ...]) -> LogicalSlotsAtRisk:
     return LogicalSlotsAtRisk.about(
         f"logical slots {', '.join(slots)} of the primary",
-        value=f"not ready on {target}: lost when it is promoted",
-        expected="failover slots that are synchronised there",
-        hint="From PostgreSQL 17 on, make the slot, or the subscription, with failover = true."
-        " `failoverctl explain LogicalSlotsAtRisk` says more.",
+        value=f"not ready on {target}, and lost if it is promoted",
+        expected="failover slots that are synchronized there",
+        hint="On PostgreSQL 17 and later, create the slot or subscription with failover = true. See"
+        " `failoverctl explain LogicalSlotsAtRisk`.",
     )

@@ -1,10 +1,8 @@
-"""Where Pacemaker decides who is primary: what it told this node, and what this node offers it (D1 to D5).
+"""Failover under Pacemaker: its requests to this node, and this node's promotion score (D1 to D5).
 
-Pacemaker's word is a leave to take the lease, and no more: the lease proves who may write, whatever Pacemaker
-believes. So a fence that did not happen, or a person's wrong word for one, leaves a cluster without a primary
-and never with two.
-
-→ an operator vouched by `stonith_admin --confirm` for a node that still served.
+A promotion by Pacemaker only permits a claim: the lease alone decides who may write. So a failed fence, or a
+mistaken `stonith_admin --confirm` for a node that still serves, can leave the cluster without a primary, but
+never with two.
 """
 
 from __future__ import annotations
@@ -19,26 +17,26 @@ from failover_agent.core.model import LeaseItem, LeaseSeen, NodeReport, Role, Se
 from failover_agent.core.replication.lsn import show
 from failover_agent.core.snapshot import Snapshot
 
-HEARD_S = 30.0  # Pacemaker asks every node several times within this, unless it was told not to, or is gone
-FOLLOWED_S = 5.0  # a stream may break for so long, and its standby still counts as one that followed
+HEARD_S = 30.0  # Pacemaker monitors each node several times within this, unless disabled or down
+FOLLOWED_S = 5.0  # a standby still counts as following after a streaming gap this long
 
 NEVER = -1_000_000  # Pacemaker's -INFINITY
 ACCEPTED, OFFERED, HOLDS, FIRST = 3000, 2000, 1000, 800  # scores; each far above those after it
 PER_NAME, LAST, BEHIND = 10, 50, 400
 
-STRANDED_S = 15.0  # nobody was promoted for so long: who was fenced may be the one that is missing
+STRANDED_S = 15.0  # no promotion for this long: the fenced node may be the one that is needed
 
 
 def pacemaker_decides(s: Snapshot) -> bool:
-    """As the lease says, or last said: what Pacemaker told is forgotten where the agents decide."""
+    """True if the lease says, or last said, that Pacemaker decides. `told` is cleared when it does not."""
     item = s.mine.item if s.mine is not None else s.item()
     return item.stack == "pacemaker" if item is not None else s.told is not None
 
 
 def i_may_claim_as_far_as_it_goes(s: Snapshot) -> bool:
-    """It promoted this node, and says so still; or it did, and the lease was this node's last (D2).
+    """True if Pacemaker promoted this node and still confirms it, or this node held the lease last (D2).
 
-    The second goes on while Pacemaker is told to keep its hands off: a restart in place is no move.
+    The second case also holds in maintenance mode: a restart in place does not move the primary.
     """
     if not pacemaker_decides(s):
         return True
@@ -53,7 +51,7 @@ def it_has_not_promoted_me(s: Snapshot) -> bool:
 
 
 def it_takes_my_role(s: Snapshot) -> bool:
-    """Only its word does: silence leaves the primary where it is."""
+    """True if Pacemaker explicitly demoted this node. Its silence leaves the primary in place."""
     return pacemaker_decides(s) and s.told is not None and s.told.role != "primary"
 
 
@@ -62,10 +60,9 @@ def it_has_me_stopped(s: Snapshot) -> bool:
 
 
 def score(s: Snapshot) -> int:
-    """What this node offers Pacemaker: a number of its own that stays the same while nothing is wrong (D3).
+    """Return this node's promotion score, which stays constant while nothing is wrong (D3).
 
-    → scores went by WAL positions. Each change makes Pacemaker drop its plan and begin anew, so under load
-    nobody was promoted.
+    It must not track WAL positions: every change makes Pacemaker replan, so under load it never promotes.
     """
     if f.the_lease_is_mine(s):
         return HOLDS
@@ -82,7 +79,7 @@ def score(s: Snapshot) -> int:
 
 
 def why_not(s: Snapshot) -> str:
-    """Why Pacemaker must not promote this node; empty: it may."""
+    """Return why Pacemaker must not promote this node; empty if it may."""
     if s.lease is not None and not isinstance(s.lease, LeaseSeen):
         return "DynamoDB does not answer, so it cannot take the lease"
     item = s.item()
@@ -98,15 +95,15 @@ def why_not(s: Snapshot) -> str:
     if why := unfit(o.myself(s), item, math.inf if by_seals else s.lag_limit_bytes):
         return why
     if o.another_node_serves(s):
-        return "it does not stream from the primary" if s.unstreamed_s > FOLLOWED_S else ""
+        return "it is not streaming from the primary" if s.unstreamed_s > FOLLOWED_S else ""
     return "" if by_seals or _is_offered(s) else _why_not_known_whole(s, item)
 
 
 def _why_not_known_whole(s: Snapshot, item: LeaseItem) -> str:
-    """In mode async nobody vouches for a standby: it followed to the end, or knows what the others have (D4).
+    """Require that an async standby followed to the end, or knows the other nodes' positions (D4).
 
-    → two nodes: db2 died, db1 wrote on alone and died, db2 booted alone. Pacemaker had quorum by its third
-    vote and promoted db2: all that db1 had acknowledged since was gone, with less lag than is allowed.
+    Example: db2 dies, db1 writes alone and dies, db2 boots alone. Pacemaker has quorum through its third vote
+    and would promote db2, losing all that db1 acknowledged since, although the lag is within the limit.
     """
     assert isinstance(s.server, Server), "checked by unfit"
     if s.followed == item.epoch or on_the_line(s.server, item) >= item.lsn:
@@ -129,7 +126,7 @@ def _is_offered(s: Snapshot) -> bool:
 
 
 def _lets_others_go_first(s: Snapshot) -> bool:
-    """After trouble of its own, or while nobody serves and another standby has more WAL: it would wait."""
+    """True in cooldown, or while there is no primary and another standby has more WAL."""
     if s.stands_back:
         return True
     item = s.item()
@@ -145,23 +142,23 @@ def _lets_others_go_first(s: Snapshot) -> bool:
 
 
 def _may_go_on(s: Snapshot) -> bool:
-    """The last holder, while nobody serves: it needs no seals, which may be missing.
+    """True if this node held the lease last and there is no primary. It needs no seals to claim.
 
-    → db2 was promoted and waited for a seal of db3, which had lost its data; db1 was back with everything.
+    Another node could wait forever for the seal of a standby that has lost its data.
     """
     item = s.item()
     return item is not None and item.last_holder == s.me.name and not o.another_node_serves(s)
 
 
 def is_stranded(s: Snapshot) -> bool:
-    """Everybody had time to take the lease, and nobody could."""
+    """True if every node has had time to claim the free lease, and none could."""
     if not isinstance(s.lease, LeaseSeen) or f.the_lease_is_mine(s):
         return False
     return is_free(s.lease, s.me.name, s.now) and s.now >= free_since(s.lease, s.me.name) + STRANDED_S
 
 
 def follows(s: Snapshot) -> int | None:
-    """The epoch whose holder this standby follows; 0: it lost its stream; None: as it was."""
+    """Return the epoch whose holder this standby follows; 0 if it lost its stream; None if unchanged."""
     item = s.item()
     if item is None or not isinstance(s.server, Server) or not o.another_node_serves(s):
         return None
@@ -171,12 +168,12 @@ def follows(s: Snapshot) -> int | None:
 
 
 def ocf_role(s: Snapshot) -> Role:
-    """What runs here, as it is found by a Pacemaker that has given no order yet (a fresh one adopts it)."""
+    """Return the current role, for a newly started Pacemaker to adopt."""
     if f.the_lease_is_mine(s):
         return "primary"
     return "standby" if f.i_am_a_standby(s) else "stopped"
 
 
 def another_holds_the_lease(s: Snapshot) -> bool:
-    """And says so: then Pacemaker's idea that this node is primary is wrong (D2)."""
+    """True if another node reports that it holds the lease, so this one cannot be primary (D2)."""
     return f.the_lease_is_not_mine(s) and any(r.holds_lease for r in s.fresh())

@@ -1,12 +1,11 @@
-"""A pause of failover: while a person does maintenance, no node takes the primary's place by itself.
+"""Pausing failover: during maintenance, no node replaces the primary automatically.
 
-The lease item says so, and every claim is made under the condition that the very item it judged still stands:
-so no claim of anybody else lands from the moment at which the pause does. Three may claim all the same: the
-last holder its own lease (a restart in place), the heir whom an ordered switchover names, and the node that a
-person orders to take over.
+The pause is stored in the lease item, and every claim is conditional on the item that it read, so no other
+claim can succeed once the pause is written. Three nodes may still claim: the last holder (a restart in
+place), the successor in a requested switchover, and the target of a manual failover.
 
-What protects data is no part of it: a holder whose lease ends is shut out and stopped, paused or not.
-Where something is not known, each fact takes the side that moves no primary.
+Safety is never paused: a holder whose lease expires is still shut out and stopped. If something is unknown,
+each predicate gives the answer that does not move the primary.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from failover_agent.errors import FailoverPaused
 
 
 def failover_is_paused(s: Snapshot) -> bool:
-    """Also while the write that says so has no answer yet: a release after it would carry it on."""
+    """True also while the write of the pause is unconfirmed: a later release would preserve the pause."""
     item = s.item()
     return s.pause_sent or (item is not None and bool(item.paused))
 
@@ -29,7 +28,7 @@ def failover_is_not_paused(s: Snapshot) -> bool:
 
 
 def a_pause_lets_me_claim(s: Snapshot) -> bool:
-    """There is none, or the lease was mine last, or an ordered switchover named me."""
+    """True if there is no pause, this node held the lease last, or a switchover names this node."""
     item = s.item()
     if item is None:
         return False
@@ -37,7 +36,7 @@ def a_pause_lets_me_claim(s: Snapshot) -> bool:
 
 
 def it_was_mine(s: Snapshot, item: LeaseItem) -> bool:
-    """By name and instance (L2): a machine that was made anew under the name is no restart in place."""
+    """True if this node held the lease last, by name and instance ID (L2): a replacement does not count."""
     if item.holder is None:
         return item.released_by == s.me.name
     return (item.holder.name, item.holder.instance_id) == (s.me.name, s.me.instance_id)
@@ -53,7 +52,7 @@ def since(s: Snapshot) -> str:
 
 
 def problem(s: Snapshot) -> tuple[FailoverPaused, ...]:
-    """What every node tells until it is resumed, so that nobody forgets it."""
+    """Report the pause on every node until it ends, so that it is not forgotten."""
     item = s.item()
     if item is None or not item.paused:
         return ()
@@ -61,24 +60,24 @@ def problem(s: Snapshot) -> tuple[FailoverPaused, ...]:
         FailoverPaused.about(
             "failover of this cluster",
             value=f"paused since {item.paused}",
-            expected="on, unless somebody works on the cluster right now",
-            hint="Run `failoverctl resume` when the work is done. Until then no node replaces a lost"
-            " primary.",
+            expected="enabled, except during maintenance",
+            hint="Run `failoverctl resume` when the work is done. Until then a failed primary is not"
+            " replaced.",
         ),
     )
 
 
 def why_not_write_here(s: Snapshot) -> str:
-    """Why a node without the lease may not end a pause, or Pacemaker's say, itself; empty when it may.
+    """Return why this non-holder may not end a pause or Pacemaker's control itself; empty if it may.
 
-    Its write has another token, so it would take the lease from a holder that lives: only where nobody can.
+    Its write changes the token and would take the lease from a live holder, so there must be none.
     """
     item = s.item()
     if item is None:
         return getattr(s.lease, "why", "") or "there is no lease item"
     if not f.the_lease_is_free_for_me(s):
         whose = f"of {item.holder.name}" if item.holder else f"offered to {item.offered_to}"
-        return f"the lease {whose} has not ended"
+        return f"the lease {whose} has not expired"
     if bound := o.who_is_bound_by_a_promise(s):
-        return f"its holder goes on without the store, by promises of {', '.join(bound)}"
+        return f"its holder is running without DynamoDB, covered by promises of {', '.join(bound)}"
     return ""

@@ -1,8 +1,8 @@
-"""Whether a node's own promotion is part of the cluster's history (N2).
+"""Decide whether a node's own promotion is part of the cluster's history (N2).
 
-Two stalled promotions make two timelines of one number with equal history files; PostgreSQL and
-pg_rewind take them for the same. So every promotion is recorded in the store under its epoch, with
-a digest of the first record it wrote, and a node whose own promotion is not in that line is cloned.
+Two stalled promotions can create timelines with the same number and identical history files, which PostgreSQL
+and pg_rewind cannot tell apart. So DynamoDB records every promotion under its epoch, with a digest of its
+first WAL record. A node whose promotion is not in that history is cloned.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from failover_agent.core.model import Unknown
 
 @dataclass(frozen=True, slots=True)
 class TimelineStart:
-    """How a timeline began: where its parent ended, and a digest of the first record on it."""
+    """The start of a timeline: where its parent ended, and a digest of its first record."""
 
     timeline: int
     fork: int
@@ -32,7 +32,7 @@ class Promotion:
 
 @dataclass(frozen=True, slots=True)
 class OwnPromotion:
-    """What this node noted before it promoted, and after: `began` is None until it was seen to be done."""
+    """This node's record of its own promotion. `began` is None until the promotion is seen to complete."""
 
     epoch: int
     from_timeline: int
@@ -41,7 +41,7 @@ class OwnPromotion:
 
 class PromotionStatus(Enum):
     IN_LINE = "in line"
-    ABANDONED = "abandoned"  # others went on without it
+    ABANDONED = "abandoned"  # the cluster continued without it
     UNJUDGED = "unjudged"  # the history that decides cannot be read, or is not written yet
 
 
@@ -53,16 +53,16 @@ def standing(
     last_holder: str,
     history: Mapping[int, Promotion] | Unknown,
 ) -> PromotionStatus:
-    """`timeline` is the node's own now, 0 when unknown; `lease_epoch` and `last_holder` the cluster's."""
+    """Classify `own`. `timeline` is this node's (0: unknown); the epoch and holder are the cluster's."""
     if own is None or own.epoch >= lease_epoch:
-        return PromotionStatus.IN_LINE  # nobody came after it
+        return PromotionStatus.IN_LINE  # there was no later claim
     if 0 < timeline <= own.from_timeline:
-        return PromotionStatus.IN_LINE  # it was meant and did not come to pass
+        return PromotionStatus.IN_LINE  # it was intended but never happened
     if isinstance(history, Unknown):
         return PromotionStatus.UNJUDGED
     if last_holder == me and all(epoch <= own.epoch for epoch in history):
-        # The later claim is its own, made as one in line, and nobody was promoted since.
-        # → killed in two epochs in a row, each before it had recorded, the only one who might claim did not.
+        # The later claim is its own, made while in line, and no node was promoted since. Otherwise the only
+        # candidate, if killed in two consecutive epochs before recording its promotion, would never claim.
         return PromotionStatus.IN_LINE
     if own.began is None or history.get(own.epoch) != Promotion(own.epoch, me, own.began):
         return PromotionStatus.ABANDONED
@@ -83,6 +83,6 @@ def to_note(promotion: Promotion) -> dict[str, str]:
 
 
 def from_note(epoch: int, note: Mapping[str, str]) -> Promotion:
-    """Raises KeyError or ValueError on anything but what `to_note` gave."""
+    """Parse the output of `to_note`. Raises KeyError or ValueError on anything else."""
     began = TimelineStart(int(note["timeline"]), int(note["fork"]), note["digest"])
     return Promotion(epoch, note["node"], began)

@@ -1,4 +1,4 @@
-"""Whether this host's clock keeps the rate that the lease's arithmetic rests on (core.timings). Pure."""
+"""Check that this host's clock rate stays within what the lease assumes (core.timings). Pure."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from failover_agent.core.timings import DRIFT_PPM, SLEW_PPM
 from failover_agent.errors import ClockRateUnbound
 
 CHRONY = "chrony.service"
-CHRONY_SLEW_PPM, CHRONY_DRIFT_PPM = 83_333.333, 500_000.0  # where its configuration says nothing
+CHRONY_SLEW_PPM, CHRONY_DRIFT_PPM = 83_333.333, 500_000.0  # chrony's defaults
 LIMITS = f"chrony with maxslewrate {SLEW_PPM} and maxdrift {DRIFT_PPM} or less"
 
 
 @dataclass(frozen=True, slots=True)
 class TimeSync:
-    """The service that sets the clock; empty: none runs, and the clock keeps its oscillator's rate."""
+    """The time service. An empty `unit` means none, so the clock runs at its oscillator's rate."""
 
     unit: str
     slew_ppm: float = CHRONY_SLEW_PPM
@@ -23,7 +23,7 @@ class TimeSync:
 
 
 def limits(configuration: str) -> tuple[float, float]:
-    """`maxslewrate` and `maxdrift` as chronyd takes them: the last one counts."""
+    """Parse `maxslewrate` and `maxdrift` as chronyd does: the last occurrence wins."""
     found = {"maxslewrate": CHRONY_SLEW_PPM, "maxdrift": CHRONY_DRIFT_PPM}
     for line in configuration.splitlines():
         name, _, value = line.strip().partition(" ")
@@ -33,7 +33,7 @@ def limits(configuration: str) -> tuple[float, float]:
 
 
 def unbound(sync: TimeSync) -> tuple[ClockRateUnbound, ...]:
-    """What is wrong with it; empty when the clock cannot run faster or slower than assumed."""
+    """Return an error if the clock could run faster or slower than assumed."""
     if not sync.unit:
         return ()
     if sync.unit != CHRONY:
@@ -43,12 +43,12 @@ def unbound(sync: TimeSync) -> tuple[ClockRateUnbound, ...]:
     if sync.slew_ppm > SLEW_PPM or sync.drift_ppm > DRIFT_PPM:
         found = f"chrony has maxslewrate {sync.slew_ppm:g} and maxdrift {sync.drift_ppm:g}"
         hint = (
-            "Run playbooks/hosts.yml: it writes /etc/chrony/conf.d/primacy.conf. If it did, a later line of"
-            " /etc/chrony/ sets another value: take it out, then `systemctl restart chrony`."
+            "Run playbooks/hosts.yml: it writes /etc/chrony/conf.d/primacy.conf. If that file exists, a"
+            " later line in /etc/chrony/ overrides it: remove that line and run `systemctl restart chrony`."
         )
         return (_error(found, hint),)
     if sync.outdated:
-        return (_error("chronyd runs by an older configuration", "Run `systemctl restart chrony`."),)
+        return (_error("chronyd is using an older configuration", "Run `systemctl restart chrony`."),)
     return ()
 
 

@@ -1,8 +1,8 @@
-"""Pulses: what the holder asks the other members several times a second, and what they answer (F1, F6).
+"""UDP heartbeats, which the holder sends to the other members several times a second (F1, F6).
 
-A pulse says no more than a question for a whole report does, so each is a heartbeat to whom it reaches. It is
-small enough to come often: silence shows within a second. Where members answer pulses the holder writes into
-the lease that it may be missed sooner; where one does not, nothing changes for anybody.
+A heartbeat proves the same as a request for a full report, but is small enough to reveal a failure within a
+second. If the members answer heartbeats, the holder writes a shorter suspicion timeout into the lease; if one
+of them does not, the normal timeout applies to all.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from failover_agent.core.model import Timings
 
 @dataclass(frozen=True, slots=True)
 class Heartbeat:
-    """Who sends it holds the lease in this epoch, and its last renewal that landed has this token."""
+    """A heartbeat: the sender holds the lease in this epoch, and its last renewal has this token."""
 
     epoch: int
     token: str
@@ -23,7 +23,7 @@ class Heartbeat:
 
 @dataclass(frozen=True, slots=True)
 class HeartbeatAnswer:
-    """As in a report of the member: see `NodeReport`."""
+    """A member's answer. The fields are those of `NodeReport`."""
 
     name: str
     noted: int
@@ -34,10 +34,10 @@ class HeartbeatAnswer:
 def may_be_suspected_after_s(
     timings: Timings, members: Iterable[str], answered: Mapping[str, float], now: float
 ) -> float:
-    """What the holder writes as suspect_after: the shorter silence where all of the sync set answer pulses.
+    """Return the lease's suspect_after_s: the shorter value if the entire sync set answers heartbeats.
 
-    `answered`: when each member's last answer was asked for. One that is older than a beat says that the way
-    between the two is not what it was, or that an agent of a42a8e5 is there.
+    `answered`: when each member's last answered heartbeat was sent. An age above beat_s means a network
+    problem, or an agent of release a42a8e5.
     """
     names = tuple(members)
     if not timings.pulse_s or not names or not heartbeats_flow(timings, names, answered, now):
@@ -48,5 +48,5 @@ def may_be_suspected_after_s(
 def heartbeats_flow(
     timings: Timings, members: Iterable[str], answered: Mapping[str, float], now: float
 ) -> bool:
-    """Whether each of `members` answered a pulse within the last beat."""
+    """True if each of `members` answered a heartbeat within the last beat_s."""
     return all(name in answered and now - answered[name] <= timings.beat_s for name in members)

@@ -1,4 +1,4 @@
-"""What a holder or a claimant writes into the lease item (L1, S2)."""
+"""Build the lease items that a holder or a claimant writes (L1, S2)."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ def renewal(
     *,
     suspect_after_s: float,
 ) -> LeaseItem:
-    """The same epoch once more; names the system as soon as there is one (L6).
+    """Renew the lease in the same epoch, recording the system identifier once there is one (L6).
 
-    `members`: who may claim in mode async; empty: anybody.
+    `members`: the nodes that may claim in async mode; empty: any node.
     """
     return _open_to(old, members).but(
         holder=holder,
@@ -39,9 +39,9 @@ def renewal(
 
 
 def _open_to(old: LeaseItem, members: tuple[str, ...]) -> LeaseItem:
-    """Who may claim stands in the item, under version, and only its holder changes it (P2).
+    """Store the nodes that may claim in the item, with a version. Only the holder changes them (P2).
 
-    → a new db4 registers where the holder cannot see it, and claims while db2 and db3 keep their promises.
+    Otherwise a new node that the holder cannot see could claim while the others keep their promises.
     """
     if old.mode != "async" or old.sync.members or old.may_claim == members:
         return old
@@ -61,11 +61,10 @@ def claim(
     suspect_after_s: float,
     fences: bool = False,
 ) -> LeaseItem:
-    """The next epoch. Its sync set is empty: nobody vouches for it yet (S2).
+    """Begin the next epoch. Its sync set is empty: no standby acknowledges its commits yet (S2).
 
-    `mode` is what a new cluster begins with; one that exists goes on in the mode of its item.
-    `fences`: whom it takes the lease from is named until it is fenced.
-    A pause goes on until a person ends it.
+    `mode` applies only to a new cluster; an existing one keeps its mode, and any pause. With `fences`, the
+    previous holder stays listed until it is fenced.
     """
     if old is None:
         first = _first(cluster, holder, token, ttl_s, server, agent, mode)
@@ -84,7 +83,7 @@ def claim(
         lsn=server.received_lsn,
         agent=agent,
         sync=SyncSet(version=old.sync.version + 1),
-        # Where seals count, only the claimant may come back until others vouch for its commits (S2).
+        # In a synchronous mode, only the claimant may claim until standbys acknowledge its commits (S2).
         may_claim=may_claim_after(old.mode, holder.name, (), old.may_claim),
         schema_version=schema_version(old.mode, old.paused, old.stack),
         offered_to="",
@@ -96,7 +95,7 @@ def claim(
 def _first(
     cluster: str, holder: Holder, token: str, ttl_s: float, server: Server, agent: str, mode: Mode
 ) -> LeaseItem:
-    """Empty where there is no data yet; data that is adopted has its name and its past already (L6)."""
+    """Build the first item. Only adopted data already has a system identifier and a history (L6)."""
     return LeaseItem(
         cluster,
         server.system_identifier,
@@ -117,10 +116,10 @@ def _first(
 def release(
     old: LeaseItem, offered_to: str, token: str, server: Server, *, data_lost: bool = False
 ) -> LeaseItem:
-    """Nobody holds it; for one ttl only `offered_to` may claim (empty: anybody who else may).
+    """Release the lease. For one TTL only `offered_to` may claim it (empty: any eligible node).
 
-    S, k and who may claim stay: members vouch for the same commits as before. Only who lost its data
-    vouches for nothing any more.
+    The sync set and `may_claim` stay, as the members still hold the same commits. Only a holder that lost its
+    data is removed.
     """
     gone = old.holder.name if old.holder and data_lost else ""
     return old.but(
@@ -138,17 +137,17 @@ def release(
 def may_claim_after(
     mode: Mode, holder: str, members: tuple[str, ...] = (), before: tuple[str, ...] = ()
 ) -> tuple[str, ...]:
-    """Who may claim after `holder` while `members` vouch for its commits (S2).
+    """Return the nodes that may claim after `holder` while `members` acknowledge its commits (S2).
 
-    In mode async nobody vouches: who might claim `before` still may, and nobody else (P2).
+    In async mode no standby acknowledges commits, so the list stays as it was `before` (P2).
     """
     return before if mode == "async" else (holder, *members)
 
 
 def switched(old: LeaseItem, mode: Mode, holder: str) -> tuple[SyncSet, tuple[str, ...]]:
-    """The sync set, and who may claim, of the write that switches to `mode` (S3).
+    """Return the sync set and `may_claim` for the write that switches to `mode` (S3).
 
-    From async, and to it, nobody vouches for anything; between the others the same members go on.
+    A switch from or to async empties the sync set; between the other modes its members stay.
     """
     version = old.sync.version + 1
     if "async" in (old.mode, mode):
@@ -157,19 +156,19 @@ def switched(old: LeaseItem, mode: Mode, holder: str) -> tuple[SyncSet, tuple[st
 
 
 def with_pause(old: LeaseItem, since: str) -> LeaseItem:
-    """Paused since then; empty: no more. Nothing else of what the item says changes."""
+    """Set the start of the pause, or end the pause if `since` is empty."""
     return old.but(paused=since, schema_version=schema_version(old.mode, since, old.stack))
 
 
 def with_stack(old: LeaseItem, stack: Stack) -> LeaseItem:
-    """Decided by `stack` from now on. Nothing else of what the item says changes."""
+    """Give control of failover to `stack`."""
     return old.but(stack=stack, schema_version=schema_version(old.mode, old.paused, stack))
 
 
 def schema_version(mode: Mode, paused: str = "", stack: Stack = "agents") -> int:
-    """An agent that knows no modes, pause or Pacemaker must not judge, or claim, where not everybody may.
+    """Return the lowest schema version that can express these settings.
 
-    It would also drop, with its next renewal, what it does not know.
+    An agent that does not know them must not claim, and its next renewal would drop them.
     """
     if stack == "pacemaker":
         return 4
@@ -179,7 +178,7 @@ def schema_version(mode: Mode, paused: str = "", stack: Stack = "agents") -> int
 
 
 def _history(old: LeaseItem, server: Server) -> tuple[Fork, ...]:
-    """Of the timeline that is written: never another's."""
+    """Return the history of the timeline being written, never that of another."""
     if server.timeline == max(old.timeline, server.timeline) and server.history:
         return server.history[-FORKS_KEPT:]
     return old.history if old.timeline >= server.timeline else ()

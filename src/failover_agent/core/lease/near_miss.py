@@ -1,15 +1,15 @@
-"""Counts how close each renewal came to the end of the lease: a warning before a needless failover."""
+"""Track how close each renewal came to lease expiry, as an early warning of needless failovers."""
 
 from __future__ import annotations
 
 from failover_agent.core.monitoring.health import Renewals
 
-BOUNDS = (0.25, 0.5, 0.75, 0.9, 1.0)  # shares of the right that were used up; the last holds all
+BOUNDS = (0.25, 0.5, 0.75, 0.9, 1.0)  # fractions of the validity period used; the last bucket holds all
 NEAR_MISS = 0.75
 
 
 def add(so_far: Renewals, used: float) -> Renewals:
-    """One more renewal, which landed when the share `used` of the right was over."""
+    """Count a renewal that succeeded after the fraction `used` of the validity period."""
     before = so_far.buckets or (0,) * len(BOUNDS)
     return Renewals(
         count=so_far.count + 1,
@@ -22,5 +22,5 @@ def add(so_far: Renewals, used: float) -> Renewals:
 
 
 def share_used(landed: float, was_valid_until: float, right_s: float) -> float:
-    """Of a right of `right_s` seconds that would have ended at `was_valid_until`; between 0 and 1."""
+    """Return the elapsed fraction (0 to 1) of a period of `right_s` seconds ending at `was_valid_until`."""
     return min(1.0, max(0.0, 1 - (was_valid_until - landed) / right_s))

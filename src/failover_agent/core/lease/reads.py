@@ -1,7 +1,7 @@
-"""Until when a standby's clients may read on PostgreSQL's port (G6).
+"""Decide how long a standby's gate stays open for readers (G6).
 
-Invariant: no deadline is ever given to a node that holds the lease, claims it, or is not in recovery.
-Where something is not known, nothing is prolonged: what was granted ends by itself.
+Invariant: a node that holds the lease, is claiming it, or is not in recovery never gets a deadline. If
+something is unknown, the current deadline is not extended and simply expires.
 """
 
 from __future__ import annotations
@@ -12,10 +12,10 @@ from failover_agent.core.snapshot import Snapshot
 
 
 def reads_until(s: Snapshot) -> float | Unknown | None:
-    """The deadline (CLOCK_BOOTTIME); None: nobody may read; Unknown: neither prolong nor end.
+    """Return the deadline (CLOCK_BOOTTIME). None: close the gate; Unknown: neither extend nor close it.
 
-    A standby begins to serve readers when it streams from the holder, and goes on while the lease
-    stays in that epoch: a primary's death does not end reads, its successor's epoch does.
+    A standby starts serving readers once it streams from the holder, and continues for the rest of that
+    epoch: reads survive the primary's death, and end with its successor's epoch.
     """
     if f.slept_longer_than_the_lease(s) or s.mine is not None or s.claiming or s.job:
         return None
@@ -34,7 +34,7 @@ def reads_until(s: Snapshot) -> float | Unknown | None:
 
 
 def open_without_agent_s(timings: Timings) -> float:
-    """For how long readers go on at a standby whose agent has ended."""
+    """Return how long readers can continue on a standby whose agent has stopped."""
     return timings.ttl_s - timings.margin_s
 
 

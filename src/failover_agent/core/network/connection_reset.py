@@ -1,7 +1,7 @@
-"""The connections that clients have to the primary's virtual addresses, as its report tells them (R2).
+"""Encode the clients' connections to the primary's virtual IPs for its report (R2).
 
-A lost host ends none of them, and a client that waits for an answer may wait for hours. The next primary
-sends each an empty TCP segment, a tickle ACK. The client's kernel answers it, and ours resets the connection.
+A dead host closes no connections, so a client can wait hours for a response. The next primary sends each an
+empty TCP segment (a tickle ACK). The client's kernel answers, and ours resets the connection.
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ from itertools import islice
 from typing import NamedTuple
 
 MOST_TOLD = 4000  # connections in one report: 24 kB
-# From the moment at which the new primary serves and is routed. A route comes into force later than EC2 says,
-# and Linux answers such segments at most twice a second.
+# Seconds after the new primary is serving and routed. A route takes effect later than EC2 reports, and Linux
+# answers such segments at most twice a second.
 AFTER_S = (0.0, 0.55, 1.1, 2.0, 4.0, 8.0)
 
 
@@ -25,7 +25,7 @@ class Connection(NamedTuple):
 
 
 def told(connections: Iterable[Connection]) -> tuple[str, ...]:
-    """One line for each client's host and each door: `172.16.52.1 5432 10.0.11.7 40112 40114`."""
+    """Return one line per client host and listener: `172.16.52.1 5432 10.0.11.7 40112 40114`."""
     ports: defaultdict[tuple[str, int, str], list[int]] = defaultdict(list)
     for one in islice(connections, MOST_TOLD):
         ports[one.vip, one.port, one.client].append(one.client_port)
@@ -33,7 +33,7 @@ def told(connections: Iterable[Connection]) -> tuple[str, ...]:
 
 
 def understood(lines: Iterable[str], vips: frozenset[str]) -> tuple[Connection, ...]:
-    """Those that `told` names and that lead to one of `vips`: this node speaks for no other address."""
+    """Parse the output of `told`, keeping only connections to `vips`: this node resets no others."""
     found: list[Connection] = []
     for words in map(str.split, lines):
         if len(words) > 3 and words[0] in vips and all(map(_is_port, (words[1], *words[3:]))):

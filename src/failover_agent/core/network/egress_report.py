@@ -1,4 +1,4 @@
-"""The way out of each zone as people are told of it: rows of the status, and what is wrong. Pure."""
+"""Report each zone's egress to operators: status rows and problems. Pure."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from failover_agent.errors import AgentError, NatInstanceDead, NoEgress
 
 
 def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[dict[str, object]]:
-    """One row per private route table, as last seen. `open`: None where nobody behind it says."""
+    """Return one row per private route table. `open` is None if no node behind it has reported."""
     if isinstance(shown, Unknown):
         return []
     rows: list[dict[str, object]] = []
@@ -34,7 +34,7 @@ def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[dict[str, object]]:
 
 
 def problems(seen: Seen, shown: NatsSeen | Unknown) -> tuple[AgentError, ...]:
-    """Who died, who repaired, and what a person has to do."""
+    """Return errors that name the failed NAT instances, the repairs made, and what to do."""
     told = {name: way for name, way in seen.ways.items() if isinstance(way, bool)}
     if told and not any(told.values()):
         return (_nobody_gets_out(tuple(sorted(told))),)
@@ -52,7 +52,7 @@ def problems(seen: Seen, shown: NatsSeen | Unknown) -> tuple[AgentError, ...]:
 
 
 def _standing(seen: Seen) -> dict[str, Repair]:
-    """The tables that are led elsewhere: a note stays for a while after its table is home again."""
+    """Return the repairs still in effect. A record remains for a while after its route is restored."""
     if isinstance(seen.repairs, Unknown):
         return {}
     return {table: repair for table, repair in seen.repairs.items() if repair.to != repair.home}
@@ -71,10 +71,10 @@ def _given_up(name: str, repairs: list[Repair]) -> NatInstanceDead:
     tables = ", ".join(sorted(repair.table_id for repair in repairs))
     return NatInstanceDead.about(
         f"NAT instance {name}",
-        value=f"dead; {last.by} led {tables} to another one at {_time(last)}",
-        expected="one that forwards",
-        hint=f"Start {name}, or run playbooks/site.yml, which replaces one that is gone."
-        " The agents lead the tables back once it has been well for a while.",
+        value=f"dead; {last.by} pointed {tables} to another one at {_time(last)}",
+        expected="one that forwards traffic",
+        hint=f"Start {name}, or run playbooks/site.yml to replace it if it is gone. The agents restore the"
+        " routes once it has been healthy for a while.",
     )
 
 
@@ -83,17 +83,17 @@ def _dead(nat: Nat, behind: tuple[str, ...]) -> NatInstanceDead:
     return NatInstanceDead.about(
         f"NAT instance {nat.name}",
         value=f"dead: {who}",
-        expected="one that forwards",
-        hint="An agent of another zone leads its route tables elsewhere within seconds, if there is another"
-        f" NAT instance. Start {nat.name}, or run playbooks/site.yml.",
+        expected="one that forwards traffic",
+        hint="If there is another NAT instance, an agent in another zone repoints the routes within seconds."
+        f" Start {nat.name}, or run playbooks/site.yml.",
     )
 
 
 def _nobody_gets_out(nodes: tuple[str, ...]) -> NoEgress:
     return NoEgress.about(
-        "the way out of every zone",
+        "egress of every zone",
         value=f"closed: {', '.join(nodes)} cannot reach EC2",
-        expected="one node at least that gets out, and repairs the others' way",
-        hint="The primary serves on; the virtual address cannot move. Are the NAT instances running? Start"
-        " them, then run playbooks/site.yml. If they run, EC2's API is away: wait.",
+        expected="at least one node with egress, to repair the other zones' routes",
+        hint="The primary keeps serving, but the virtual IP cannot move. Start the NAT instances, then run"
+        " playbooks/site.yml. If they are running, the EC2 API is unavailable: wait.",
     )

@@ -1,12 +1,12 @@
-"""Which node an endpoint leads to, for each route table. Pure.
+"""Choose the node that an endpoint is routed to, for each route table. Pure.
 
-An endpoint leads to the primary, or to a standby that is well (`reader`): of the clients' own zone before
-another's, and to the primary where no standby is. Or to a node whose pooler is well (`pool`).
+A `reader` endpoint goes to a healthy standby, preferably in the clients' zone, or to the primary if there is
+none. A `pool` endpoint goes to a node with a healthy pooler.
 
-Silence is not a no: a node is unfit when nothing has shown it fit for as long as a dead primary is missed.
-Whoever serves stays until then, or until a better node has been fit for CALM_S without a break.
+A node becomes unfit when it has not been seen fit for as long as it takes to suspect a primary. The current
+target stays until then, or until a better node has been fit continuously for CALM_S.
 
-Invariant: nobody is chosen who does not have the address, and whoever is led to is a carrier of it.
+Invariant: only a node that has bound the address is chosen, and every target keeps it bound.
 """
 
 from __future__ import annotations
@@ -17,25 +17,25 @@ from dataclasses import dataclass, replace
 from failover_agent.core.lease.reads import open_without_agent_s
 from failover_agent.core.model import Endpoint, LeadsTo, NodeReport, Server, ServerState, Timings, Unknown
 
-CALM_S = 10.0  # who comes back has to be fit for so long before it gets its zone back
-SETTLING_S = 5.0  # after a change of primary every standby that runs may take to turn to the new one
+CALM_S = 10.0  # a recovered node must be fit this long before it gets its zone back
+SETTLING_S = 5.0  # time for running standbys to follow a new primary
 NEVER = float("-inf")
 
 
 @dataclass(frozen=True, slots=True)
 class Fitness:
-    """What the holder remembers of one node as the target of one kind of endpoint."""
+    """The holder's record of one node as a target for one kind of endpoint."""
 
     heard_at: float  # when it last answered anything
     fit_at: float = NEVER  # when it was last known to be fit
-    since: float = NEVER  # no break in between was longer than a silence that is borne
+    since: float = NEVER  # fit since then, with no gap longer than the tolerated one
     why_not: str = ""  # as it was last heard
     answered_at: float = NEVER  # when its agent last did, and not only its host
 
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """A node of the cluster as one endpoint may lead to it."""
+    """A node as a possible target of one endpoint."""
 
     name: str
     az: str
@@ -47,11 +47,11 @@ class Candidate:
 
 @dataclass(frozen=True, slots=True)
 class Moment:
-    """When it is judged, and what counts as silence then."""
+    """The time of a decision, and how long a node may be silent."""
 
     now: float
     patience_s: float
-    settles_until: float = NEVER  # a change of primary is that fresh
+    settles_until: float = NEVER  # the end of the grace period after a change of primary
 
     def is_fit(self, fitness: Fitness) -> bool:
         return self.now - fitness.fit_at <= self.patience_s
@@ -62,18 +62,18 @@ class Moment:
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    node: str  # empty: nobody can be led to
+    node: str  # empty: no node is eligible
     because: str
 
 
 def patience_s(timings: Timings) -> float:
-    """As long as a dead primary is missed, and one question more: one that is lost moves nobody."""
+    """Return the suspicion timeout plus one request interval, so that a lost request moves no route."""
     return timings.shortest_suspect_after_s + timings.ask_s
 
 
 def remember(before: Fitness, why_not: str | Unknown, heard_at: float, patience_s: float) -> Fitness:
-    """The memory of a node after it was heard at `heard_at`. Unknown: it answered, and could not tell."""
-    # The same answer may be told of again, after its host was all that was heard.
+    """Update a node's record with a response from `heard_at`. Unknown: it could not tell its state."""
+    # The same response may be passed again after only the node's host was heard.
     latest, answered_at = max(before.heard_at, heard_at), max(before.answered_at, heard_at)
     heard = replace(before, heard_at=latest, answered_at=answered_at)
     if isinstance(why_not, Unknown):
@@ -86,9 +86,9 @@ def remember(before: Fitness, why_not: str | Unknown, heard_at: float, patience_
 
 
 def excuse(before: Fitness, now: float, patience_s: float, timings: Timings) -> Fitness:
-    """The same where its host lives and its agent does not run: a restart is no reason to move anybody.
+    """Update the record when the host is up but its agent is not: an agent restart moves no route.
 
-    Readers who are there go on until the kernel shuts the gate, and are moved then.
+    Connected readers continue until the kernel closes the gate, and are moved then.
     """
     is_fit = now - before.fit_at <= patience_s
     is_open = now - before.answered_at <= open_without_agent_s(timings) - patience_s
@@ -96,41 +96,41 @@ def excuse(before: Fitness, now: float, patience_s: float, timings: Timings) -> 
 
 
 def why_not(kind: LeadsTo, report: NodeReport, lag_bytes: int, lag_limit_bytes: int) -> str | Unknown:
-    """Why no client of such an endpoint is led to a node; empty: they may be. Unknown: neither."""
+    """Return why a node cannot serve this kind of endpoint; empty if it can; Unknown if undecided."""
     if report.carries is None or not report.interface_id:
-        return "its agent carries no address for others, or not yet"
+        return "its agent cannot bind this virtual IP, or not yet"
     if kind == "pool":
         return why_no_pool(report.pooler)
     return why_no_reader(report, lag_bytes, lag_limit_bytes)
 
 
 def why_no_reader(report: NodeReport, lag_bytes: int, lag_limit_bytes: int) -> str | Unknown:
-    """Why clients that read are not led to a standby; empty: they may be."""
+    """Return why a standby cannot serve readers; empty if it can."""
     server = report.server
     if isinstance(server, Unknown):
         return server
     if server.state is not ServerState.STANDBY:
         return f"its PostgreSQL is {server.state.value}"
     if report.health.hung:
-        return "its storage hangs"
+        return "its storage is hung"
     if not report.reads_open:
-        return "it takes no readers"
+        return "it does not accept readers"
     if not server.streaming:
-        return "it does not stream"
+        return "it is not streaming"
     if server.held or server.replay_waits:
-        return "its replay is paused or told to wait"
+        return "its replay is paused or delayed"
     return "it lags" if lag_bytes > lag_limit_bytes else ""
 
 
 def why_no_pool(pooler: bool | None) -> str:
-    """Why clients of a pooler are not led to a node that says this of its own; empty: they may be."""
+    """Return why a node with this pooler state cannot serve a pool endpoint; empty if it can."""
     return "it has no pooler" if pooler is None else "" if pooler else "its pooler is down"
 
 
 def choose(
     endpoint: Endpoint, az: str, leads_to: str, candidates: Collection[Candidate], moment: Moment
 ) -> Choice:
-    """The node for the clients of zone `az`, who are led to `leads_to` at present (empty: to nobody)."""
+    """Choose the node for the clients in zone `az`. `leads_to` is their current target, if any."""
     allowed = [c for c in candidates if _may_serve(endpoint, c)]
 
     def rank(c: Candidate) -> tuple[bool, int, bool]:
@@ -154,7 +154,7 @@ def choose(
 
 
 def _may_serve(endpoint: Endpoint, c: Candidate) -> bool:
-    """The primary always may: it is there when nobody else is."""
+    """True if the endpoint allows this node. The primary is always allowed, as the last resort."""
     return not endpoint.nodes or c.name in endpoint.nodes or c.is_primary
 
 
@@ -189,16 +189,16 @@ def _why_not(c: Candidate, moment: Moment) -> str:
     if not moment.is_heard(c.fitness):
         return "it does not answer"
     if not moment.is_fit(c.fitness):
-        return c.fitness.why_not or "not known to be fit yet"
+        return c.fitness.why_not or "not known to be healthy yet"
     if not c.has_address:
         return "it has yet to bind the address"
-    return f"fit, and served from after {CALM_S:g} s of that"
+    return f"healthy; used again after {CALM_S:g} s of that"
 
 
 def endpoint_router(
     endpoint: Endpoint, candidates: Collection[Candidate], led_to: Collection[str], moment: Moment
 ) -> tuple[str, ...]:
-    """Who shall have the address: whoever is led to, and every other node that could be next."""
+    """Return the nodes that must bind the address: current targets, and those that could be next."""
 
     def could_be_next(c: Candidate) -> bool:
         fits = moment.is_fit(c.fitness) or _turns_to_a_new_primary(c, moment)
@@ -208,7 +208,7 @@ def endpoint_router(
 
 
 def lag_of(server: Server | Unknown, primary_ends: Mapping[float, int], at: float) -> int:
-    """How far a standby's replay was behind when it answered: by the primary's WAL of then, not of now."""
+    """Return a standby's replay lag, against the primary's WAL position at the time of its report."""
     known = [moment for moment in primary_ends if moment <= at]
     if isinstance(server, Unknown) or not known:
         return 0

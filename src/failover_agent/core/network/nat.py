@@ -1,11 +1,10 @@
-"""Who repairs the way out of a zone whose NAT instance is dead, and who puts it back (W1 to W4). Pure.
+"""Decide how to reroute a zone whose NAT instance is dead, and when to route it back (W1 to W4). Pure.
 
-A private route table leads to a NAT instance by its default route. The agents behind a dead one reach neither
-EC2 nor anything else outside, but still their lease and each other: so others repair their table.
+A private route table's default route points to a NAT instance. Agents behind a dead one still reach the lease
+and each other, but not EC2, so agents in other zones repair their table.
 
-Invariant: nobody changes the table that it gets out by itself, and every table is led only to the NAT
-instance by which whoever changes it gets out at that moment, or back to the one that agents had led it away
-from. So a repair that turns out wrong can be undone by whoever made it.
+Invariant: an agent never changes the table that it uses itself. It points a table only to the NAT instance
+that it is using at that time, or back to the original one. So it can always undo a wrong repair.
 """
 
 from __future__ import annotations
@@ -16,14 +15,14 @@ from typing import Literal
 
 from failover_agent.core.model import Unknown
 
-# What the private subnets get out by. AWS itself keeps the latter two alive; empty: nobody watches.
+# The private subnets' egress. AWS keeps the latter two available; empty: not monitored.
 EgressKind = Literal["nat-instances", "nat-gateway", "endpoints", ""]
 
-SURE_S = 5.0  # this node has to get out for this long before it believes others that say they do not
-TURN_S = 10.0  # whoever noted a change has this long to make it before another may
-WELL_S = 60.0  # a NAT instance has to be well for this long before a table is led back to it
-WELL_MOST_S = 3600.0  # it doubles with every time that the instance died again, up to this
-FORGET_S = 1800.0  # a table that leads home for this long is no repair any more
+SURE_S = 5.0  # this node needs egress for this long before it trusts reports of an outage
+TURN_S = 10.0  # the node that recorded a change has this long to make it before another may
+WELL_S = 60.0  # a NAT instance must be healthy this long before a table is pointed back to it
+WELL_MOST_S = 3600.0  # that time doubles with each further failure, up to this
+FORGET_S = 1800.0  # a repair's record is dropped once the original route has been healthy this long
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +33,7 @@ class Nat:
     interface_id: str
     az: str = ""
     running: bool = True
-    checks_fail: bool = False  # EC2's status checks say so; one that has just booted has none yet
+    checks_fail: bool = False  # EC2's status checks; a newly booted instance has none yet
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,14 +41,14 @@ class Table:
     """A private route table. `nodes`: the members of the cluster whose subnets use it."""
 
     table_id: str
-    leads_to: str  # by its default route: an interface; empty: nowhere, or to something that is none
+    leads_to: str  # the default route's interface; empty: no route, or another kind of target
     nodes: tuple[str, ...] = ()
     az: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class NatsSeen:
-    """One look at EC2's objects."""
+    """One observation of the route tables and NAT instances in EC2."""
 
     tables: tuple[Table, ...]
     nats: tuple[Nat, ...]
@@ -57,36 +56,36 @@ class NatsSeen:
 
 @dataclass(frozen=True, slots=True)
 class Repair:
-    """What agents have noted in the store of a table before they changed it."""
+    """The record that agents write to DynamoDB before they change a route table."""
 
     table_id: str
-    home: str  # the interface that it led to before
-    home_name: str  # of that NAT instance: one that replaces it has the same
-    to: str  # the interface that the change noted last leads it to
-    led_to: tuple[str, ...]  # every other one that agents led it to: a change may land late
+    home: str  # the original interface
+    home_name: str  # that NAT instance's name, which a replacement keeps
+    to: str  # the target of the last recorded change
+    led_to: tuple[str, ...]  # every other interface that agents chose: a change may apply late
     by: str
-    at: int = 0  # seconds since 1970, of whoever noted it; for people
-    times: int = 1  # that the table had to be led away from home
+    at: int = 0  # Unix time on the recording node; for operators
+    times: int = 1  # how often the table had to be rerouted
 
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """Everything one decision may look at."""
+    """Everything that one decision may read."""
 
     now: float
     me: str
-    open_since: float  # no try of this node's own way has failed since
-    ways: Mapping[str, bool | Unknown]  # by node: whether it gets out, as it says itself
+    open_since: float  # no probe of this node's own egress has failed since
+    ways: Mapping[str, bool | Unknown]  # by node: whether it reports working egress
     tables: tuple[Table, ...] | Unknown
     nats: tuple[Nat, ...]
     repairs: Mapping[str, Repair] | Unknown  # by table
-    noted_at: Mapping[str, float] = field(default_factory=dict)  # since when each table's note is as it is
-    well_since: Mapping[str, float] = field(default_factory=dict)  # by interface, without a break
+    noted_at: Mapping[str, float] = field(default_factory=dict)  # when each table's record last changed
+    well_since: Mapping[str, float] = field(default_factory=dict)  # by interface: continuously healthy since
 
 
 @dataclass(frozen=True, slots=True)
 class ReplaceRoute:
-    """Lead `table` from one interface to another, having noted `repair` over `before`."""
+    """Repoint a table's default route, after replacing the record `before` with `repair`."""
 
     table_id: str
     away_from: str
@@ -98,7 +97,7 @@ class ReplaceRoute:
 
 @dataclass(frozen=True, slots=True)
 class Forget:
-    """The table is nobody's repair any more."""
+    """Drop the record of a repair."""
 
     repair: Repair
     because: str
@@ -115,31 +114,31 @@ Intention = ReplaceRoute | Forget | Leave
 
 
 def decide(seen: Seen) -> Intention:
-    """One change at most: what follows from it is looked at before the next (W2)."""
+    """Return at most one change: its effect is observed before the next (W2)."""
     if seen.ways.get(seen.me) is not True:
-        return Leave("this node does not get out itself")
-    # → EC2 was away for everybody, and the first to reach it again leads all tables to its own NAT instance.
+        return Leave("this node has no egress itself")
+    # Otherwise, after an EC2 outage, the first node to recover would point all tables to its NAT instance.
     if seen.now < seen.open_since + SURE_S:
-        return Leave("this node gets out since a moment only: others may not have tried again")
+        return Leave("this node has only just regained egress; others may not have retried yet")
     if isinstance(seen.tables, Unknown):
         return Leave(f"the route tables are not known: {seen.tables.why}")
     if isinstance(seen.repairs, Unknown):
-        return Leave(f"what others repaired is not known: {seen.repairs.why}")
+        return Leave(f"the other nodes' repairs are not known: {seen.repairs.why}")
     mine = my_nat(seen)
     if mine is None:
-        return Leave("this node does not get out by a NAT instance of this cluster")
+        return Leave("this node does not use one of this cluster's NAT instances")
     others = [table for table in seen.tables if seen.me not in table.nodes]
     for table in sorted(others, key=lambda t: t.table_id):
         if not _is_somebodys_turn(seen, table) and (wish := _of_table(seen, table, seen.repairs, mine)):
             return wish
-    return Leave("every table leads to a NAT instance that is not known to be dead")
+    return Leave("no table points to a NAT instance that is known to be dead")
 
 
 def _of_table(seen: Seen, table: Table, repairs: Mapping[str, Repair], mine: Nat) -> Intention | None:
     repair = repairs.get(table.table_id)
     nat = nat_at(seen, table.leads_to)
-    if nat is None:  # somebody's own way out, whatever stood there before
-        return Forget(repair, "its default route is a person's now") if repair else None
+    if nat is None:  # a custom route, whatever it was before
+        return Forget(repair, "an operator changed its default route") if repair else None
     if is_dead(seen, nat) is True:
         return _lead_away(seen, table, nat, mine, repair)
     return _lead_back(seen, table, repair) if repair else None
@@ -170,18 +169,22 @@ def _lead_back(seen: Seen, table: Table, repair: Repair) -> Intention | None:
         return None
     well_s = seen.now - seen.well_since.get(home.interface_id, seen.now)
     if table.leads_to == home.interface_id:
-        return Forget(repair, f"it leads to {home.name} again, which is well") if well_s >= FORGET_S else None
+        return (
+            Forget(repair, f"it points to {home.name} again, which is healthy")
+            if well_s >= FORGET_S
+            else None
+        )
     if table.leads_to not in repair.led_to:
-        return Forget(repair, "a person leads it elsewhere")
+        return Forget(repair, "an operator pointed it elsewhere")
     if well_s < well_for_s(repair.times):
         return None
     back = replace(repair, home=home.interface_id, to=home.interface_id, by=seen.me)
-    why = f"{home.name} has been well for {well_s:.0f} s"
+    why = f"{home.name} has been healthy for {well_s:.0f} s"
     return ReplaceRoute(table.table_id, table.leads_to, home.interface_id, back, repair, why)
 
 
 def _is_somebodys_turn(seen: Seen, table: Table) -> bool:
-    """Whether a change of this table was noted a moment ago, and may be under way (W3)."""
+    """True if a change of this table was recorded recently and may be in progress (W3)."""
     noted_at = seen.noted_at.get(table.table_id)
     return noted_at is not None and seen.now < noted_at + TURN_S
 
@@ -190,17 +193,17 @@ def _is_somebodys_turn(seen: Seen, table: Table) -> bool:
 
 
 def is_dead(seen: Seen, nat: Nat) -> bool | Unknown:
-    """By those behind it; only where none of them says anything, by EC2 (W1).
+    """Judge a NAT instance by the nodes behind it, or by EC2's status if none of them reports (W1).
 
-    Whoever asks gets out, so EC2 answers: a silence there is the way's fault. An instance that forwards is
-    alive, whatever its checks say; one that runs and does not forward is dead.
+    The caller reaches EC2, so a node that does not has an egress problem. An instance that forwards is alive
+    whatever its status checks say; a running one that does not forward is dead.
     """
     told = [way for way in map(seen.ways.get, nodes_behind(seen, nat)) if isinstance(way, bool)]
     if any(told):
         return False
     if told or not nat.running or nat.checks_fail:
         return True
-    return Unknown("nobody behind it says whether it forwards")
+    return Unknown("no node behind it reports whether it forwards")
 
 
 def nodes_behind(seen: Seen, nat: Nat) -> tuple[str, ...]:
@@ -213,24 +216,24 @@ def nat_at(seen: Seen, interface_id: str) -> Nat | None:
 
 
 def my_nat(seen: Seen) -> Nat | None:
-    """The NAT instance by which this node gets out."""
+    """Return the NAT instance that this node uses."""
     return next((nat for nat in seen.nats if seen.me in nodes_behind(seen, nat)), None)
 
 
 def home_of(seen: Seen, repair: Repair) -> Nat | None:
-    """Where the table belongs: the instance it led to, or the one that has taken its place since."""
+    """Return the table's original NAT instance, or its replacement."""
     named = [nat for nat in seen.nats if nat.name == repair.home_name and nat.running]
     return named[0] if named else nat_at(seen, repair.home)
 
 
 def noted_at(before: Seen, repairs: Mapping[str, Repair], now: float) -> dict[str, float]:
-    """`Seen.noted_at` after these notes were read: a note that reads as before keeps its time."""
+    """Return the new `Seen.noted_at`. An unchanged record keeps its time."""
     old = {} if isinstance(before.repairs, Unknown) else before.repairs
     return {t: before.noted_at.get(t, now) if old.get(t) == repair else now for t, repair in repairs.items()}
 
 
 def with_the_gone(seen: NatsSeen, known: tuple[Nat, ...]) -> NatsSeen:
-    """EC2 forgets whose interface a table leads to once that instance is terminated; we do not."""
+    """Add the terminated NAT instances that tables still point to, which EC2 no longer shows."""
     shown = {nat.interface_id for nat in seen.nats}
     led_to = {table.leads_to for table in seen.tables} - shown
     gone = tuple(replace(nat, running=False) for nat in known if nat.interface_id in led_to)
@@ -238,11 +241,11 @@ def with_the_gone(seen: NatsSeen, known: tuple[Nat, ...]) -> NatsSeen:
 
 
 def well_for_s(times: int) -> float:
-    """How long a NAT instance must be well that has been given up `times` times (W4)."""
+    """Return how long a NAT instance that failed `times` times must be healthy (W4)."""
     return float(min(WELL_S * 2 ** (times - 1), WELL_MOST_S))
 
 
 def well_since(seen: Seen) -> dict[str, float]:
-    """`Seen.well_since` after this look: whoever was well before keeps its time."""
+    """Return the new `Seen.well_since`. An instance that stayed healthy keeps its time."""
     well = [n for n in seen.nats if n.running and not n.checks_fail and is_dead(seen, n) is not True]
     return {nat.interface_id: seen.well_since.get(nat.interface_id, seen.now) for nat in well}

@@ -1,4 +1,4 @@
-"""Where a node that needs the cluster's data got it, or is to get it."""
+"""The source of a clone: a backup or the primary."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The history of a timeline, as PostgreSQL writes it to a file."""
+"""Parse PostgreSQL's timeline history files."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from failover_agent.core.replication import lsn
 
 
 def parse_history(text: str) -> tuple[Fork, ...]:
-    """A timeline history file: `parent timeline <tab> switch point <tab> reason`.
+    """Parse a history file: `parent timeline <tab> switch point <tab> reason`.
 
     A recovery that stops before its target timeline begins still lists that timeline and its ancestors, with
     switch points beyond its own. In effect they all end where the recovery did.
@@ -26,13 +26,13 @@ def parse_history(text: str) -> tuple[Fork, ...]:
 
 
 def gone_back_from(text: str) -> int:
-    """The last timeline that was left at a recovery target; 0: each was left at its end."""
+    """Return the last timeline that ended at a recovery target; 0 if there is none."""
     reason = r"^(\d+)\t\S+\t(?:before|after|at restore point|reached consistency)"
     return max(map(int, re.findall(reason, text, re.MULTILINE)), default=0)
 
 
 def restored_timeline(timeline: int, text: str) -> int:
-    """The timeline that the last point-in-time recovery began, in the history of this one; 0: none."""
+    """Return the timeline that the last point-in-time recovery in this history began; 0 if none."""
     left = gone_back_from(text)
     later = (fork.timeline for fork in parse_history(text) if fork.timeline > left)
     return min(later, default=timeline) if left else 0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 def parse(text: str) -> int:
-    """The byte position behind PostgreSQL's `high/low` notation. Raises ValueError on anything else."""
+    """Convert PostgreSQL's `high/low` notation to a byte position. Raises ValueError on anything else."""
     high, slash, low = text.strip().partition("/")
     if not slash or not (1 <= len(high) <= 8 and 1 <= len(low) <= 8):
         raise ValueError(f"not a WAL position: {text!r}")
@@ -12,5 +12,5 @@ def parse(text: str) -> int:
 
 
 def show(position: int) -> str:
-    """`position` in PostgreSQL's notation."""
+    """Format `position` in PostgreSQL's notation."""
     return f"{position >> 32:X}/{position & 0xFFFFFFFF:X}"

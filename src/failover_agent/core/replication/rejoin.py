@@ -1,4 +1,4 @@
-"""How a node comes back under a primary: follow it, or rewind first.
+"""Decide how a node rejoins a primary: follow it, or rewind first.
 
 A timeline history says where each timeline ended. Two servers share their WAL up to the
 end of the last timeline they have in common; a node that wrote beyond that point has
@@ -18,9 +18,9 @@ class RejoinMethod(Enum):
 
 
 def choose_way(mine: Server, my_end: int, primary: Server) -> RejoinMethod:
-    """What this node must do to follow `primary`; `my_end` is the end of its own WAL, 0 when unknown.
+    """Return what this node must do to follow `primary`. `my_end`: the end of its WAL; 0 if unknown.
 
-    Not knowing asks for the rewind: pg_rewind looks for itself and does nothing where nothing is to do.
+    If in doubt, rewind: pg_rewind checks for itself and does nothing if nothing has diverged.
     """
     if not my_end or not mine.timeline or not primary.timeline:
         return RejoinMethod.REWIND
@@ -28,12 +28,12 @@ def choose_way(mine: Server, my_end: int, primary: Server) -> RejoinMethod:
     if shared_timeline != mine.timeline:
         return RejoinMethod.REWIND
     if shared_timeline == primary.timeline:
-        return RejoinMethod.FOLLOW  # its position in the report is older than now: no bound to compare with
+        return RejoinMethod.FOLLOW  # the reported position is stale, so it is not an upper bound
     return RejoinMethod.FOLLOW if my_end <= shared_until else RejoinMethod.REWIND
 
 
 def last_shared(mine: Server, primary: Server) -> tuple[int, int]:
-    """The last timeline both have, and where the first of the two left it (0, 0: none in common)."""
+    """Return the last common timeline and where the first of the two left it; (0, 0) if there is none."""
     shared = (0, 0)
     for ours, theirs in zip(_line(mine, primary), _line(primary, mine), strict=False):
         if ours.timeline != theirs.timeline:
@@ -46,10 +46,10 @@ def last_shared(mine: Server, primary: Server) -> tuple[int, int]:
 
 
 def _line(server: Server, other: Server) -> tuple[Fork, ...]:
-    """Its history and the timeline it is on, which has not ended (0).
+    """Return a server's history plus its current timeline, whose end is 0.
 
-    A node whose history file is not there (yet) is taken to have the other's past: streaming
-    from it would fetch exactly that file, and PostgreSQL refuses what does not fit.
+    A node without a history file is assumed to share the other's: streaming would fetch that file, and
+    PostgreSQL rejects WAL that does not match it.
     """
     past = server.history
     if not past and server.timeline > 1:

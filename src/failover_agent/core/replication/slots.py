@@ -1,17 +1,14 @@
-"""Which replication slots a server must have, and what stands in the way of the WAL or a slot. Pure.
+"""Plan which replication slots a server must create, advance or drop. Pure.
 
-Every member keeps a physical slot for every other, named after it, so that whoever is promoted has them
-already:
+Every member keeps a physical slot for each of the others, so that a promoted node already has them.
 
-  primary   a standby streams by its slot, which moves along with it. One that streams without (yet) has its
-            slot moved to what it has flushed.
-  standby   moved to what the primary shows for that member. The primary's own stands at this node's last
-            restart point: from there on a rewound primary may need WAL.
+On the primary, a slot advances as its standby streams. If a standby streams without its slot, the slot is
+advanced to its flush position. On a standby, slots are advanced to the positions that the primary reports;
+the primary's own slot stays at this node's last restart point, from which a rewound primary may need WAL.
 
-Invariant: WAL is kept for nobody beyond `max_slot_wal_keep_size`; a slot that was invalidated by it is made
-anew. A slot that has our prefix and belongs to no other member goes, unless somebody uses it. Slots of other
-names are people's and never touched, but for one: a failover slot that a former primary made itself and that
-keeps PostgreSQL from bringing it the primary's.
+Invariant: no slot retains more than `max_slot_wal_keep_size`; an invalidated slot is recreated. An inactive
+slot with our prefix that belongs to no other member is dropped. Users' slots are never touched, except for a
+former primary's own failover slot that keeps PostgreSQL from synchronizing the new primary's.
 """
 
 from __future__ import annotations
@@ -28,7 +25,7 @@ _NAME_LENGTH_MAX = 63  # NAMEDATALEN - 1
 
 @dataclass(frozen=True, slots=True)
 class Slot:
-    """A replication slot as its server shows it. What a server is too old to know is False."""
+    """A replication slot. Attributes that the server's version lacks are False."""
 
     name: str
     lsn: int = 0  # WAL is kept from here on; 0: none yet
@@ -37,19 +34,19 @@ class Slot:
     lost: bool = False  # invalidated: it keeps nothing any more
     pins_rows: bool = False  # it holds an xmin
     temporary: bool = False
-    failover: bool = False  # logical: to be brought to standbys
-    synced: bool = False  # logical: brought here from the primary
+    failover: bool = False  # logical: to be synchronized to standbys
+    synced: bool = False  # logical: synchronized from the primary
 
 
 @dataclass(frozen=True, slots=True)
 class RetainedWal:
-    """What WAL a running server keeps, and for whom; told to the others."""
+    """The slots and oldest WAL of a running server, as reported to its peers."""
 
     slots: tuple[Slot, ...] = ()
-    oldest_wal: int = 0  # where the oldest WAL on its disk begins; 0: not told (an older agent, or at rest)
+    oldest_wal: int = 0  # start of the oldest WAL on disk; 0: not reported (older agent, or stopped)
 
     def of(self, member: str) -> Slot | None:
-        """The slot of a member, if it is there and of use."""
+        """Return a member's slot, if it exists and is usable."""
         wanted = slot_name(member)
         return next((s for s in self.slots if s.name == wanted and not s.logical and not s.lost), None)
 
@@ -59,15 +56,15 @@ NOTHING_TOLD = RetainedWal()
 
 @dataclass(frozen=True, slots=True)
 class SlotsSeen:
-    """What the server of this node shows of its slots."""
+    """The slot state of this node's server."""
 
     primary: bool
     kept: RetainedWal
     flushed: Mapping[str, int] = field(default_factory=dict)  # primary: by streaming standby
     restart_point: int = 0  # where recovery would begin, were it restarted now
-    awaited: tuple[str, ...] = ()  # members whom commits wait for
+    awaited: tuple[str, ...] = ()  # members that commits wait for
     consumers_wait_for: tuple[str, ...] | None = None  # synchronized_standby_slots; None: the server has none
-    archiving: Archiving | None = None  # of a primary that archives: asked for with the rest, to ask once
+    archiving: Archiving | None = None  # of a primary that archives: fetched along with the slots
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +85,7 @@ class AdvanceSlot:
 
 @dataclass(frozen=True, slots=True)
 class HoldConsumers:
-    """Logical consumers get nothing that these physical slots have not confirmed."""
+    """Hold logical consumers back until these physical slots have confirmed the WAL."""
 
     slots: tuple[str, ...]
 
@@ -97,7 +94,7 @@ Change = CreateSlot | DropSlot | AdvanceSlot | HoldConsumers
 
 
 def slot_name(member: str) -> str:
-    """Lower case letters, digits and underscores are all that PostgreSQL allows."""
+    """Return a member's slot name. PostgreSQL allows only lowercase letters, digits and underscores."""
     name = PREFIX + member.replace("-", "_")
     if len(name) <= _NAME_LENGTH_MAX:
         return name
@@ -108,10 +105,10 @@ def slot_name(member: str) -> str:
 def plan(
     seen: SlotsSeen, others: Iterable[str], holder: str, theirs: RetainedWal | None
 ) -> tuple[Change, ...]:
-    """What to change on this node, in order; nothing where everything is as it must be.
+    """Return the changes to make on this node, in order.
 
-    `theirs` is what the primary `holder` tells, where that is another node. On a standby nothing is made or
-    moved while it tells nothing: what is kept may be needed, and nobody could say since when it is not.
+    `theirs` is the report of the primary `holder`, if that is another node. Without it a standby changes
+    nothing, because it cannot know which WAL is still needed.
     """
     names = list(others)
     if not seen.primary and (theirs is None or not theirs.oldest_wal):
@@ -145,8 +142,8 @@ def _for_member(seen: SlotsSeen, name: str, goal: int) -> Iterator[Change]:
     elif slot.active or slot.logical:
         return
     elif slot.lost or (slot.pins_rows and not seen.primary):
-        # Nobody's feedback comes in on a standby: an xmin left from its time as primary would stay for ever,
-        # and through this standby's own feedback on the primary.
+        # Slots on a standby get no feedback: an xmin left from its time as primary would stay forever, and
+        # this standby's own feedback would pin it on the primary too.
         yield DropSlot(name)
         yield CreateSlot(name)
     elif slot.lsn and goal > slot.lsn:
@@ -154,7 +151,7 @@ def _for_member(seen: SlotsSeen, name: str, goal: int) -> Iterator[Change]:
 
 
 def _drops(seen: SlotsSeen, others: list[str]) -> Iterator[Change]:
-    """This node's own, and those of nodes that are members no more."""
+    """Drop this node's own slot and those of former members."""
     wanted = {slot_name(name) for name in others}
     for slot in seen.kept.slots:
         ours = slot.name.startswith(PREFIX) and not slot.logical
@@ -163,7 +160,7 @@ def _drops(seen: SlotsSeen, others: list[str]) -> Iterator[Change]:
 
 
 def _in_the_way(seen: SlotsSeen, theirs: RetainedWal | None) -> Iterator[Change]:
-    """A former primary's own failover slot: PostgreSQL brings none of that name over it."""
+    """Drop a former primary's own failover slots, which block synchronization of slots of the same name."""
     if seen.primary or theirs is None:
         return
     there = {slot.name for slot in theirs.slots if slot.logical and slot.failover}
@@ -174,10 +171,10 @@ def _in_the_way(seen: SlotsSeen, theirs: RetainedWal | None) -> Iterator[Change]
 
 
 def _consumers(seen: SlotsSeen) -> Iterator[Change]:
-    """Those whom commits wait for, as far as they stream by their slot at this moment.
+    """Make logical consumers wait for the synchronous standbys that are streaming through their slots.
 
-    A slot of a member that is gone would stop every consumer until somebody changes the list: so only slots
-    in use are named, and who falls silent is taken out within a round.
+    The slot of an absent member would block every consumer, so only active slots are listed. A standby that
+    disconnects is removed within one round.
     """
     if not seen.primary or seen.consumers_wait_for is None:
         return
@@ -188,7 +185,7 @@ def _consumers(seen: SlotsSeen) -> Iterator[Change]:
 
 
 def lost_by_promotion(primary: RetainedWal, target: RetainedWal) -> tuple[str, ...]:
-    """Logical slots of the primary that its consumers would not find on `target`, by name."""
+    """Return the names of the primary's logical slots that consumers would not find on `target`."""
     ready = {s.name for s in target.slots if s.logical and s.synced and not s.temporary and not s.lost}
     return tuple(
         sorted(
