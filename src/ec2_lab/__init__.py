@@ -1,1 +1,1 @@
-"""An EC2 region in miniature on one Linux machine."""
+"""A simulated EC2 region on one Linux machine."""

@@ -1,6 +1,6 @@
-"""Holds the controller's API calls back while a freeze copies the disks.
+"""Block the controller's API calls while a freeze copies the disks.
 
-Such a call could delete a file that the saved state names. The locks end with a freeze that is killed.
+A call could otherwise delete a file that the saved state refers to. Killing the freeze releases the locks.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from ec2_lab.model import LabPaths
 
 
 def exclusive(paths: LabPaths) -> contextlib.AbstractContextManager[None]:
-    """Waits for the calls that have begun; later ones wait until the block ends."""
+    """Wait for calls in progress, and block new ones until the context exits."""
     return _locked(paths, fcntl.LOCK_EX)
 
 

@@ -1,10 +1,10 @@
-"""How the command line talks to a running lab: JSON over HTTP on a Unix socket only root may open.
+"""The control interface of a running lab: JSON over HTTP on a root-only Unix socket.
 
     GET  /status  /hosts  /history?count=N  /s3?key=ACCESS-KEY
     POST /fault   {"verb": "crash", "host": "db1", "peer": null}
-    POST /save    {}   shut the hosts down, and write the API's and S3's state among the disks
+    POST /save    {}   shut the hosts down, and save the API and S3 state next to the disks
 
-An error is `{"error": class, "message": …, "hint": …}` with status 400 when it was foreseen, 500 otherwise.
+An error is `{"error": class, "message": …, "hint": …}`, with status 400 for a LabError and 500 otherwise.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-ANSWER_TIMEOUT_S = 180.0  # longer than any verb of the region may take
+ANSWER_TIMEOUT_S = 180.0  # longer than any operation may take
 REQUEST_BYTES_MAX = 65536
 
 HOST_VERBS = (
@@ -45,7 +45,7 @@ Wsgi = Callable[[dict[str, Any], Callable[..., Any]], Iterable[bytes]]
 def app(
     region: Region, about: Callable[[], dict[str, object]], save: Callable[[], None] | None = None
 ) -> Wsgi:
-    """The WSGI application; `about` gives what the daemon itself knows (added to the status)."""
+    """Return the WSGI application. `about` supplies the daemon's own status fields."""
 
     def answer(environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
         status = "200 OK"
@@ -58,13 +58,13 @@ def app(
         except LabError as foreseen:
             status = "400 Bad Request"
             found = {"error": type(foreseen).__name__, "message": foreseen.args[0], "hint": foreseen.hint}
-        except Exception as unforeseen:  # the command line must hear of it, and the daemon live on
+        except Exception as unforeseen:  # report it to the client and keep serving
             log.exception("control request failed")
             status = "500 Internal Server Error"
             found = {
                 "error": "LabError",
                 "message": f"{type(unforeseen).__name__}: {unforeseen}",
-                "hint": "the lab's log, daemon.log beside its socket, has the whole story",
+                "hint": "see daemon.log, in the directory of the lab's control socket",
             }
         body = json.dumps(found, default=str).encode()
         headers = [("Content-Type", "application/json"), ("Content-Length", str(len(body)))]
@@ -87,7 +87,7 @@ def _dispatch(region: Region, about: Callable[[], dict[str, object]], environ: d
         return region.history(int(query.removeprefix("count=") or 100))
     if path == "/s3":
         return region.s3_caller(query.removeprefix("key="))
-    raise LabError(f"the control interface has no {path}", hint="stop and start the lab: it is an older one")
+    raise LabError(f"the control interface has no {path}", hint="the lab is outdated: run down, then up")
 
 
 def _fault(region: Region, order: dict[str, Any]) -> None:
@@ -105,11 +105,11 @@ def _fault(region: Region, order: dict[str, Any]) -> None:
     elif verb in HOST_VERBS:
         getattr(region, verb.replace("-", "_"))(str(host))
     else:
-        raise LabError(f"there is no fault {verb}", hint=f"there are: {', '.join(HOST_VERBS)}, cut, api, s3")
+        raise LabError(f"there is no fault {verb}", hint=f"choose from {', '.join(HOST_VERBS)}, cut, api, s3")
 
 
 def call(paths: LabPaths, path: str, order: dict[str, object] | None = None) -> Any:
-    """Ask a running lab; NoSuchLab when none of this name answers, its own LabError when it refuses."""
+    """Send a request to a running lab. Raises NoSuchLab if it is not up, or the LabError it returns."""
     from http.client import HTTPConnection, HTTPException
 
     connection = HTTPConnection("localhost", timeout=ANSWER_TIMEOUT_S)
@@ -127,7 +127,7 @@ def call(paths: LabPaths, path: str, order: dict[str, object] | None = None) -> 
             hint=f"{paths.run}/daemon.log may say why; `ec2-lab down` removes the lab",
         ) from late
     except (OSError, HTTPException) as gone:
-        raise NoSuchLab(f"no lab called {paths.name} is up", hint="start it: ec2-lab up") from gone
+        raise NoSuchLab(f"lab {paths.name} is not up", hint="start it: ec2-lab up") from gone
     finally:
         connection.close()
     if status != 200:

@@ -1,8 +1,7 @@
-"""The process behind one lab: `python -m ec2_lab.daemon --lab NAME --image ROOT --debian N [--ready-fd N]`.
+"""A lab's daemon: `python -m ec2_lab.daemon --lab NAME --image ROOT --debian N [--ready-fd N]`.
 
-It builds the VPC, the machines and the API, serves the API, the metadata service and the control
-interface, and removes everything when it is told to end. What it leaves when it is killed, the next
-`up` or `down` of that name removes.
+It sets up the VPC and the hosts, serves the API, the metadata service and the control interface, and removes
+everything on exit. If it is killed, the next `up` or `down` with that name cleans up.
 """
 
 from __future__ import annotations
@@ -37,15 +36,15 @@ log = logging.getLogger("ec2_lab.daemon")
 
 REGION = "eu-central-1"
 API_PORT = 80
-THREADS = 32  # per listening address; a slow answer keeps one
-CONNECTIONS_MAX = 1000  # over all of them: one loop serves them all
+THREADS = 32  # per listening address; a delayed response occupies one
+CONNECTIONS_MAX = 1000  # in total: one loop serves all addresses
 BACKLOG = 128
-TURN_S = 0.001  # of a thread: a renewal of the lease must not wait for long answers of EC2
+TURN_S = 0.001  # thread switch interval: a lease renewal must not wait for large EC2 responses
 
 
 @dataclass(frozen=True, slots=True)
 class Endpoint:
-    """How clients on this computer reach the lab's API."""
+    """The URL and credentials with which local clients reach the lab's API."""
 
     url: str
     region: str
@@ -68,13 +67,13 @@ class Endpoint:
 
 def _fresh_endpoint(port: int) -> Endpoint:
     letters = string.ascii_uppercase + "234567"
-    key = "AKIA" + "".join(secrets.choice(letters) for _ in range(16))  # as AWS writes them
+    key = "AKIA" + "".join(secrets.choice(letters) for _ in range(16))  # AWS's format
     return Endpoint(f"http://127.0.0.1:{port}", REGION, key, secrets.token_urlsafe(30))
 
 
 @dataclass(frozen=True, slots=True)
 class Process:
-    """A daemon, named so that a later process with its number is not taken for it."""
+    """A process identified by PID and start time, so that a reused PID is not mistaken for it."""
 
     pid: int
     started: str  # clock ticks after boot, field 22 of /proc/PID/stat
@@ -90,7 +89,7 @@ class Process:
 
     @classmethod
     def running(cls, paths: LabPaths) -> Process | None:
-        """The daemon of this lab, None when it is dead or was never there."""
+        """Return this lab's daemon, or None if it is not running."""
         try:
             pid, started = (paths.run / "daemon.pid").read_text().split()
         except (FileNotFoundError, ValueError):
@@ -103,7 +102,7 @@ class Process:
 
 
 class Servers:
-    """All of the lab's WSGI applications on one socket loop; each has its own worker threads."""
+    """Serves all WSGI applications from one socket loop, each with its own worker threads."""
 
     def __init__(self) -> None:
         self._map: dict[int, Any] = {}
@@ -131,7 +130,7 @@ class Servers:
 def _unix_socket(path: Path) -> socket.socket:
     path.unlink(missing_ok=True)
     made = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    before = os.umask(0o177)  # nobody else may open it, not even for a moment
+    before = os.umask(0o177)  # never accessible to other users, even briefly
     try:
         made.bind(str(path))
     finally:
@@ -145,12 +144,12 @@ def _end(_signal: int, _frame: object) -> NoReturn:
 
 
 def serve(paths: LabPaths, image_root: Path, debian: int, ready: Callable[[], None]) -> None:
-    """Bring the lab up and serve it until SIGTERM or SIGINT; removes all of it then."""
+    """Start the lab, serve it until SIGTERM or SIGINT, then remove it."""
     from ec2_lab import hosts, vpc
     from ec2_lab.api import app as api_app
     from ec2_lab.s3 import process
 
-    # Before there is anything to remove: from here on a signal is an orderly end.
+    # Installed before anything is created, so that a signal always leads to cleanup.
     signal.signal(signal.SIGTERM, _end)
     signal.signal(signal.SIGINT, _end)
     objects: process.S3Process | None = None
@@ -171,15 +170,15 @@ def serve(paths: LabPaths, image_root: Path, debian: int, ready: Callable[[], No
         servers.add(control.app(api.region, lambda: about, save), _unix_socket(paths.control_socket))
         endpoint.write(paths)
         objects.wait_ready()
-        api.engine.boot_saved()  # after S3 has made the certificate that hosts trust
-        log.info("lab %s is up, its API at %s", paths.name, endpoint.url)
-        gc.freeze()  # a search for garbage among moto's catalogues holds up every answer
+        api.engine.boot_saved()  # after S3 has created the CA certificate that hosts trust
+        log.info("lab %s is up, with its API at %s", paths.name, endpoint.url)
+        gc.freeze()  # a garbage collection over moto's catalogues would stall every response
         sys.setswitchinterval(TURN_S)
         ready()
         servers.run()
     finally:
-        signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the cleaning is not to be interrupted
-        log.info("lab %s ends", paths.name)
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)  # do not interrupt the cleanup
+        log.info("lab %s is shutting down", paths.name)
         if objects:
             objects.end()
         hosts.sweep(paths)
@@ -207,8 +206,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="ec2_lab.daemon")
     parser.add_argument("--lab", required=True)
     parser.add_argument("--image", required=True, type=Path)
-    parser.add_argument("--debian", required=True, type=int, help="the release that the image is of")
-    parser.add_argument("--ready-fd", type=int, help="gets one line when the lab serves, then is closed")
+    parser.add_argument("--debian", required=True, type=int, help="the image's Debian release")
+    parser.add_argument("--ready-fd", type=int, help="gets one line when the lab is ready, then is closed")
     given = parser.parse_args()
     paths = LabPaths(given.lab)
     logging.basicConfig(
@@ -232,13 +231,13 @@ def main() -> None:
     try:
         serve(paths, given.image, given.debian, ready)
     except SystemExit:
-        log.info("all removed")
+        log.info("cleanup finished")
     except Exception:
         log.exception("lab %s failed", paths.name)
         status = 1
     with contextlib.suppress(OSError):
         sys.stderr.flush()
-    # Workers may still wait for machines that are gone by now; nobody needs their answers.
+    # Do not wait for workers, which may be blocked on hosts that no longer exist.
     os._exit(status)
 
 

@@ -1,27 +1,24 @@
-"""Makes true what the API states: instances become machines, tables become routes.
+"""Apply the API's state: run a host for each instance, and kernel routes for each route table.
 
 Invariants
-- `life.stage` is what the API says of an instance; only this module moves it, under the lock.
-- The lock is never held while a machine boots, stops or dies; each instance has a worker for that.
-- `plugged` names the interfaces with a cable in the kernel. A route leads to an interface only
-  while it is in there, so it is taken out before a cable is pulled and put in after it is plugged.
-- The kernel hears of changes through one worker, in order, and nobody waits longer than
-  KERNEL_DEADLINE_S for it.
+- `vm.stage` is the instance state that the API reports; only this module changes it, under the lock.
+- The lock is never held while a host boots, stops or crashes; each instance has a worker for that.
+- `plugged` holds the interfaces that have a link in the kernel. Routes point only to those, so an interface
+  is added after its link is created and removed before its link is deleted.
+- One worker applies network changes to the kernel, in order; callers wait at most KERNEL_DEADLINE_S.
 
 Simulated:
-- [assumed] `pending` until init of the machine runs
-- [assumed (AWS: a few minutes)] StopInstances asks init to power off, and cuts the power after 60 s <EC2
-  user guide: stop>
+- [assumed] an instance is `pending` until its init process runs
+- [assumed (AWS: a few minutes)] a stop asks init to power off, then cuts power at 60 s <EC2 user guide: stop>
 - [documented] SkipOsShutdown cuts the power <EC2 API: StopInstances>
-- [assumed; harsher than AWS, which tries a clean shutdown first] Force cuts the power at once <EC2 API:
-  StopInstances>
-- [documented (code), assumed (at first start AWS terminates)] a machine that does not boot: `stopped`,
+- [assumed (AWS tries a clean shutdown first)] Force cuts the power at once <EC2 API: StopInstances>
+- [documented (code), assumed (AWS terminates it on first launch)] an instance that fails to boot: `stopped`,
   Server.InternalError <EC2 user guide: instance state reasons>
-- [documented] a machine that powers itself off: `stopped`, Client.InstanceInitiatedShutdown; seen when
-  somebody asks for instances <EC2 API: StateReason>
-- [assumed] after a power loss the API goes on saying `running`
-- [documented (states), assumed (1 s; AWS: seconds to minutes)] `stopping` and `shutting-down` are shown
-  for a while after the machine is gone <EC2 user guide: instance lifecycle>
+- [documented] an instance that powers itself off: `stopped`, Client.InstanceInitiatedShutdown; detected when
+  instances are next described or started <EC2 API: StateReason>
+- [assumed] after a power loss the API still reports `running`
+- [documented (states), assumed (1 s; AWS: seconds to minutes)] `stopping` and `shutting-down` persist briefly
+  after the host is down <EC2 user guide: instance lifecycle>
 """
 
 from __future__ import annotations
@@ -55,7 +52,7 @@ VOLUMES_LAG_S = 2.0
 
 
 class Engine:
-    """Keeps machines and wires equal to the API's state. `lock` guards all of moto."""
+    """Keeps the hosts and the network in line with the API's state. `lock` guards all of moto."""
 
     def __init__(self, backend: Any, wires: Wires, machines: Machines, lock: threading.RLock) -> None:
         self.backend = backend
@@ -67,18 +64,18 @@ class Engine:
         self.plugged: set[str] = set()
         self.states_lag_s = STATES_LAG_S
         self.volumes_lag_s = VOLUMES_LAG_S
-        self.trouble = ""  # why the kernel does not equal the API's state; empty when it does
+        self.trouble = ""  # why the last kernel update failed; empty if it succeeded
         self._disks: dict[str, Worker] = {}  # volume id → the worker that last touched it
         self._kernel = Worker("kernel")
         self._spare = Worker("volumes")
         self._applied: Any = None
 
-    # --- after each changing call, under the lock ---
+    # --- after each mutating call, under the lock ---
 
     def follow(self, call: Call, stops_s: float = 0.0) -> list[Future[Any]]:
-        """Begin whatever the call asks for. Returns the work its answer should wait for, lock released.
+        """Start the work for a call. Returns futures to await, outside the lock, before responding.
 
-        `stops_s`: an instance that it stops stays `stopping` at least so long.
+        An instance that the call stops stays in `stopping` for at least `stops_s`.
         """
         moto_cleanup.after(call, self.backend)
         hard = call.flag("Force") or call.flag("SkipOsShutdown")
@@ -97,7 +94,7 @@ class Engine:
         return waits
 
     def apply(self) -> None:
-        """Make the kernel equal the API's state. Under the lock; raises when the kernel does not follow."""
+        """Apply the API's network state to the kernel, and raise if that fails. Call under the lock."""
         wanted = view.network(self.backend, self.plugged)
         if wanted == self._applied and not self.trouble:
             return
@@ -106,7 +103,7 @@ class Engine:
             self._kernel.submit(lambda: self.wires.apply(wanted)).result(KERNEL_DEADLINE_S)
         except Exception as error:
             self.trouble = f"{type(error).__name__}: {error}"
-            log.exception("the kernel does not follow the API's state")
+            log.exception("could not apply the API's state to the kernel")
             raise
         self.trouble = ""
 
@@ -130,7 +127,7 @@ class Engine:
             vm.move(Stage.PENDING)
             self._start_job(vm, partial(self._power_on, vm))
         else:
-            vm.move(was)  # moto may have run ahead; what we say is what is
+            vm.move(was)  # moto may have advanced the state early; ours is authoritative
 
     def _track(self, instance: Any) -> VirtualMachine:
         vm = VirtualMachine(instance, view.interface(primary(instance)), Worker(instance.id))
@@ -156,13 +153,13 @@ class Engine:
                     waits.append(vm.worker.submit(attach))
             vm.volumes = stated
         for volume_id in self._disks.keys() - self.backend.volumes.keys():
-            # On the worker that used it last: a machine that is dying is gone by then.
+            # Use the worker that last touched it, so that a terminating host is gone by then.
             worker = self._disks.pop(volume_id)
             worker.submit(partial(self.machines.delete_volume, volume_id)).add_done_callback(_log_failure)
         return waits
 
     def notice_shutdowns(self) -> None:
-        """A machine that powered itself off is a stopped instance. Under the lock."""
+        """Stop the instances whose hosts have powered themselves off. Call under the lock."""
         for vm in self.vms.values():
             if vm.stage is not Stage.RUNNING or vm.dark:
                 continue
@@ -174,7 +171,7 @@ class Engine:
                 self._start_job(vm, partial(self._power_off, vm, False))
 
     def _hurry(self, instance_ids: list[str]) -> None:
-        """A forced stop of what is stopping already: cut the power while the worker waits for init."""
+        """Cut the power of instances that are already stopping, while their workers wait for init."""
         for vm in (self.vms[i] for i in instance_ids if i in self.vms):
             if vm.stage is Stage.STOPPING:
                 self._spare.submit(partial(self._cut_power, vm)).add_done_callback(_log_failure)
@@ -190,13 +187,13 @@ class Engine:
         try:
             self.boot(vm)
         except Exception as error:
-            log.exception("instance %s does not boot", vm.instance_id)
+            log.exception("instance %s failed to boot", vm.instance_id)
             self._settle_failed_boot(vm, error)
         else:
             self._settle(vm, Stage.RUNNING, unless=(Stage.SHUTTING_DOWN,))
 
     def boot(self, vm: VirtualMachine) -> None:
-        """Plug it in and boot it. On its worker."""
+        """Connect the host's interface and boot it. Runs on the instance's worker."""
         with self.lock:
             vm.interface = view.interface(primary(vm.instance))
             prefix_length, gateway = view.addressing(primary(vm.instance))
@@ -246,7 +243,7 @@ class Engine:
             vm.worker.stop()
 
     def _lag(self, at_least_s: float = 0.0) -> None:
-        """The API learns later than we do that a machine is gone."""
+        """Wait, to simulate the API's delay in noticing that a host is down."""
         threading.Event().wait(max(self.states_lag_s, at_least_s))
 
     def _cut_power(self, vm: VirtualMachine) -> None:
@@ -254,13 +251,13 @@ class Engine:
         self.machines.crash(vm.instance_id)
 
     def lose_power(self, vm: VirtualMachine) -> None:
-        """Cut the power behind the API's back. On the instance's worker."""
+        """Cut the power without changing the instance state. Runs on the instance's worker."""
         vm.dark = True
         self._cut_power(vm)
         self.unplug(vm)
 
     def pause(self, vm: VirtualMachine) -> None:
-        """Freeze the machine. Its kernel is ours and would go on answering, so its cable goes dumb, too."""
+        """Suspend the host and drop its traffic, which the shared kernel would otherwise still answer."""
         self.wires.silence(vm.interface.eni_id)
         try:
             self.machines.pause(vm.instance_id)
@@ -273,7 +270,7 @@ class Engine:
         self.wires.wake(vm.interface.eni_id)
 
     def unplug(self, vm: VirtualMachine) -> None:
-        """Routes first, then the cable."""
+        """Remove the routes to the interface, then its link."""
         with self.lock:
             self.plugged.discard(vm.interface.eni_id)
             self.apply()
@@ -290,7 +287,7 @@ class Engine:
     # --- freezing a region, and starting from a frozen one; lock not held ---
 
     def shut_down_all(self) -> None:
-        """Shut every machine down at once. The API keeps their states, so a copy knows which ones to boot."""
+        """Shut down all hosts in parallel. Instance states are kept, so a copy knows which to boot."""
         with self.lock:
             self.notice_shutdowns()
             self.settled.wait_for(self.is_settled, GRACEFUL_STOP_S)
@@ -299,8 +296,8 @@ class Engine:
             job.result()
 
     def _shut_down_cleanly(self, vm: VirtualMachine) -> None:
-        """With a hung volume the shutdown would end in a power cut, and lose what is not synced."""
-        with contextlib.suppress(LabError):  # it has none mounted
+        """Unblock any hung volume first, or the shutdown would end in a power cut and lose writes."""
+        with contextlib.suppress(LabError):  # no data volume is mounted
             self.machines.free_disk(vm.instance_id)
         self._shut_down_unnoticed(vm)
 
@@ -312,11 +309,11 @@ class Engine:
         self.unplug(vm)
 
     def is_settled(self) -> bool:
-        """Whether no instance is starting or stopping. Under the lock."""
+        """True if no instance is starting or stopping. Call under the lock."""
         return all(vm.stage not in (Stage.PENDING, *ENDING) for vm in self.vms.values())
 
     def boot_saved(self) -> None:
-        """Boot the instances that a loaded state shows as running; returns when they run or have failed."""
+        """Boot the instances that were running in the saved state, and wait until they run or fail."""
         with self.lock:
             self._disks |= dict.fromkeys(self.backend.volumes, self._spare)
             saved = [i for r in self.backend.reservations.values() for i in r.instances]
@@ -332,13 +329,13 @@ class Engine:
             if vm.stage is not Stage.RUNNING:
                 raise CommandFailed(
                     f"{view.name_of(vm.instance)} did not boot: {vm.instance.state_reason.message}",
-                    hint="try again; if it fails again, build the region from nothing",
+                    hint="try again; if it fails again, rebuild the region from scratch",
                 )
 
-    # --- for those who ask ---
+    # --- for API readers ---
 
     def wait_ended(self, instance_ids: Set[str], timeout_s: float) -> None:
-        """Wait until none of these instances (all, when empty) is on its way down."""
+        """Wait until none of these instances (all, if empty) is stopping or shutting down."""
 
         def still() -> bool:
             return not any(
@@ -353,4 +350,4 @@ class Engine:
 
 def _log_failure(future: Future[Any]) -> None:
     if error := future.exception():
-        log.error("a machine did not follow: %s", error, exc_info=error)
+        log.error("a host operation failed: %s", error, exc_info=error)

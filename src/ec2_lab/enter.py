@@ -1,6 +1,6 @@
-"""Ways into a host: a process in its namespaces, a stream to its Unix sockets, a TCP stream from the VPC.
+"""Access to a host: run a process in it, or connect to its Unix sockets or TCP ports.
 
-Imported by a command that has to start quickly, hence nothing heavy here.
+Keep imports light: the commands that use this module must start quickly.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ from ec2_lab.model import LabPaths
 CLONE_NEWNS, CLONE_NEWCGROUP, CLONE_NEWUTS = 0x00020000, 0x02000000, 0x04000000
 CLONE_NEWIPC, CLONE_NEWPID, CLONE_NEWNET = 0x08000000, 0x20000000, 0x40000000
 
-# The host's cgroup for what came in this way: below `payload`, so that the host itself sees it too.
+# The cgroup for processes started this way. It is below `payload`, so that the host sees it too.
 CGROUP = "payload/ec2-lab-exec"
 CONNECT_TIMEOUT_S = 10.0
-# A host whose power was cut says no word more: without keepalive a tunnel into it would wait for ever.
+# A host that lost power sends nothing more, so without keepalive a tunnel to it would hang forever.
 GONE = (errno.ETIMEDOUT, errno.EHOSTUNREACH, errno.ENETUNREACH)
 KEEPALIVE = ((socket.TCP_KEEPIDLE, 60), (socket.TCP_KEEPINTVL, 20), (socket.TCP_KEEPCNT, 3))
 CHUNK_BYTES = 65536
-CANNOT_EXECUTE = 126  # as shells say it
+CANNOT_EXECUTE = 126  # the shell's convention
 NOT_FOUND = 127
 
 
@@ -51,7 +51,7 @@ def run_in(paths: LabPaths, host: str, argv: Sequence[str]) -> int:
     procs = [os.open(file, os.O_WRONLY | os.O_CLOEXEC) for file in _procs_of(cgroup)]
     inside, outside = os.pidfd_open(init), os.pidfd_open(os.getpid())
     try:
-        # A pid namespace is entered by children only; ours is put back at once.
+        # Only children enter a PID namespace; ours is restored right after the fork.
         _setns(inside, CLONE_NEWPID)
         try:
             child = os.fork()
@@ -66,7 +66,7 @@ def run_in(paths: LabPaths, host: str, argv: Sequence[str]) -> int:
 
 
 def command_in(paths: LabPaths, host: str, argv: Sequence[str]) -> list[str]:
-    """A command that does what `run_in` does, without the start of a Python. It passes no signal on.
+    """Return a command equivalent to `run_in` that avoids starting Python. It forwards no signals.
 
     Raises LabError, OSError.
     """
@@ -86,13 +86,13 @@ def command_in(paths: LabPaths, host: str, argv: Sequence[str]) -> list[str]:
 
 
 def _procs_of(cgroup: HostCgroup) -> list[Path]:
-    """A process that writes 0 into these files belongs to the host."""
+    """Return the cgroup files to which a process writes 0 to join the host."""
     (cgroup.path / CGROUP).mkdir(exist_ok=True)
     return [group / "cgroup.procs" for group in (cgroup.path / CGROUP, scheduling_group()) if group]
 
 
 def unix_stream(paths: LabPaths, host: str, path: str, timeout_s: float) -> socket.socket:
-    """A stream to the Unix socket `path` of `host`, from this very process. Raises LabError, OSError."""
+    """Connect this process to the Unix socket `path` on `host`. Raises LabError, OSError."""
     _cgroup, init = _running(paths, host)
     stream = socket.socket(socket.AF_UNIX)
     stream.settimeout(timeout_s)
@@ -105,7 +105,7 @@ def unix_stream(paths: LabPaths, host: str, path: str, timeout_s: float) -> sock
 
 
 def _running(paths: LabPaths, host: str) -> tuple[HostCgroup, int]:
-    """Its cgroup and the process id of its init."""
+    """Return the host's cgroup and the PID of its init process."""
     instance_id = _find(paths, host)["instance_id"]
     cgroup = HostCgroup(paths, instance_id)
     init = cgroup.init_pid()
@@ -115,10 +115,10 @@ def _running(paths: LabPaths, host: str) -> tuple[HostCgroup, int]:
 
 
 def tunnel(paths: LabPaths, host: str, port: int) -> None:
-    """Join stdin and stdout with a TCP connection to `host`, made from inside the VPC's router.
+    """Connect stdin and stdout to a TCP port on `host`, from inside the VPC's router.
 
-    The stand-in for an EC2 Instance Connect Endpoint, for ssh's ProxyCommand. Returns when both
-    directions have ended; closing one leaves the other open. A host that is silent for two minutes has ended.
+    Replaces an EC2 Instance Connect Endpoint in ssh's ProxyCommand. Returns when both directions are closed
+    (closing one leaves the other open), or when the host has been unreachable for two minutes.
     """
     address = _address(paths, host)
     namespace = Path("/run/netns") / paths.router_netns
@@ -134,8 +134,8 @@ def tunnel(paths: LabPaths, host: str, port: int) -> None:
         connection = socket.create_connection((address, port), timeout=CONNECT_TIMEOUT_S)
     except OSError as refused:
         raise CommandFailed(
-            f"no connection to {host} ({address}) port {port}: {refused}",
-            hint="is the host running and not cut?",
+            f"could not connect to {host} ({address}) port {port}: {refused}",
+            hint="check that the host is running and that its network is not cut",
         ) from refused
     with connection:
         connection.settimeout(None)
@@ -151,17 +151,17 @@ def tunnel(paths: LabPaths, host: str, port: int) -> None:
 
 
 def _become(procs: list[int], inside: int, argv: Sequence[str]) -> None:
-    """In the child: join the host, then turn into the program. Never returns."""
+    """Join the host and execute the program, in the forked child. Never returns."""
     status = CANNOT_EXECUTE
     try:
-        for file in procs:  # first of all, so that whatever hits the host from here on hits us
+        for file in procs:  # first, so that any fault on the host also hits this process
             os.write(file, b"0")
         _setns(inside, CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWNET | CLONE_NEWCGROUP)
         os.chdir("/root")
         os.execvpe(argv[0], list(argv), _environment())  # noqa: S606 -- an argument list, that is the point
     except FileNotFoundError:
         status = NOT_FOUND
-        os.write(2, f"{argv[0]}: not found in the host\n".encode())
+        os.write(2, f"{argv[0]}: not found on the host\n".encode())
     except OSError as error:
         os.write(2, f"{argv[0]}: {error.strerror}\n".encode())
     finally:
@@ -181,15 +181,15 @@ def _environment() -> dict[str, str]:
 
 
 def _wait(child: int) -> int:
-    """Wait for the child, passing on what is meant for it."""
+    """Wait for the child, forwarding SIGTERM and SIGHUP to it."""
 
     def pass_on(number: int, _frame: object) -> None:
-        with contextlib.suppress(ProcessLookupError):  # it ended in this very moment
+        with contextlib.suppress(ProcessLookupError):  # it has just exited
             os.kill(child, number)
 
     if threading.current_thread() is not threading.main_thread():
-        return _exit_status(child)  # signals are the main thread's, and its own business
-    # The terminal sends its signals to the child itself; here they must only not kill us.
+        return _exit_status(child)  # only the main thread can handle signals
+    # The terminal signals the child directly; this process only has to survive them.
     before = {number: signal.signal(number, signal.SIG_IGN) for number in (signal.SIGINT, signal.SIGQUIT)}
     before |= {number: signal.signal(number, pass_on) for number in (signal.SIGTERM, signal.SIGHUP)}
     try:
@@ -243,7 +243,7 @@ def _address(paths: LabPaths, host: str) -> str:
 
 
 def _find(paths: LabPaths, host: str) -> dict[str, str]:
-    """The state file of the host with this name, instance id or private address."""
+    """Read the state file of the host with this name, instance ID or private address."""
     known: list[dict[str, str]] = []
     for file in sorted((paths.run / "hosts").glob("*.json")):
         try:

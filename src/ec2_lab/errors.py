@@ -1,10 +1,10 @@
-"""What the lab foresees going wrong, each with what to do about it."""
+"""The lab's expected errors, each with a hint."""
 
 from __future__ import annotations
 
 
 class LabError(Exception):
-    """Something foreseen. The message names object and value, the hint what to try."""
+    """An expected error. The message names the object and value; the hint says what to try."""
 
     def __init__(self, message: str, *, hint: str) -> None:
         super().__init__(message)
@@ -35,8 +35,8 @@ class FrozenRegionOutdated(LabError):
 
 
 class MachineMissing(LabError):
-    """This computer lacks something the lab needs: root, a program, a kernel feature, disk."""
+    """This machine lacks something the lab needs: root, a program, a kernel feature or disk space."""
 
 
 class CommandFailed(LabError):
-    """A program of the lab's own (ip, nft, mount …) refused."""
+    """A system command that the lab ran (ip, nft, mount …) failed."""

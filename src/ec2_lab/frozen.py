@@ -1,12 +1,12 @@
 """Frozen regions: cold copies of a lab's disks, API state and S3, from which any number of labs can start.
 
-A frozen region is complete or absent: it gets its name by a rename, after everything is on disk. It never
-changes afterwards. Its root disks are overlays on one build of the host image and its state is moto's own
-objects, so it starts only with that image and with the version of the lab and of moto that saved it.
+A frozen region is complete or absent: it is renamed into place once everything is on disk, and never changes.
+Its root disks are overlays on one build of the host image and its state is pickled moto objects, so it starts
+only with that image and with the lab and moto versions that saved it.
 
 Simulated:
-- [assumed (AWS has nothing like it)] in a copy of a frozen region, every instance that was running boots
-  again with its id, addresses and volumes; of the faults only a full disk is saved
+- [assumed (AWS has no equivalent)] in a copy of a frozen region, every instance that was running boots with
+  the same ID, addresses and volumes; the only fault that is saved is a full disk
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ PACKAGE = Path(__file__).parent
 
 @dataclass(frozen=True, slots=True)
 class Manifest:
-    """What a frozen region depends on."""
+    """The image and versions that a frozen region depends on."""
 
     image: str  # the root directory of the host image
     image_built_ns: int
@@ -43,16 +43,16 @@ class Manifest:
     frozen_at: float
 
     def why_outdated(self) -> str:
-        """Empty if a lab can start from it."""
+        """Return why a lab cannot start from this region, or an empty string if it can."""
         if self.image_built_ns != _built_ns(Path(self.image)):
-            return f"its host image {self.image} was removed or built again"
+            return f"its host image {self.image} was removed or rebuilt"
         if self.lab_version != lab_version():
             return "another version of ec2-lab or moto saved it"
         return ""
 
 
 def lab_version() -> str:
-    """A hash of the code that writes and reads the saved state."""
+    """Return a hash of the code that writes and reads the saved state."""
     digest = hashlib.sha256(importlib.metadata.version("moto").encode())
     for source in sorted(PACKAGE.rglob("*.py")):
         digest.update(source.read_bytes())
@@ -60,7 +60,7 @@ def lab_version() -> str:
 
 
 def _built_ns(image_root: Path) -> int:
-    """Tells two builds of one recipe apart, which may have different packages. 0 if there is no image."""
+    """Return the image's build time, or 0 if it is missing. Rebuilds may contain different packages."""
     try:
         return (image_root / "etc/.updated").stat().st_mtime_ns
     except FileNotFoundError:
@@ -77,7 +77,7 @@ class FrozenRegions:
         return sorted(file.parent.name for file in self.directory.glob(f"[!.]*/{MANIFEST}"))
 
     def manifest(self, name: str) -> Manifest:
-        """Raises NoSuchFrozenRegion."""
+        """Read the region's manifest. Raises NoSuchFrozenRegion."""
         try:
             return Manifest(**json.loads((self.directory / name / MANIFEST).read_text()))
         except FileNotFoundError:
@@ -87,7 +87,7 @@ class FrozenRegions:
             ) from None
 
     def last_used(self, name: str) -> float:
-        """When it was saved or last copied, in seconds since 1970."""
+        """Return the Unix time at which the region was saved or last copied."""
         return (self.directory / name / MANIFEST).stat().st_mtime
 
     def size_bytes(self, name: str) -> int:
@@ -96,16 +96,16 @@ class FrozenRegions:
     def refuse_existing(self, name: str) -> None:
         if name in self.names():
             raise FrozenRegionExists(
-                f"a frozen region called {name} exists already",
+                f"a frozen region called {name} already exists",
                 hint=f"choose another name, or delete it first: ec2-lab frozen delete {name}",
             )
 
     def save(self, name: str, paths: LabPaths, image_root: Path, debian: int) -> None:
-        """Copy the disks of a lab whose hosts are off and whose state is saved among them."""
+        """Copy a lab's disks. Its hosts must be off, and its state saved next to the disks."""
         manifest = Manifest(str(image_root), _built_ns(image_root), debian, lab_version(), time.time())
         with self._locked(fcntl.LOCK_EX):
             self.refuse_existing(name)
-            for unfinished in self.directory.glob(".unfinished-*"):  # of a process that was killed
+            for unfinished in self.directory.glob(".unfinished-*"):  # left by a killed process
                 shutil.rmtree(unfinished)
             with tempfile.TemporaryDirectory(prefix=".unfinished-", dir=self.directory) as work:
                 copy = Path(work) / name
@@ -115,13 +115,13 @@ class FrozenRegions:
                 copy.rename(self.directory / name)
 
     def copy_to(self, name: str, paths: LabPaths) -> Manifest:
-        """Give a lab that has no disks those of a frozen region. Raises FrozenRegionOutdated."""
+        """Copy a frozen region's disks to a lab that has none. Raises FrozenRegionOutdated."""
         with self._locked(fcntl.LOCK_SH):
             manifest = self.manifest(name)
             if why := manifest.why_outdated():
                 raise FrozenRegionOutdated(
                     f"the frozen region {name} cannot start: {why}",
-                    hint=f"build the region again; `ec2-lab frozen delete {name}` frees the name",
+                    hint=f"rebuild the region; `ec2-lab frozen delete {name}` frees the name",
                 )
             paths.disks.parent.mkdir(parents=True, exist_ok=True)
             _copy(self.directory / name, paths.disks)
@@ -130,7 +130,7 @@ class FrozenRegions:
             return manifest
 
     def delete(self, name: str) -> None:
-        """Labs that started from it have copies, and keep running."""
+        """Delete the region. Labs started from it have their own copies and keep running."""
         with self._locked(fcntl.LOCK_EX):
             self.manifest(name)
             with tempfile.TemporaryDirectory(prefix=".unfinished-", dir=self.directory) as work:
@@ -157,5 +157,5 @@ def _run(*argv: str) -> None:
     if done.returncode:
         raise CommandFailed(
             f"{argv[0]} exited with {done.returncode}: {done.stderr.strip()[-400:]}",
-            hint="is the disk full? `ec2-lab frozen list` shows what frozen regions take",
+            hint="is the disk full? `ec2-lab frozen list` shows the size of each frozen region",
         )

@@ -1,4 +1,4 @@
-"""An instance's life: the state the API gives it, and who works on its machine."""
+"""An instance's lifecycle state, and the worker that manages its host."""
 
 from __future__ import annotations
 
@@ -26,21 +26,21 @@ ENDING = (Stage.STOPPING, Stage.SHUTTING_DOWN)
 
 @dataclass(slots=True)
 class VirtualMachine:
-    """One instance: what the API says of it and who works on its machine."""
+    """One instance: its state in the API, and the worker that manages its host."""
 
     instance: Any  # moto's
     interface: Interface
     worker: Worker
     stage: Stage = Stage.PENDING
     volumes: dict[str, Volume] = field(default_factory=dict)
-    booted_at: float | None = None  # when it first ran, None before; its volumes are shown a while later
-    dark: bool = False  # we took its power behind the API's back; the API goes on saying `running`
+    booted_at: float | None = None  # time of the first boot; its volumes appear a little later
+    dark: bool = False  # powered off by the lab, while the API still reports `running`
 
     @property
     def instance_id(self) -> str:
         return str(self.instance.id)
 
     def move(self, stage: Stage) -> None:
-        """Under the lock."""
+        """Set the instance state, here and in moto. Call under the lock."""
         self.stage = stage
         self.instance._state.name, self.instance._state.code = stage.value

@@ -1,16 +1,16 @@
-"""The metadata service at 169.254.169.254: who am I, and with which keys may I call the API.
+"""The instance metadata service at 169.254.169.254: instance identity and role credentials.
 
-A caller is known by its private address alone; the router lets nobody send with another's.
+Callers are identified by private address alone, which the router does not let them spoof.
 
 Simulated:
 - [documented] IMDSv2 only: PUT /latest/api/token with a ttl of 1 to 21600 s, 401 without a valid token
   <EC2 user guide: instance metadata service>
 - [documented] a PUT with X-Forwarded-For: 403 <EC2 user guide: IMDSv2>
 - [documented] HttpEndpoint disabled: 403 <EC2 user guide: instance metadata options>
-- [documented (renewal ≥ 5 min before), assumed (life)] role credentials live for 6 h and are renewed 10
-  min before they end <EC2 user guide: IAM roles>
-- [documented] tags under tags/instance only when allowed <EC2 user guide: tags in instance metadata>
-- [documented] a token is bound to the instance that asked for it <EC2 user guide: IMDSv2>
+- [documented (renewal ≥ 5 min early), assumed (lifetime)] role credentials last 6 h and are renewed 10 min
+  before they expire <EC2 user guide: IAM roles>
+- [documented] tags/instance exists only if it is enabled <EC2 user guide: tags in instance metadata>
+- [documented] a token is valid only on the instance that requested it <EC2 user guide: IMDSv2>
 - [not simulated] PKCS7 signature of the identity document
 """
 
@@ -33,12 +33,12 @@ TOKEN_TTL_MAX_S = 21_600
 CREDENTIALS_LIFE_S = 6 * 3600
 CREDENTIALS_RENEWED_BEFORE_S = 600
 
-Tree = dict[str, Any]  # folder: dict, file: str
+Tree = dict[str, Any]  # directory: dict, file: str
 
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """Temporary keys of one instance's role."""
+    """Temporary credentials for one instance's role."""
 
     instance_id: str
     role: str
@@ -64,7 +64,7 @@ class Credentials:
 
 
 class Identities:
-    """Which instance asks, and which instance and role an access key belongs to."""
+    """Maps caller addresses to instances, and access keys to instances and roles."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
@@ -72,7 +72,7 @@ class Identities:
         self.issued: dict[str, Credentials] = {}  # by access key, old ones too
 
     def vm_at(self, address: str) -> VirtualMachine | None:
-        """The running instance with this private address."""
+        """Return the non-terminated instance with this private address."""
         with self._engine.lock:
             for vm in self._engine.vms.values():
                 if vm.stage is not Stage.TERMINATED and address in vm.interface.private_ips:
@@ -80,17 +80,17 @@ class Identities:
         return None
 
     def who(self, access_key: str) -> str:
-        """`instance/role` for keys from the metadata service, else the key id itself."""
+        """Return `instance/role` for a key that this service issued, otherwise the key ID."""
         known = self.issued.get(access_key)
         return f"{known.instance_id}/{known.role}" if known else access_key
 
     def profile(self, vm: VirtualMachine) -> Any:
-        """Moto's instance profile of the instance, or None."""
+        """Return the instance's moto instance profile, or None."""
         association = self._engine.backend.iam_instance_profile_associations.get(vm.instance_id)
         return association.iam_instance_profile if association else None
 
     def credentials(self, vm: VirtualMachine, role: Any) -> Credentials:
-        """Keys of this role for this instance; new ones shortly before the old ones end."""
+        """Return the instance's credentials for the role, renewing them shortly before they expire."""
         with self._engine.lock:
             now = datetime.now(UTC)
             known = self._current.get(vm.instance_id)
@@ -102,7 +102,7 @@ class Identities:
             return fresh
 
     def tree(self, vm: VirtualMachine) -> Tree:
-        """Everything this instance may read, as folders and files."""
+        """Return the instance's metadata as a tree of directories and files."""
         with self._engine.lock:
             profile = self.profile(vm)
             return {
@@ -116,8 +116,8 @@ class Identities:
 
 
 def metadata_app(identities: Identities) -> Callable[..., Iterable[bytes]]:
-    """The WSGI application; the caller's address in REMOTE_ADDR is its identity."""
-    tokens: dict[str, tuple[str, float]] = {}  # token → (instance id, end on the monotonic clock)
+    """Return the WSGI application, which identifies callers by REMOTE_ADDR."""
+    tokens: dict[str, tuple[str, float]] = {}  # token → (instance ID, expiry on the monotonic clock)
 
     def app(environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
         vm = identities.vm_at(environ.get("REMOTE_ADDR", ""))

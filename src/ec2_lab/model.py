@@ -1,9 +1,8 @@
-"""What the three rooms of the lab say to each other.
+"""The data types that the lab's API, VPC and hosts exchange.
 
-    API (the API) ──▶ Network, HostSpec ──▶ vpc (the kernel), hosts (the machines)
+    api ──▶ Network, HostSpec ──▶ vpc (the kernel), hosts (the containers)
 
-The API reads moto's state after every change and describes what ought to exist with the
-values below; `vpc` and `hosts` make it so. Nothing here does anything.
+After every change, the API describes moto's state with these values; `vpc` and `hosts` apply them.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from pathlib import Path
 
 METADATA_ADDRESS = "169.254.169.254"
 
-# Where the region's endpoints live on the lab's internet (TEST-NET-3, RFC 5737).
+# The region's endpoints on the lab's internet (TEST-NET-3, RFC 5737).
 API_ADDRESS = "203.0.113.10"  # EC2, IAM, STS, KMS and whatever has no gateway endpoint
 DYNAMODB_ADDRESS = "203.0.113.20"
 S3_ADDRESS = "203.0.113.30"
@@ -23,7 +22,7 @@ S3_FAULTS = ("slow", "refuse", "errors")
 
 
 class Power(Enum):
-    """Whether the machine behind an instance really runs; the API may not know yet."""
+    """The actual power state of a host, which the API may not reflect yet."""
 
     RUNNING = "running"
     PAUSED = "paused"
@@ -41,7 +40,7 @@ class Volume:
 
 @dataclass(frozen=True, slots=True)
 class HostSpec:
-    """All that is needed to build and boot the machine behind one instance."""
+    """The parameters needed to create and boot the host behind one instance."""
 
     instance_id: str
     name: str  # the Name tag, or the instance id where there is none
@@ -75,7 +74,7 @@ class TargetKind(Enum):
     INTERNET = "internet"  # an internet gateway
     NAT = "nat"  # target: the public address of a NAT gateway
     SERVICE = "service"  # target: dynamodb, s3 or api, through an endpoint
-    BLACKHOLE = "blackhole"  # the target is stopped or gone: dropped without a word
+    BLACKHOLE = "blackhole"  # the target is stopped or gone: packets are dropped silently
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,7 +124,7 @@ class SecurityGroup:
 
 @dataclass(frozen=True, slots=True)
 class AclEntry:
-    """A rule of a network ACL; the lowest number that fits decides."""
+    """A network ACL rule. The matching rule with the lowest number decides."""
 
     number: int
     direction: Direction
@@ -145,7 +144,7 @@ class NetworkAcl:
 
 @dataclass(frozen=True, slots=True)
 class Network:
-    """All of the region's networking at one moment, as the API states it."""
+    """The region's complete network configuration, as the API describes it."""
 
     vpc_cidrs: tuple[tuple[str, tuple[str, ...]], ...] = ()  # (vpc id, its CIDRs)
     subnets: tuple[Subnet, ...] = ()
@@ -157,13 +156,13 @@ class Network:
 
 @dataclass(frozen=True, slots=True)
 class LabPaths:
-    """Where one lab keeps its things. Two labs share only host images and frozen regions."""
+    """The paths of one lab. Labs share only host images and frozen regions."""
 
     name: str
 
     @property
     def run(self) -> Path:
-        """Sockets, pid files, what dies with a reboot."""
+        """Sockets, PID files and other state that does not survive a reboot."""
         return Path("/run/ec2-lab") / self.name
 
     @property
@@ -173,7 +172,7 @@ class LabPaths:
 
     @property
     def images(self) -> Path:
-        """Host images, one folder per content hash, shared by all labs."""
+        """Host images, one directory per content hash, shared by all labs."""
         return Path("/var/lib/ec2-lab/images")
 
     @property
@@ -187,12 +186,12 @@ class LabPaths:
 
     @property
     def api_state(self) -> Path:
-        """The API's state while the region is frozen; the daemon loads it if it is there."""
+        """The API's saved state in a frozen region; the daemon loads it if it exists."""
         return self.disks / "api.pickle"
 
     @property
     def s3_state(self) -> Path:
-        """The same for S3's buckets and keys."""
+        """S3's saved buckets and keys in a frozen region."""
         return self.disks / "s3.pickle"
 
     @property
@@ -202,22 +201,22 @@ class LabPaths:
 
     @property
     def s3_socket(self) -> Path:
-        """S3 for the controller, through the daemon; root only."""
+        """The socket through which the daemon relays the controller's S3 requests; root only."""
         return self.run / "s3.sock"
 
     @property
     def s3_authority(self) -> Path:
-        """The certificate of who signed S3's; hosts trust it."""
+        """The CA certificate for S3, which hosts trust."""
         return self.run / "s3-authority.pem"
 
     @property
     def router_netns(self) -> str:
-        """The VPC: every interface's other end, all route tables, all security groups."""
+        """The VPC router's namespace: the peer of every interface, all route tables and security groups."""
         return f"ec2-{self.name}-vpc"
 
     @property
     def internet_netns(self) -> str:
-        """Where the API's addresses are."""
+        """The namespace that holds the API's addresses."""
         return f"ec2-{self.name}-net"
 
     def host_netns(self, instance_id: str) -> str:

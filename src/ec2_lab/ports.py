@@ -1,4 +1,4 @@
-"""What the lab's parts expect of each other. The values they pass are in `model`."""
+"""The interfaces between the lab's components. The values they pass are in `model`."""
 
 from __future__ import annotations
 
@@ -11,33 +11,33 @@ Place = Literal["router", "internet"]
 
 
 class Machines(Protocol):
-    """The machines behind the instances. Every verb may be repeated safely."""
+    """The hosts behind the instances. All operations are idempotent."""
 
     def boot(self, spec: HostSpec, netns: str) -> None:
-        """Bring the machine up in `netns`; makes its root disk the first time. Returns when init runs."""
+        """Boot the host in `netns`, creating its root disk on first use. Returns when init runs."""
 
     def shut_down(self, instance_id: str, timeout_s: float) -> None:
-        """Ask the machine's init to power off; kill it when it has not after `timeout_s`."""
+        """Ask init to power off, and cut the power if the host is still up after `timeout_s`."""
 
     def crash(self, instance_id: str) -> None:
-        """Cut the power: what was not synced to a disk is lost. The caller silences the network first."""
+        """Cut the power, losing unsynced writes. The caller must silence the network first."""
 
     def pause(self, instance_id: str) -> None: ...
 
     def resume(self, instance_id: str) -> None: ...
 
     def hang_disk(self, instance_id: str) -> None:
-        """Whoever writes to a data volume waits until `free_disk`, or for the machine's death."""
+        """Block writes to the data volumes until `free_disk` or a crash."""
 
     def free_disk(self, instance_id: str) -> None: ...
 
     def fill_disk(self, instance_id: str) -> None:
-        """Leave no free block on the data volumes, until `empty_disk`."""
+        """Fill the data volumes completely, until `empty_disk`."""
 
     def empty_disk(self, instance_id: str) -> None: ...
 
     def destroy(self, instance_id: str) -> None:
-        """Crash it and delete its root disk. Data volumes stay until `delete_volume`."""
+        """Crash the host and delete its root disk. Data volumes are kept until `delete_volume`."""
 
     def attach_volume(self, instance_id: str, volume: Volume) -> None: ...
 
@@ -48,57 +48,56 @@ class Machines(Protocol):
     def power(self, instance_id: str) -> Power: ...
 
     def leader_pid(self, instance_id: str) -> int | None:
-        """Init of the machine as seen from outside, None while it is off."""
+        """Return the outside PID of the host's init process, or None while the host is off."""
 
 
 class Wires(Protocol):
-    """The VPC in the kernel. Every verb may be repeated safely."""
+    """The VPC's network in the kernel. All operations are idempotent."""
 
     def plug(self, interface: Interface, *, prefix_length: int, gateway: str) -> str:
-        """Make the namespace and cable of a machine about to boot; returns the namespace's name."""
+        """Create the namespace and link for a host that is about to boot; returns the namespace name."""
 
     def silence(self, eni_id: str) -> None:
-        """Stop every packet from and to this interface at once, without a word (a crash, a pause)."""
+        """Silently drop all packets to and from this interface, for a crash or a pause."""
 
     def wake(self, eni_id: str) -> None:
-        """Undo `silence`; `plug` does so, too."""
+        """Undo `silence`, as `plug` also does."""
 
     def unplug(self, eni_id: str) -> None:
-        """Remove cable and namespace; routes to the interface become blackholes first."""
+        """Remove the link and namespace, after turning routes to the interface into blackholes."""
 
     def apply(self, network: Network) -> None:
-        """Make routes, security groups, checks and NAT of the internet gateway equal `network`.
+        """Apply the routes, security groups, source/destination checks and NAT in `network`.
 
-        Called after every change of the API's state with the whole of it; touches only what
-        differs from the last call, so that one replaced route costs milliseconds.
+        Gets the full state after every change but applies only differences: a route takes milliseconds.
         """
 
     def cut(self, eni_id: str, peer_eni_id: str | None = None, *, one_way: bool = False) -> None:
-        """Drop silently all traffic of an interface, or only that between two; one way: what it sends."""
+        """Drop an interface's traffic, or only that with one peer; `one_way` drops only what it sends."""
 
     def heal(self, eni_id: str) -> None:
-        """Undo every cut that names this interface."""
+        """Undo every cut that involves this interface."""
 
     def reach_api(self, reachable: bool) -> None:
-        """Let the machines reach the API's addresses, or drop what they send there."""
+        """Allow or drop the hosts' traffic to the API's addresses."""
 
     def reach_s3(self, reachable: bool) -> None:
-        """The same for S3 alone; it is reached when neither verb forbids it."""
+        """Allow or drop traffic to S3 only. S3 is reachable if `reach_api` also allows it."""
 
     def listen(self, place: Place, address: str, port: int) -> socket.socket:
-        """A listening TCP socket bound inside one of the lab's own namespaces."""
+        """Return a listening TCP socket in the router or internet namespace."""
 
 
 class Region(Protocol):
-    """What the control interface can ask of a running lab. HOST is a Name tag or an instance id."""
+    """The control operations on a running lab. `host` is a Name tag or an instance ID."""
 
     def hosts(self) -> list[dict[str, str]]:
-        """`{id, name, az, private_ip, state}` of every instance not terminated; state is the real power."""
+        """List `{id, name, az, private_ip, state}` of non-terminated instances; `state` is the power."""
 
     def status(self) -> dict[str, object]: ...
 
     def history(self, count: int = 100) -> list[dict[str, object]]:
-        """The newest API calls, oldest first."""
+        """Return the most recent API calls, oldest first."""
         ...
 
     def crash(self, host: str) -> None: ...
@@ -124,15 +123,15 @@ class Region(Protocol):
     def api(self, reachable: bool) -> None: ...
 
     def api_fault(self, kind: str, value: float) -> None:
-        """One of faults.KINDS with its seconds or rate; 0 ends it."""
+        """Set one of faults.KINDS to its seconds or rate; 0 clears it."""
         ...
 
     def s3(self, reachable: bool) -> None: ...
 
     def s3_fault(self, kind: str, value: float) -> None:
-        """`slow` with its seconds, `refuse`, or `errors` with the share of calls; 0 ends it."""
+        """Set `slow` (seconds), `refuse`, or `errors` (fraction of requests); 0 clears it."""
         ...
 
     def s3_caller(self, access_key: str) -> dict[str, object]:
-        """What S3's process must know of the owner of a key (s3.iam.Caller)."""
+        """Return what the S3 process needs to know about a key's owner (s3.iam.Caller)."""
         ...

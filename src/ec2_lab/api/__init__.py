@@ -1,17 +1,15 @@
-"""The region's API: moto's services behind one API of ours.
+"""The region's AWS API: moto behind a front end that corrects it and makes every call atomic.
 
-The API puts right what moto gets wrong on our way, makes every call atomic, and tells the
-engine after each change so that what the API states becomes true of real machines.
+After each change, the engine applies the API's state to the hosts and the network.
 """
 
 from __future__ import annotations
 
 import os
 
-# moto reads these while it is being imported, so they stand before any of its modules.
-# Its own list of AMIs costs 1.3 s and is of no use: the region registers the one it has.
+# moto reads these at import time. Its own AMI list takes 1.3 s to load, and the region registers its own AMI.
 os.environ.setdefault("MOTO_EC2_LOAD_DEFAULT_AMIS", "false")
-# A bucket stands in the path, whatever the host is called (s3.request puts it there).
+# Always take the bucket from the path, whatever the host name (s3.request moves it there).
 os.environ.setdefault("S3_IGNORE_SUBDOMAIN_BUCKETNAME", "true")
 
 REGION = "eu-central-1"

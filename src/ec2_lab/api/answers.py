@@ -1,6 +1,6 @@
-"""Errors in the words and shapes of AWS' four wire protocols, so that any SDK understands them.
+"""Error responses in AWS's four wire protocols, in the format that SDKs expect.
 
-Shapes: botocore's `ec2`, `query`, `json` and `rest-xml` parsers are the reference (documented).
+The formats follow botocore's `ec2`, `query`, `json` and `rest-xml` parsers.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from ec2_lab.api.calls import Call
 
 
 class Refused(Exception):
-    """The call is turned down, with an AWS error code. The text is AWS' own where we know it."""
+    """A rejected call, with an AWS error code. The message is AWS's own where it is known."""
 
     def __init__(self, code: str, message: str, status: int = 400) -> None:
         super().__init__(message)
@@ -25,13 +25,13 @@ class Refused(Exception):
 
 @dataclass(slots=True)
 class Answer:
-    """What goes back to the caller."""
+    """The HTTP response to a call."""
 
     status: str  # "200 OK"
     headers: list[tuple[str, str]] = field(default_factory=list)
     body: bytes = b""
     code: str = ""  # the AWS error code, empty on success
-    fault: str = ""  # what was done to it on purpose
+    fault: str = ""  # the injected fault, if any
 
     @property
     def succeeded(self) -> bool:
@@ -39,7 +39,7 @@ class Answer:
 
 
 def refusal(call: Call, refused: Refused) -> Answer:
-    """The error as the caller's protocol writes it."""
+    """Format the error in the caller's protocol."""
     request_id = str(uuid.uuid4())
     headers = [("x-amzn-RequestId", request_id)]
     code, text = escape(refused.code), escape(refused.message)

@@ -1,21 +1,21 @@
-"""The API's front end: every API call passes here, one at a time; DynamoDB's beside the others.
+"""The API front end. It serializes all calls; DynamoDB calls run in parallel with the rest.
 
-Invariant: between taking the lock and releasing it, a call is judged, done by moto, followed by
-the kernel and written to the history. So what is atomic in AWS is atomic here, and a route that was
-answered is in force. Booting and stopping machines happens outside (see `ec2_lab.engine`).
+Invariant: a call is validated, executed by moto, applied to the kernel and recorded under one lock. So an
+operation that is atomic in AWS is atomic here, and an acknowledged route change is in effect. Hosts boot and
+stop outside the lock (see `ec2_lab.engine`).
 
 Simulated:
-- [documented] DynamoDB and S3 answer only at their own endpoints, everything else at the third <AWS
+- [documented] DynamoDB and S3 are served only at their own endpoints, all other services at a third <AWS
   general reference: service endpoints>
-- [documented (text), assumed (status)] a call for another service: AuthFailure,
-  InvalidSignatureException, SignatureDoesNotMatch <SigV4: troubleshooting>
+- [documented (text), assumed (status)] a call sent to the wrong endpoint: AuthFailure,
+  InvalidSignatureException or SignatureDoesNotMatch <SigV4: troubleshooting>
 - [documented] an unsigned call: MissingAuthenticationToken; signatures themselves are not verified
   <AWS general reference: common errors>
-- [assumed] an action moto does not know: UnsupportedOperation
-- [assumed (AWS: the current state)] a repeated RunInstances with one ClientToken gets the first answer
-  again <EC2 API: ensuring idempotency>
-- [assumed; spares every waiter its 15 s] DescribeInstances from the controller waits up to 3 s for
-  instances that are stopping or shutting down, never for those that are pending
+- [assumed] an action that moto does not implement: UnsupportedOperation
+- [assumed (AWS returns the current state)] RunInstances repeated with the same ClientToken returns the first
+  response <EC2 API: ensuring idempotency>
+- [assumed; saves each waiter 15 s] DescribeInstances from the controller waits up to 3 s for instances that
+  are stopping or shutting down, but never for pending ones
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ _INSTANCE_STATE = ("DescribeInstances", "DescribeInstanceStatus")
 
 @dataclass(slots=True)
 class ApiServer:
-    """What the daemon serves. `wsgi` answers for every service; `at` for one endpoint's address."""
+    """The daemon's WSGI applications: `wsgi` serves every service, `at` only one endpoint."""
 
     wsgi: Wsgi
     metadata: Wsgi
@@ -80,18 +80,18 @@ class ApiServer:
     front: ApiFrontend
 
     def at(self, address: str) -> Wsgi:
-        """The app to serve at one of the region's addresses (model.API_ADDRESS and so on)."""
+        """Return the application for one of the region's addresses, such as model.API_ADDRESS."""
         endpoint = calls.ENDPOINTS[address]
         return lambda environ, start_response: self.front(environ, start_response, endpoint)
 
     def save(self, paths: LabPaths) -> None:
-        """Shut the hosts down and write the API's state and history among the lab's disks."""
+        """Shut the hosts down and save the API's state and history next to the lab's disks."""
         self.engine.shut_down_all()
         with self.engine.lock, self.front.store_lock:
             if not self.engine.is_settled() or any(host["state"] != "off" for host in self.region.hosts()):
                 raise LabError(
                     f"instances of lab {paths.name} were started or stopped during the freeze",
-                    hint="wait until the playbook or program that calls the API has ended, then freeze again",
+                    hint="wait for the playbook or program that calls the API to finish, then freeze again",
                 )
             own = (self.front.quotas, self.front.tokens, paths.api_history.read_text())
             moto_state.save(paths.api_state, own)
@@ -103,9 +103,9 @@ class ApiServer:
 def build(
     paths: LabPaths, wires: Wires, machines: Machines, objects: Wsgi, debian: int = DEBIAN
 ) -> ApiServer:
-    """A region over these wires and machines, whose hosts run that Debian; `objects` is its S3.
+    """Build a region on this network and these hosts, which run `debian`; `objects` serves S3.
 
-    It is empty, unless a saved state lies among the lab's disks. One per process: moto's state is global.
+    It is empty unless the lab has a saved state. Build one per process: moto's state is global.
     """
     moto_patches.apply()
     if paths.api_state.exists():
@@ -168,7 +168,7 @@ class ApiFrontend:
     def _forward_to_s3(
         self, environ: dict[str, Any], start_response: StartResponse, began: float
     ) -> Iterable[bytes]:
-        """To S3, outside the lock and without reading the body."""
+        """Forward the request to S3, outside the lock and without reading the body."""
         wanted = request.read(environ)
 
         def started(status: str, headers: list[tuple[str, str]]) -> None:
@@ -206,7 +206,7 @@ class ApiFrontend:
             _check_endpoint(call)
             if call.service == "ec2" and call.action in _INSTANCE_STATE and call.from_controller:
                 self.engine.wait_ended(set(call.listed("InstanceId")), self.patience_s)
-            # Another service: who renews a lease does not wait for a route to reach the kernel.
+            # A separate lock, so that lease renewals do not wait for route changes.
             with self.store_lock if call.service == "dynamodb" else self.engine.lock:
                 answer, waits = self._under_lock(call, environ)
             _wait_for(waits)
@@ -214,8 +214,8 @@ class ApiFrontend:
         except Refused as refused:
             return refusal(call, refused)
         except NotImplementedError as missing:
-            return refusal(call, Refused("UnsupportedOperation", f"Not in this lab: {missing}"))
-        except Exception as error:  # whatever moto or the kernel threw, the caller gets AWS' own kind of 500
+            return refusal(call, Refused("UnsupportedOperation", f"Not supported by the lab: {missing}"))
+        except Exception as error:  # report any failure of moto or the kernel as AWS's InternalError
             log.exception("%s %s failed", call.service, call.action)
             return refusal(call, Refused("InternalError", f"{type(error).__name__}: {error}", 500))
 
@@ -226,7 +226,7 @@ class ApiFrontend:
             if call.service == "iam" and call.action == "SimulatePrincipalPolicy":
                 return simulator.simulate(call), []
             answer = self.quotas.answer(call) or self._ask_moto(environ)
-            # CloudFormation and others change EC2 as well; those calls are rare.
+            # CloudFormation and Auto Scaling also change EC2 state, though rarely.
             changes = call.service in ("cloudformation", "autoscaling") and not call.action.startswith(_READS)
             return answer, self.engine.follow(call) if changes else []
         if call.action in (*_INSTANCE_STATE, "StartInstances"):
@@ -271,7 +271,7 @@ class ApiFrontend:
         return answer, waits
 
     def _change_later(self, call: Call, environ: dict[str, Any], late_s: float) -> Answer:
-        """Answer as if it were done, judged on a copy; do it in a while, whatever is true by then."""
+        """Validate the change on a copy and respond now; apply it later, whatever the state is by then."""
         again = environ | {"wsgi.input": io.BytesIO(call.body)}
         answer = self._on_a_copy(environ)
         answer.fault = faults.LATE_ROUTES
@@ -282,7 +282,7 @@ class ApiFrontend:
         return answer
 
     def _start_without_key_grant(self, call: Call, environ: dict[str, Any]) -> Answer:
-        """The request is taken; the machines do not get their volumes and stay stopped."""
+        """Accept the request, but leave the instances stopped: their volumes cannot be decrypted."""
         answer = self._on_a_copy(environ)
         for instance_id in call.listed("InstanceId") if answer.succeeded else ():
             reason = self.engine.backend.get_instance_by_id(instance_id).state_reason
@@ -293,12 +293,12 @@ class ApiFrontend:
         return answer
 
     def _on_a_copy(self, environ: dict[str, Any]) -> Answer:
-        """As if it were done."""
+        """Run the request on a copy of the state and return the response."""
         with stale_reads.instead(copy.deepcopy(self.engine.backend)):
             return self._ask_moto(environ)
 
     def _land(self, call: Call, environ: dict[str, Any]) -> None:
-        """A change that was answered a while ago takes effect. Nobody hears of its failure any more."""
+        """Apply a change that was acknowledged earlier. The caller never learns of a failure."""
         began = time.monotonic()
         try:
             with self.engine.lock:
@@ -346,7 +346,7 @@ class ApiFrontend:
 
 
 def _hang_up() -> None:
-    """Close the caller's connection without a word, which the server does for this exception alone."""
+    """Close the connection without a response; waitress does that only for this exception."""
     from waitress.channel import ClientDisconnected  # type: ignore[import-untyped]  # it has no stubs
 
     raise ClientDisconnected
@@ -376,7 +376,7 @@ def _fingerprint(call: Call) -> str:
 
 
 def _code_in(answer: Answer) -> str:
-    """The AWS error code of an error moto wrote, for the history."""
+    """Extract the AWS error code from a moto error response, for the history."""
     text = answer.body[:2000].decode("utf-8", "replace")
     for before, after in (("<Code>", "</Code>"), ('"__type": "', '"'), ('"__type":"', '"')):
         if before in text:

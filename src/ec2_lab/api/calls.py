@@ -1,7 +1,4 @@
-"""One API call as it came in: which service, which action, who asked, with what.
-
-Nothing here judges or answers; it only reads the request the way AWS would route it.
-"""
+"""Parse an API request into service, action, caller and parameters, as AWS would route it."""
 
 from __future__ import annotations
 
@@ -39,7 +36,7 @@ class Call:
 
     @property
     def protocol(self) -> str:
-        """How errors must be written: ec2, json, s3 or query."""
+        """The protocol for error responses: ec2, json, s3 or query."""
         if self.service in ("ec2", "s3"):
             return self.service
         return "query" if self.params.get("Action") else "json"
@@ -52,7 +49,7 @@ class Call:
         return self.params.get(name, "").lower() == "true"
 
     def listed(self, prefix: str) -> list[str]:
-        """Values of `prefix.1`, `prefix.2`, … in order."""
+        """Return the values of `prefix.1`, `prefix.2`, … in order."""
         found = [
             (int(key[len(prefix) + 1 :]), value)
             for key, value in self.params.items()
@@ -61,7 +58,7 @@ class Call:
         return [value for _, value in sorted(found)]
 
     def without_secrets(self) -> dict[str, object]:
-        """Parameters as the history may keep them."""
+        """Return the parameters with secrets redacted, for the history."""
         given: Mapping[str, object] = self.json_body or self.params
         if self.service in _SECRET_SERVICES:
             return {k: v for k, v in given.items() if k in ("Name", "SecretId", "KeyId", "Action")}
@@ -74,7 +71,7 @@ class Call:
 
 
 def read(environ: dict[str, Any], bound_to: str | None) -> Call:
-    """Take the request apart and leave `environ` as it was for whoever reads it next."""
+    """Parse the request, leaving its body readable in `environ`."""
     length = int(environ.get("CONTENT_LENGTH") or 0)
     body = environ["wsgi.input"].read(length) if length else b""
     environ["wsgi.input"] = io.BytesIO(body)
@@ -101,7 +98,7 @@ def read(environ: dict[str, Any], bound_to: str | None) -> Call:
 
 
 def is_for_s3(environ: dict[str, Any]) -> bool:
-    """By the signature alone, before anything of the body is read."""
+    """True if the request is signed for S3. Does not read the body."""
     return _signature(environ)[1] == "s3"
 
 
@@ -140,7 +137,7 @@ def _json(body: bytes) -> dict[str, Any]:
 
 
 def _endpoint(environ: dict[str, Any]) -> str:
-    """By the address the client asked for, where the server did not say which one it is bound to."""
+    """Infer the endpoint from the requested address, for a server that is not bound to one."""
     for told in (environ.get("SERVER_NAME", ""), environ.get("HTTP_HOST", "").partition(":")[0]):
         if told in ENDPOINTS:
             return ENDPOINTS[told]

@@ -1,20 +1,18 @@
-"""What is wrong with the API on purpose. Only callers inside the VPC notice; the controller never does.
+"""Injected API faults. They affect callers inside the VPC, never the controller.
 
-Invariant: with no fault on, nothing here delays, refuses or changes a call.
+Invariant: with no fault active, nothing here delays, rejects or changes a call.
 
 Simulated:
-- [documented (it happens), assumed (its length)] an answer that is slow: judged after the delay, so a
-  call that its caller has given up takes effect all the same <AWS builders' library: timeouts and retries>
-- [documented] too many calls: RequestLimitExceeded, 503 by EC2, 400 by DynamoDB <EC2 API: request
-  throttling; DynamoDB: error handling>
-- [documented (it happens), assumed (always as old as told)] EC2's Describe answers are old <EC2 API:
-  eventual consistency>
-- [documented (text), assumed (only routes)] CreateRoute and ReplaceRoute are answered before they are in
-  force <EC2 API: eventual consistency>
-- [documented (it happens)] a call takes effect and its answer is lost <EC2 API: ensuring idempotency>
-- [documented (it happens), assumed (its length)] an instance stays `stopping` for long <EC2 user guide:
-  instance lifecycle>
-- [not simulated] eventually consistent reads of DynamoDB: every read is consistent
+- [documented (it happens), assumed (duration)] slow responses: the call runs after the delay, so it takes
+  effect even if the caller has given up <AWS builders' library: timeouts and retries>
+- [documented] throttling: RequestLimitExceeded, with status 503 from EC2 and 400 from DynamoDB <EC2 API:
+  request throttling; DynamoDB: error handling>
+- [documented (it happens), assumed (fixed age)] stale Describe responses <EC2 API: eventual consistency>
+- [documented (text), assumed (only routes)] CreateRoute and ReplaceRoute return before they take effect <EC2
+  API: eventual consistency>
+- [documented (it happens)] a call takes effect but its response is lost <EC2 API: ensuring idempotency>
+- [documented (it happens), assumed (duration)] slow instance stops <EC2 user guide: instance lifecycle>
+- [not simulated] eventually consistent DynamoDB reads: every read is strongly consistent
 """
 
 from __future__ import annotations
@@ -41,7 +39,7 @@ ROUTE_CHANGES = ("CreateRoute", "ReplaceRoute")
 
 
 class ApiFaults:
-    """Which faults are on. `now` is a monotonic clock."""
+    """The active API faults. `now` is a monotonic clock."""
 
     def __init__(self, now: Callable[[], float] = time.monotonic) -> None:
         self._now = now
@@ -50,11 +48,11 @@ class ApiFaults:
         self._bucket = Bucket(1, 1, now())
 
     def set(self, kind: str, value: float) -> None:
-        """Turn a fault on, or with 0 off; who waits for a slow answer feels the change at once."""
+        """Set a fault, or clear it with 0. Calls that are being delayed see the change at once."""
         if kind not in KINDS:
-            raise LabError(f"there is no API fault {kind!r}", hint=f"there are: {', '.join(KINDS)}")
+            raise LabError(f"there is no API fault {kind!r}", hint=f"choose from {', '.join(KINDS)}")
         if not (math.isfinite(value) and value >= 0):
-            raise LabError(f"{kind} cannot be {value:g}", hint="a number from 0, which ends it")
+            raise LabError(f"{kind} cannot be {value:g}", hint="use a positive number, or 0 to clear it")
         with self._changed:
             self._on.pop(kind, None)
             if value:
@@ -75,11 +73,11 @@ class ApiFaults:
             return self._on.get(kind, 0.0)
 
     def hits(self, kind: str, call: Call) -> float:
-        """How much of the fault this call suffers; 0 for none."""
+        """Return the fault's value for this call, or 0 if it does not apply."""
         return 0.0 if call.from_controller else self.value(kind)
 
     def before(self, call: Call) -> None:
-        """Delay the call, or refuse it as one too many. The lock must not be held."""
+        """Delay or throttle the call. The lock must not be held."""
         if call.from_controller:
             return
         began = self._now()

@@ -1,4 +1,4 @@
-"""Who asked the API for what, when, and what it answered. Kept in memory and as JSON lines."""
+"""The history of API calls and their results, kept in memory and as JSON lines."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ ENTRIES_IN_MEMORY = 10_000
 
 
 class History:
-    """The newest entries in memory, all of them in a file."""
+    """A call log: the newest entries in memory, all entries in a file."""
 
     def __init__(self, file: Path, earlier: str = "") -> None:
-        """`earlier`: the lines of the lab that this one is a copy of. They go to the file only."""
+        """Open the log. `earlier`, the history of the frozen region, is written to the file only."""
         file.parent.mkdir(parents=True, exist_ok=True)
         self._file: TextIO | None = file.open("a", encoding="utf-8", buffering=1)
         self._file.write(earlier)
@@ -25,7 +25,7 @@ class History:
         self._lock = threading.Lock()
 
     def note(self, **entry: object) -> None:
-        """Keep one call. Times are Unix seconds; `took_ms` is how long the answer took."""
+        """Record one call. Times are Unix seconds; `took_ms` is the response time."""
         entry = {"at": round(time.time(), 6), **entry}
         line = json.dumps(entry, ensure_ascii=False, default=str)
         with self._lock:

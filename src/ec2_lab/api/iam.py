@@ -1,20 +1,19 @@
-"""Who may do what: access key → role → policies, judged by action, resource and conditions.
+"""IAM authorization: access key → role → policies, evaluated by action, resource and conditions.
 
-Moto judges every call against the resource `*` and fails every condition, so the API judges by itself.
+Moto's own check is not used: it evaluates every call against `*` and fails every condition.
 
 Simulated:
-- [documented] what no policy of the role allows is denied <IAM user guide: policy evaluation logic>
-- [documented (text), assumed (resource)] EC2 denies with UnauthorizedOperation, DynamoDB with
-  AccessDeniedException, the others with AccessDenied; the text names principal and action <IAM user
-  guide: access denied messages>
-- [documented] sts:GetCallerIdentity needs no right <STS API: GetCallerIdentity>
-- [documented] an access key nobody issued: AuthFailure by EC2, UnrecognizedClientException by DynamoDB,
-  InvalidClientTokenId by the others <AWS general reference: common errors>
-- [documented] who starts a machine whose volumes have a customer's key needs kms:CreateGrant for it, by a
-  policy of its own or the key's; without it the call succeeds and the machine stays stopped, with the
-  reason Client.InternalError <github.com/aws-solutions/instance-scheduler-on-aws: issue 9>
-- [assumed] callers on the controller's loopback address and with the lab's own key may do everything
-- [not simulated] permissions boundaries, resource policies but a key's, session policies, users' own policies
+- [documented] anything the role's policies do not allow is denied <IAM user guide: policy evaluation logic>
+- [documented (text), assumed (resource)] a denial names the principal and action: UnauthorizedOperation in
+  EC2, AccessDeniedException in DynamoDB, else AccessDenied <IAM user guide: access denied messages>
+- [documented] sts:GetCallerIdentity needs no permission <STS API: GetCallerIdentity>
+- [documented] an unknown access key: AuthFailure in EC2, UnrecognizedClientException in DynamoDB,
+  InvalidClientTokenId elsewhere <AWS general reference: common errors>
+- [documented] starting an instance whose volumes use a customer managed key requires kms:CreateGrant, from
+  the caller's policy or the key's; without it the call succeeds but the instance stays stopped, with reason
+  Client.InternalError <github.com/aws-solutions/instance-scheduler-on-aws: issue 9>
+- [assumed] the controller (on loopback) and callers with the lab's own key have full access
+- [not simulated] permissions boundaries, session policies, user policies, non-KMS resource policies
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ from ec2_lab.api.policies import Decision, Request, UnknownCondition, decide, se
 
 @dataclass(frozen=True, slots=True)
 class Principal:
-    """A role at work: in the lab a session is an instance."""
+    """An assumed-role session. In the lab, each session belongs to an instance."""
 
     role: str
     session: str
@@ -44,19 +43,19 @@ class Principal:
 
 
 class Authorizer:
-    """Judges calls by what moto's IAM holds. Under the lock."""
+    """Authorizes calls against the roles and policies in moto's IAM. Use under the lock."""
 
     def __init__(self) -> None:
         self._trusted: set[str] = set()
 
     def trust(self, access_key: str) -> None:
-        """From now on this key may do everything, wherever it calls from."""
+        """Grant this key full access from any address."""
         self._trusted.add(access_key)
 
     def check(self, call: Call, ec2: Any) -> None:
-        """Refuse what the caller may not do. `ec2` is moto's. Raises Refused."""
+        """Raise Refused if the caller lacks permission. `ec2` is moto's EC2 backend."""
         if call.access_key in self._trusted or not call.access_key:
-            return  # unsigned calls get this far only where the public is served
+            return  # unsigned calls get this far only for public resources
         principal = principal_of(call.access_key)
         if principal is None:
             if not call.from_controller:
@@ -67,12 +66,12 @@ class Authorizer:
             try:
                 decision = decide(statements, request)
             except UnknownCondition as condition:
-                raise Refused("UnsupportedOperation", f"This lab cannot judge {condition}") from condition
+                raise Refused("UnsupportedOperation", f"The lab cannot evaluate {condition}") from condition
             if decision is not Decision.ALLOWED:
                 raise denied(call, principal, request, explicitly=decision is Decision.DENIED)
 
     def owner(self, access_key: str) -> dict[str, object]:
-        """Whose key it is and what its role's policies say, for S3, which judges its own calls."""
+        """Return the key's principal and policy statements for S3, which does its own authorization."""
         principal = principal_of(access_key)
         if access_key in self._trusted or principal is None:
             return {"trusted": access_key in self._trusted}
@@ -81,7 +80,7 @@ class Authorizer:
         return {"who": who, "arn": principal.arn, "role": principal.role, "statements": statements}
 
     def may_use_the_keys(self, call: Call, ec2: Any) -> bool:
-        """Whether StartInstances has what it takes to give the machines their encrypted volumes."""
+        """True if the caller of StartInstances may use the KMS keys of the instances' volumes."""
         principal = None if call.access_key in self._trusted else principal_of(call.access_key)
         if principal is None:
             return True
@@ -120,7 +119,7 @@ def principal_of(access_key: str) -> Principal | None:
 
 
 def statements_of(role_name: str) -> Iterator[dict[str, Any]]:
-    """Every statement of the role's policies, inline and managed; none when the role is gone."""
+    """Yield the statements of the role's inline and managed policies; none if the role was deleted."""
     from moto.backends import get_backend
 
     roles = get_backend("iam")[ACCOUNT]["aws"].roles
@@ -138,7 +137,7 @@ def statements_of(role_name: str) -> Iterator[dict[str, Any]]:
 
 
 def denied(call: Call, principal: Principal, request: Request, *, explicitly: bool) -> Refused:
-    """The refusal in AWS' words."""
+    """Build the access-denied error with AWS's wording."""
     action = request.action
     on = f" on resource: {request.resource}" if request.resource not in (None, "*") else ""
     why = (

@@ -1,16 +1,16 @@
-"""What a call concerns in the eyes of IAM: its actions, their resources, the resources' tags.
+"""Map an API call to the IAM actions, resources and condition keys that authorize it.
 
 Simulated:
-- [documented] resources and condition keys of the calls in `_EC2`; what describes has no resource, so only
-  `*` names it <Service Authorization Reference: Amazon EC2>
-- [assumed] other calls of EC2, and those of other services, concern whatever resource a statement names
+- [documented] resources and condition keys of the calls in `_EC2`; Describe actions have no resource, so only
+  `*` matches them <Service Authorization Reference: Amazon EC2>
+- [assumed] other EC2 calls, and calls to other services, match any resource that a statement names
 - [assumed] a resource that does not exist has no tags, so a condition on them denies the call
-- [assumed] ReplaceNetworkAclAssociation concerns the new ACL and the subnet, not the old ACL
-- [documented] DynamoDB's table, and the partition keys that a request names (`dynamodb:LeadingKeys`); a
-  Scan names none <DynamoDB developer guide: conditions for fine-grained access>
-- [assumed] where the table is gone or has another key, the first attribute counts as its key: the caller
-  hears what is wrong with the table, and not that a right is missing
-- [documented] a transaction of DynamoDB needs the rights of each of its parts <DynamoDB: transactions>
+- [assumed] ReplaceNetworkAclAssociation is authorized on the new ACL and the subnet, not on the old ACL
+- [documented] DynamoDB calls are authorized on the table and the requested partition keys
+  (`dynamodb:LeadingKeys`); a Scan has none <DynamoDB developer guide: conditions for fine-grained access>
+- [assumed] if the table is missing or has a different key, the first attribute counts as the key, so the
+  caller gets the table error instead of a permission error
+- [documented] a DynamoDB transaction needs permission for each of its operations <DynamoDB: transactions>
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _TRANSACTION_PARTS = {
     "Get": "GetItem",
 }
 _REGION: _Context = {"aws:requestedregion": (REGION,)}
-# Action → its resources: kind, and the parameter that names them.
+# Action → resource type, and the parameter that holds the resource IDs.
 _EC2 = {
     **dict.fromkeys(("CreateRoute", "ReplaceRoute", "DeleteRoute"), ("route-table", "RouteTableId")),
     **dict.fromkeys(
@@ -47,7 +47,7 @@ _KEY_EQUALS = re.compile(r"(#?[\w.-]+)\s*=\s*(:\w+)")
 
 
 def requests(call: Call, ec2: Any) -> list[Request]:
-    """All of them must be allowed. `ec2` is moto's EC2 of the region."""
+    """Return the IAM requests that must all be allowed. `ec2` is moto's EC2 backend."""
     service = _PREFIX.get(call.service, call.service)
     if f"{service}:{call.action}" == _FREE:
         return []

@@ -1,14 +1,13 @@
 """KMS keys of EBS volumes.
 
 Simulated:
-- [documented] an encrypted volume without a key of its own has the account's `alias/aws/ebs`, a key that
-  AWS manages <EBS user guide: default KMS key for EBS encryption>
-- [documented] a volume names its key by ARN, whatever way the key was asked for <EC2 API: Volume.KmsKeyId>
-- [documented] a key for a volume that is not encrypted: InvalidParameterDependency <EC2 API: CreateVolume>
-- [assumed (AWS looks later, and the volume or machine vanishes again)] a key that is not there or not
-  enabled is refused at once
-- [not simulated] rights to a key but kms:CreateGrant at a start: who may make the volume may use its key
-- [not simulated] the encryption itself: the images of the volumes lie in clear on the lab's machine
+- [documented] an encrypted volume defaults to the AWS managed key `alias/aws/ebs` <EBS user guide: default
+  KMS key for EBS encryption>
+- [documented] a volume reports its key as an ARN, however the key was specified <EC2 API: Volume.KmsKeyId>
+- [documented] a key for an unencrypted volume: InvalidParameterDependency <EC2 API: CreateVolume>
+- [assumed (AWS checks later and removes the volume or instance)] a missing or disabled key fails at once
+- [not simulated] key permissions, except kms:CreateGrant when an instance starts
+- [not simulated] encryption itself: volume images are stored unencrypted
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ _KEY = re.compile(r"^((?:BlockDeviceMapping\.\d+\.Ebs\.)?)KmsKeyId$")
 
 
 def key_is_usable(call: Call, _backend: Any) -> None:
-    """A rule of RunInstances and CreateVolume. Raises Refused."""
+    """Validate the KMS keys in RunInstances or CreateVolume. Raises Refused."""
     for parameter, name in sorted(call.params.items()):
         found = _KEY.match(parameter)
         if found is None:
@@ -47,7 +46,7 @@ def key_is_usable(call: Call, _backend: Any) -> None:
 
 
 def name_by_arn(backend: Any) -> None:
-    """Every encrypted volume names its key by ARN, and the account's default key is AWS's own."""
+    """Replace each encrypted volume's key ID with its ARN, and mark the default key as AWS managed."""
     for volume in backend.volumes.values():
         if volume.encrypted and (key := _key(volume.kms_key_id or _DEFAULT_ALIAS)):
             volume.kms_key_id = key.arn
@@ -56,9 +55,9 @@ def name_by_arn(backend: Any) -> None:
 
 
 def _key(name: str) -> Any | None:
-    """By id, alias or ARN of either; None when there is none."""
+    """Find a key by ID, alias or the ARN of either; None if it does not exist."""
     kms: Any = moto_backends.get_backend("kms")[ACCOUNT][REGION]
     alias = kms.get_alias_name(name)
     if alias.startswith("alias/"):
-        return kms.keys.get(kms.get_key_id_from_alias(alias))  # makes AWS's own at its first use
+        return kms.keys.get(kms.get_key_id_from_alias(alias))  # creates AWS managed keys on first use
     return kms.keys.get(kms.get_key_id(name))

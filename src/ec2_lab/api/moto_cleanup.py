@@ -1,17 +1,15 @@
-"""What moto leaves undone after a call that succeeded. Level-triggered: it looks at the whole state.
+"""Side effects that moto omits after a successful call, reconciled from the whole state.
 
 Simulated:
-- [documented] an interface made by RunInstances goes with its instance unless told otherwise <EC2 API:
+- [documented] an interface created by RunInstances is deleted with its instance by default <EC2 API:
   InstanceNetworkInterfaceSpecification>
-- [documented] an instance always has a root volume, also when only data volumes were named <EC2 user
-  guide: block device mapping>
-- [documented] a terminated instance lets go of the interfaces that outlive it <EC2 user guide: instance
-  termination>
-- [documented] a gateway endpoint has its prefix-list route in exactly its route tables <VPC user guide:
-  gateway endpoints>
-- [documented] an endpoint whose type is not said is a gateway endpoint <EC2 API: CreateVpcEndpoint>
-- [documented] a subnet's association with its network ACL goes with the subnet <VPC user guide: network ACLs>
-- [documented] a volume that was made from no snapshot names an empty one, not none <EC2 API: Volume>
+- [documented] an instance has a root volume even if none was specified <EC2 user guide: block device mapping>
+- [documented] termination detaches interfaces that are not deleted <EC2 user guide: instance termination>
+- [documented] a gateway endpoint's prefix-list route is in exactly its associated route tables <VPC user
+  guide: gateway endpoints>
+- [documented] the default endpoint type is Gateway <EC2 API: CreateVpcEndpoint>
+- [documented] deleting a subnet deletes its network ACL association <VPC user guide: network ACLs>
+- [documented] a volume without a source snapshot reports an empty snapshot ID <EC2 API: Volume>
 """
 
 from __future__ import annotations
@@ -24,7 +22,7 @@ from ec2_lab.api.keys import name_by_arn
 
 
 def after(call: Call, backend: Any) -> None:
-    """Complete what the call began."""
+    """Apply the call's missing side effects."""
     moto_gateways.after(call, backend)
     if call.action == "RunInstances":
         for reservation in list(backend.reservations.values())[-1:]:

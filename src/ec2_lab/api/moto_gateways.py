@@ -1,21 +1,20 @@
-"""NAT gateways and interface endpoints, put right where moto differs from EC2.
+"""Corrections to moto's NAT gateways and interface endpoints.
 
 Simulated:
-- [documented (states), assumed (1 s each; AWS: minutes)] a NAT gateway is `pending`, then `available`; one
-  that was deleted is `deleting`, then `deleted`, and still shown <EC2 API: NatGateway>
-- [documented] a NAT gateway in a VPC without an internet gateway is made, and `failed` a moment later <VPC
-  user guide: troubleshoot NAT gateways>
-- [documented] its Elastic IP address stays allocated when it is deleted, and cannot be released before
-  <VPC user guide: NAT gateways; EC2 API: ReleaseAddress>
-- [documented] a route to a NAT gateway that is gone: `blackhole` <EC2 API: Route.State>
-- [documented] NAT gateways are found by their tags <EC2 API: DescribeNatGateways>
-- [documented] an internet gateway stays attached while something in the VPC has a public address, a subnet
-  stays while something has an interface in it: DependencyViolation <EC2 API: DetachInternetGateway,
-  DeleteSubnet>
-- [documented] private DNS of an interface endpoint needs both DNS attributes of its VPC <VPC user guide:
-  interface endpoints>
-- [assumed (AWS: by its name)] an interface endpoint for EC2 with private DNS leads the API's address, which
-  hosts of the lab know instead of a name, to the service
+- [documented (states), assumed (1 s each; AWS: minutes)] a NAT gateway is `pending`, then `available`; after
+  deletion it is `deleting`, then `deleted`, and is still listed <EC2 API: NatGateway>
+- [documented] a NAT gateway in a VPC without an internet gateway is created, then becomes `failed` <VPC user
+  guide: troubleshoot NAT gateways>
+- [documented] a NAT gateway's Elastic IP address can be released only after its deletion, and stays allocated
+  until then <VPC user guide: NAT gateways; EC2 API: ReleaseAddress>
+- [documented] a route to a deleted NAT gateway is a `blackhole` <EC2 API: Route.State>
+- [documented] NAT gateways can be filtered by tag <EC2 API: DescribeNatGateways>
+- [documented] detaching an internet gateway from a VPC with public addresses, or deleting a subnet with
+  interfaces: DependencyViolation <EC2 API: DetachInternetGateway, DeleteSubnet>
+- [documented] an endpoint's private DNS requires both VPC DNS attributes <VPC user guide: interface
+  endpoints>
+- [assumed (AWS uses DNS)] an EC2 interface endpoint with private DNS adds a route to the API's address, which
+  lab hosts use instead of a name
 - [not simulated] the security groups of interface endpoints
 """
 
@@ -37,7 +36,7 @@ LIVE_STATES = ("pending", "available")
 
 
 def apply(amend: Callable[..., None]) -> None:
-    """Amend moto. Doing it twice changes nothing."""
+    """Patch moto. Idempotent."""
     if hasattr(NatGateway, "amended"):
         return
     moto_describe = NatGatewayBackend.describe_nat_gateways
@@ -62,7 +61,7 @@ def apply(amend: Callable[..., None]) -> None:
 
 
 def after(call: Call, backend: Any) -> None:
-    """What a NAT gateway that was just made lacks, it finds out later."""
+    """Mark a new NAT gateway as failed if its VPC has no internet gateway."""
     if call.action == "CreateNatGateway":
         made = list(backend.nat_gateways.values())[-1]
         if not any(g.vpc and g.vpc.id == made.vpc_id for g in backend.internet_gateways.values()):
@@ -72,7 +71,7 @@ def after(call: Call, backend: Any) -> None:
 
 
 def settle(backend: Any) -> None:
-    """One that is deleted lets go of its interface and its address."""
+    """Remove the interface and the address association of deleted and failed NAT gateways."""
     for gateway in backend.nat_gateways.values():
         if gateway.state in ("deleted", "failed") and backend.enis.pop(gateway._eni.id, None):
             for address in backend.addresses:

@@ -1,23 +1,22 @@
-"""Moto's models put right where they differ from EC2 on our way.
+"""Patches for the differences between moto and EC2 that matter to Primacy.
 
-Each amendment names its source. They change moto's classes, once per process: a lab's API
-owns its process, and every region in it is this lab's.
+They modify moto's classes once per process, which is safe because each lab's API has its own process.
 
 Simulated:
-- [documented] sourceDestCheck of instance and primary interface: one flag <EC2 API:
+- [documented] an instance and its primary interface share one sourceDestCheck flag <EC2 API:
   ModifyInstanceAttribute>
-- [documented] security groups of instance and primary interface: one set <EC2 API:
+- [documented] an instance and its primary interface share one set of security groups <EC2 API:
   ModifyInstanceAttribute>
-- [documented] route to an interface of a stopped or lost instance: `blackhole` <EC2 API: Route.State;
-  Outposts user guide>
-- [documented] a route names both the interface and its instance <EC2 API: Route>
-- [documented (reserved ones), assumed (order)] private addresses: lowest free one, never the first four
-  or the last <VPC user guide: subnet sizing>
-- [documented] an update of a stack that changes nothing: "No updates are to be performed", also without
+- [documented] a route to the interface of a stopped or terminated instance is a `blackhole` <EC2 API:
+  Route.State; Outposts user guide>
+- [documented] a route reports both the interface and its instance <EC2 API: Route>
+- [documented (reserved ones), assumed (order)] the lowest free private address is assigned, never a subnet's
+  first four or its last <VPC user guide: subnet sizing>
+- [documented] a stack update without changes fails with "No updates are to be performed", even without
   parameters <CloudFormation API: UpdateStack>
-- [documented] a change set is for an existing stack unless it says otherwise, and one without changes has
-  failed <CloudFormation API: CreateChangeSet; user guide: change sets>
-- [assumed] route stays `active` while the instance is `stopping`
+- [documented] a change set is of type UPDATE by default, and fails if it has no changes <CloudFormation API:
+  CreateChangeSet; user guide: change sets>
+- [assumed] a route stays `active` while the instance is `stopping`
 """
 
 from __future__ import annotations
@@ -58,7 +57,7 @@ _INSTANCE_FILTERS = {
 
 
 def free_address(backend: Any, subnet: Any) -> str:
-    """The lowest address of the subnet that no interface has."""
+    """Return the lowest unused address in the subnet."""
     taken = {
         address["PrivateIpAddress"]
         for eni in backend.enis.values()
@@ -78,12 +77,12 @@ def free_address(backend: Any, subnet: Any) -> str:
 
 
 def primary(instance: Any) -> Any:
-    """The interface at device index 0, None while moto is still making the instance."""
+    """Return the interface at device index 0, or None while moto is still creating the instance."""
     return getattr(instance, "nics", {}).get(0)
 
 
 def apply() -> None:
-    """Amend moto. Doing it twice changes nothing."""
+    """Patch moto. Idempotent."""
     _one_flag_and_one_group_set()
     _routes_know_their_target()
     _addresses_like_aws()
@@ -178,7 +177,7 @@ def _addresses_like_aws() -> None:
         return address
 
     def request(self: Any, ip: str, instance: Any) -> None:
-        self._subnet_ips[ip] = instance  # `rules` has already refused what is not free
+        self._subnet_ips[ip] = instance  # `rules` has already rejected addresses in use
 
     def create(self: Any, subnet: Any, private_ip_address: Any, *args: Any, **kwargs: Any) -> Any:
         where = self.get_subnet(subnet) if isinstance(subnet, str) else subnet
@@ -211,7 +210,7 @@ def _change_sets_are_updates() -> None:
         self._get_param = lambda name, *default: asked(
             name, *(("UPDATE",) if name == "ChangeSetType" else default)
         )
-        self._validate_different_update = lambda *_: None  # one without changes is made, and has failed
+        self._validate_different_update = lambda *_: None  # an empty change set is created, as FAILED
         return moto_create(self)
 
     if CloudFormationResponse.create_change_set.__module__.startswith("moto."):
@@ -229,7 +228,7 @@ def _acls_are_found_by_id() -> None:
 
 
 def _look_up_once() -> None:
-    """Moto lists its own folders and its classes' methods anew for every call: a third of its time."""
+    """Cache moto's module and method lists: rebuilding them takes a third of each call's time."""
     if not hasattr(moto_backends.list_of_moto_modules, "cache_info"):
         modules = tuple(moto_backends.list_of_moto_modules())
         _amend(moto_backends, list_of_moto_modules=cache(lambda: modules))

@@ -1,7 +1,4 @@
-"""Has moto write the same answers sooner. AWS works on its own machines, the lab on the cores of its hosts.
-
-For every member of an answer moto works out a dozen names under which its objects might keep it.
-"""
+"""Speed up moto's serialization without changing its output: the API shares CPUs with the hosts."""
 
 from __future__ import annotations
 
@@ -21,6 +18,7 @@ def apply(amend: Callable[..., None]) -> None:
 
 
 def _names_worked_out_once(picker: Any, context: Any) -> tuple[str, ...]:
+    """Cache the dozen candidate attribute names that moto computes for every member of every response."""
     parent = getattr(context.shape, "parent", None)
     if parent is None or context.service_model is None:
         return tuple(MOTOS_NAMES(picker, context))
@@ -31,7 +29,7 @@ def _names_worked_out_once(picker: Any, context: Any) -> tuple[str, ...]:
 
 
 def _structure(serializer: Any, serialized: Any, value: Any, shape: Any, key: str) -> None:
-    """A value of DynamoDB has one of ten members, and names it."""
+    """Serialize only the member that a DynamoDB AttributeValue has, instead of trying all ten."""
     if shape.name != "AttributeValue" or not isinstance(value, dict) or value.keys() - shape.members.keys():
         MOTOS_STRUCTURE(serializer, serialized, value, shape, key)
         return

@@ -1,4 +1,4 @@
-"""Saves everything that moto holds in this process to a file, and loads it into another process.
+"""Save all of moto's state to a file, and load it into another process.
 
 The file is a pickle of moto's own objects, so only the same version of moto and of the lab can load it.
 `ec2_lab.frozen` checks that, and keeps the file where only root can write.
@@ -19,7 +19,7 @@ from moto.core.base_backend import BackendDict
 
 class _Pickler(pickle.Pickler):
     def reducer_override(self, value: Any) -> Any:
-        """For what pickle refuses, the private keys of KMS, and for what it would save only in part."""
+        """Handle KMS private keys, which pickle rejects, and mappings that it would save only in part."""
         if isinstance(value, dict) and _hides_items(type(value)):
             return _empty, (type(value),), (dict(dict.items(value)), vars(value)), None, None, _fill
         if not isinstance(value, rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey):
@@ -31,7 +31,7 @@ class _Pickler(pickle.Pickler):
 
 
 def _hides_items(kind: type[dict[Any, Any]]) -> bool:
-    """Pickle saves what `items` gives. For a bucket's keys that is the current version of each."""
+    """True if the class overrides `items`, which pickle uses: a bucket's yields only current versions."""
     return kind.__module__.startswith("moto.") and kind.items is not dict.items
 
 
@@ -49,7 +49,7 @@ def _private_key(encoded: bytes) -> object:
 
 
 def save(file: Path, own: object = None) -> None:
-    """Write moto's state, and the caller's `own` with it. No request may run meanwhile."""
+    """Write moto's state together with the caller's `own`. No request may be in progress."""
     services: list[Any] = BackendDict._instances  # type: ignore[misc]  # of the class, whatever it holds
     backends = [backend for service in services for backend in service.iter_backends()]
     written = io.BytesIO()
@@ -68,6 +68,6 @@ def load(file: Path) -> Any:
 
 
 def _service_of(backend: object) -> Any:
-    """Found by the backend's class: two of moto's services are called dynamodb."""
+    """Find the service by the backend's class, because two moto services are named dynamodb."""
     beside = vars(sys.modules[type(backend).__module__]).values()
     return next(one for one in beside if isinstance(one, BackendDict) and one.backend is type(backend))

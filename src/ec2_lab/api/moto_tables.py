@@ -1,4 +1,4 @@
-"""DynamoDB tables that a stack describes: what moto's stacks leave out of them.
+"""DynamoDB table properties that moto's CloudFormation ignores.
 
 Simulated:
 - [documented] a stack sets a table's point-in-time recovery and deletion protection, and changes both in
@@ -14,7 +14,7 @@ from moto.dynamodb.models.table import Table
 
 
 def apply() -> None:
-    """Amend moto. Doing it twice changes nothing."""
+    """Patch moto. Idempotent."""
     table: Any = Table
     if hasattr(table, "amended"):
         return

@@ -1,14 +1,13 @@
-"""Whether statements of IAM policies allow a request: action, resource and conditions. Pure.
+"""Evaluate IAM policy statements against a request's action, resource and conditions. No I/O.
 
 Simulated:
-- [documented] a statement holds where its action, its resource and each of its conditions match; an
-  explicit Deny wins over any Allow <IAM user guide: policy evaluation logic>
-- [documented] actions match without regard to case, resources with it, both with * and ? <IAM user guide:
-  Action, Resource>
-- [documented] a condition on a key that the request does not have fails, except with `IfExists`, a negated
-  operator, `ForAllValues` or `Null` <IAM user guide: condition operators>
-- [not simulated] numeric, date and address conditions and policy variables: a statement that has one is
-  refused with its name
+- [documented] a statement applies if its action, resource and all conditions match; an explicit Deny
+  overrides any Allow <IAM user guide: policy evaluation logic>
+- [documented] actions ignore case, resources do not; both accept * and ? <IAM user guide: Action, Resource>
+- [documented] a condition on a missing key is false, except with `IfExists`, a negated operator,
+  `ForAllValues` or `Null` <IAM user guide: condition operators>
+- [not simulated] numeric, date and IP address conditions, and policy variables: the call fails with an error
+  that names the condition
 """
 
 from __future__ import annotations
@@ -25,15 +24,15 @@ Statement = Mapping[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """One action on one resource, as IAM judges it."""
+    """One action on one resource, as IAM evaluates it."""
 
     action: str
-    resource: str | None = "*"  # an ARN; * where the action has none; None: whatever a statement names
-    context: Mapping[str, Sequence[str]] = field(default_factory=dict)  # keys in small letters
+    resource: str | None = "*"  # an ARN; * if the action has no resource; None matches any resource
+    context: Mapping[str, Sequence[str]] = field(default_factory=dict)  # keys in lower case
 
 
 class Decision(Enum):
-    """In the words of SimulatePrincipalPolicy."""
+    """An IAM decision, with the values that SimulatePrincipalPolicy returns."""
 
     ALLOWED = "allowed"
     DENIED = "explicitDeny"
@@ -41,11 +40,11 @@ class Decision(Enum):
 
 
 class UnknownCondition(Exception):
-    """A condition that this lab cannot judge. To guess would make a test pass for nothing."""
+    """A condition that the lab cannot evaluate. Guessing could let a test pass wrongly."""
 
 
 def decide(statements: Iterable[Statement], request: Request) -> Decision:
-    """Raises UnknownCondition."""
+    """Evaluate the statements for the request. Raises UnknownCondition."""
     effects = {str(s.get("Effect")) for s in statements if _holds(s, request)}
     if "Deny" in effects:
         return Decision.DENIED
@@ -69,13 +68,13 @@ def _holds(statement: Statement, request: Request) -> bool:
 
 
 def _concerns(statement: Statement, resource: str | None) -> bool:
-    if resource is None:  # then a Deny for some resources is none
+    if resource is None:  # a Deny for specific resources does not apply
         return statement.get("Effect") == "Allow" or "*" in several(statement.get("Resource", []))
     return _names(statement, "Resource", resource)
 
 
 def _names(statement: Statement, element: str, found: str, *, small: bool = False) -> bool:
-    """By `Action` or `NotAction`, `Resource` or `NotResource`."""
+    """True if `found` matches the statement's `Action`/`NotAction` or `Resource`/`NotResource`."""
     negated = f"Not{element}" in statement
     patterns = [str(p) for p in several(statement.get(f"Not{element}" if negated else element, []))]
     return any(_like(p.lower() if small else p, found) for p in patterns) != negated
@@ -97,7 +96,7 @@ _TESTS: dict[str, Callable[[str, str], bool]] = {
 
 
 def _is_met(operator: str, key: str, wanted: list[Any], context: Mapping[str, Sequence[str]]) -> bool:
-    """Values of one key are alternatives."""
+    """True if the condition is met. Multiple values for one key are alternatives."""
     quantity, _, name = operator.lower().rpartition(":")
     found = context.get(key, ())
     texts = [str(value).lower() if isinstance(value, bool) else str(value) for value in wanted]

@@ -1,12 +1,11 @@
-"""The account's quota of vCPUs, which limits what runs at once.
+"""The account's vCPU quota for running instances.
 
 Simulated:
-- [documented] running standard instances count by their vCPUs against quota L-1216C47A; what would exceed
-  it is refused by RunInstances and StartInstances with VcpuLimitExceeded, and nothing is started <EC2 user
-  guide: On-Demand Instance quotas>
-- [assumed] the quota is 64 vCPUs (a new account of AWS has 5)
-- [assumed (AWS takes minutes to days, and only raises)] a change that is asked for is granted at once
-- [not simulated] other quotas of EC2
+- [documented] running standard instances count against vCPU quota L-1216C47A; a RunInstances or
+  StartInstances over it starts nothing: VcpuLimitExceeded <EC2 user guide: On-Demand Instance quotas>
+- [assumed] the quota is 64 vCPUs (a new AWS account has 5)
+- [assumed (AWS takes minutes to days, and only raises)] a quota change is granted at once
+- [not simulated] other EC2 quotas
 """
 
 from __future__ import annotations
@@ -25,13 +24,13 @@ RUNNING = ("pending", "running")
 
 
 class Quotas:
-    """Under the lock."""
+    """The vCPU quota and its Service Quotas API. Use under the lock."""
 
     def __init__(self, vcpus: float = 64.0) -> None:
         self.vcpus = vcpus
 
     def answer(self, call: Call) -> Answer | None:
-        """Service Quotas' own calls about this quota; None: somebody else's."""
+        """Handle a Service Quotas call about this quota; return None for any other call."""
         if call.service != SERVICE or call.json_body.get("QuotaCode") != CODE:
             return None
         shown = {"ServiceCode": "ec2", "QuotaCode": CODE, "QuotaName": NAME}
@@ -43,7 +42,7 @@ class Quotas:
         return None
 
     def check(self, call: Call, ec2: Any) -> None:
-        """Refuse to run more than the account may. Raises Refused."""
+        """Raise Refused if the call would exceed the quota."""
         if call.action == "RunInstances":
             more = int(call.params.get("MaxCount", "1")) * vcpus(call.params.get("InstanceType", "m1.small"))
         elif call.action == "StartInstances":
@@ -62,7 +61,7 @@ class Quotas:
 
 
 def vcpus(instance_type: str) -> int:
-    """Of a standard type; others have quotas of their own."""
+    """Return the vCPUs of a standard instance type; 0 for other types, which have separate quotas."""
     from moto.ec2.models.instance_types import INSTANCE_TYPES
 
     if not instance_type.startswith(FAMILIES):

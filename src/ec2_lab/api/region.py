@@ -1,4 +1,4 @@
-"""The lab's own verbs on a running region: faults, and what is really there (ports.Region)."""
+"""Fault injection and status for a running region; implements ports.Region."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ VERB_DEADLINE_S = 90.0
 
 
 class LabRegion:
-    """Faults and facts by host name or instance id. Every verb may be repeated safely."""
+    """Fault and status operations, by host name or instance ID. All are idempotent."""
 
     def __init__(self, engine: Engine, history: History, faults: ApiFaults, iam: Authorizer) -> None:
         self._engine = engine
@@ -30,7 +30,7 @@ class LabRegion:
         self._s3_faults: dict[str, float] = {}
 
     def hosts(self) -> list[dict[str, str]]:
-        """Every instance not terminated, with the real power state, ordered by name."""
+        """List the instances that are not terminated, by name, with their actual power state."""
         with self._engine.lock:
             known = [
                 {
@@ -62,21 +62,21 @@ class LabRegion:
         }
 
     def history(self, count: int = 100) -> list[dict[str, object]]:
-        """The newest API calls, oldest first."""
+        """Return the most recent API calls, oldest first."""
         return self._history.recent(count)
 
     def crash(self, host: str) -> None:
-        """Power loss: nothing more leaves the machine, and what it had not synced is lost."""
+        """Cut the power: the host sends nothing more, and loses its unsynced writes."""
         vm = self._find(host)
         self._engine.wires.silence(vm.interface.eni_id)
         self._do(vm, lambda: self._engine.lose_power(vm))
 
     def start(self, host: str) -> None:
-        """Give it power again. The API must want it to run."""
+        """Restore the power. The instance must not have been stopped through the API."""
         vm = self._find(host)
         if vm.stage in (Stage.STOPPED, Stage.STOPPING):
             raise LabError(
-                f"host {host} is {vm.stage.value[0]} by the API, not without power",
+                f"host {host} did not lose power: its instance state is {vm.stage.value[0]}",
                 hint=f"start it through the API: aws ec2 start-instances --instance-ids {vm.instance_id}",
             )
         self._do(vm, lambda: self._power_up(vm))
@@ -117,7 +117,7 @@ class LabRegion:
         self._api_reachable = reachable
 
     def api_fault(self, kind: str, value: float) -> None:
-        """Make the API slow, throttled, stale … for callers inside the VPC; 0 ends it."""
+        """Set an API fault (slow, throttle, stale …) for callers inside the VPC; 0 clears it."""
         self._faults.set(kind, value)
 
     def s3(self, reachable: bool) -> None:
@@ -125,23 +125,23 @@ class LabRegion:
         self._s3_reachable = reachable
 
     def s3_fault(self, kind: str, value: float) -> None:
-        """Make S3 slow, refusing or full of errors for callers inside the VPC; 0 ends it."""
+        """Set an S3 fault (slow, refuse, errors) for callers inside the VPC; 0 clears it."""
         if kind not in S3_FAULTS:
-            raise LabError(f"there is no S3 fault {kind!r}", hint=f"there are: {', '.join(S3_FAULTS)}")
+            raise LabError(f"there is no S3 fault {kind!r}", hint=f"choose from {', '.join(S3_FAULTS)}")
         most = math.inf if kind == "slow" else 1.0
         if not (math.isfinite(value) and 0 <= value <= most):
-            raise LabError(f"{kind} cannot be {value:g}", hint=f"a number from 0, which ends it, to {most:g}")
+            raise LabError(f"{kind} cannot be {value:g}", hint=f"use a value from 0 (off) to {most:g}")
         self._s3_faults = {k: v for k, v in {**self._s3_faults, kind: value}.items() if v}
 
     def s3_caller(self, access_key: str) -> dict[str, object]:
-        """Who calls S3 with this key, what the role may do, and what S3 has to suffer now."""
+        """Return the access key's principal and policies, and the active S3 faults."""
         with self._engine.lock:
             return {**self._iam.owner(access_key), "faults": self._s3_faults}
 
     def _power_up(self, vm: VirtualMachine) -> None:
         power = self._engine.machines.power(vm.instance_id)
         if power is Power.OFF:
-            self._engine.unplug(vm)  # whatever the dead machine left of its cable
+            self._engine.unplug(vm)  # remove any link that the crashed host left
             self._engine.boot(vm)
         elif power is Power.PAUSED:
             self._engine.resume(vm)
@@ -162,5 +162,5 @@ class LabRegion:
             raise NoSuchHost(f"no host is called {host}", hint=f"hosts: {', '.join(names) or 'none'}")
         if len(named) > 1:
             ids = ", ".join(vm.instance_id for vm in named)
-            raise NoSuchHost(f"{len(named)} hosts are called {host}", hint=f"say which by its id: {ids}")
+            raise NoSuchHost(f"{len(named)} hosts are called {host}", hint=f"use an instance ID: {ids}")
         return named[0]

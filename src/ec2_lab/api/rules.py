@@ -1,24 +1,23 @@
-"""What EC2 refuses and moto would do. Each rule looks at a call and raises `Refused`, or lets it pass.
+"""EC2 validation rules that moto lacks. Each rule inspects a call and may raise `Refused`.
 
-Invariant: a refused call has changed nothing, because rules run before moto sees it.
+Invariant: a rejected call changes nothing, because the rules run before moto sees it.
 
 Simulated:
-- [documented] DryRun answers DryRunOperation (412) and does nothing <EC2 API: common parameters>
-- [documented (code), assumed (same target)] a route for the same destination: RouteAlreadyExists, also
-  with the same target <EC2 API: error codes>
-- [documented] a destination inside the VPC's CIDR must be a whole subnet and target an interface or an
+- [documented] DryRun returns DryRunOperation (412) and does nothing <EC2 API: common parameters>
+- [documented (code), assumed (same target)] a second route to a destination, even with the same target:
+  RouteAlreadyExists <EC2 API: error codes>
+- [documented] a route inside the VPC's CIDR must cover exactly one subnet and target an interface or an
   instance <VPC user guide: subnet route tables>
-- [documented] 169.254.168.0/22 is no destination <VPC user guide: subnet route tables>
-- [documented] start, stop, reboot in a wrong state: IncorrectInstanceState <EC2 API: error codes>
-- [documented] an association or a network ACL that does not exist: InvalidAssociationID.NotFound,
-  InvalidNetworkAclID.NotFound, and nothing is changed <EC2 API: error codes>
-- [documented (one endpoint of a service per table), assumed (code)] a second gateway endpoint of a
-  service in one route table: RouteAlreadyExists <VPC user guide: gateway endpoints>
-- [documented (text), assumed (interfaces and endpoints count too)] a VPC that still has a subnet, a
-  gateway, or a network ACL, route table or security group besides its default ones: DependencyViolation
-  <EC2 API: DeleteVpc>
-- [documented] a used ClientToken with other parameters: IdempotentParameterMismatch <EC2 API: ensuring
-  idempotency>
+- [documented] 169.254.168.0/22 is not a valid destination <VPC user guide: subnet route tables>
+- [documented] start, stop or reboot in the wrong state: IncorrectInstanceState <EC2 API: error codes>
+- [documented] an unknown association or network ACL: InvalidAssociationID.NotFound or
+  InvalidNetworkAclID.NotFound, and nothing changes <EC2 API: error codes>
+- [documented (the limit), assumed (code)] a second gateway endpoint for a service in one route table:
+  RouteAlreadyExists <VPC user guide: gateway endpoints>
+- [documented (text), assumed (interfaces and endpoints count too)] deleting a VPC that has a subnet, a
+  gateway, or a non-default network ACL, route table or security group: DependencyViolation <EC2 API:
+  DeleteVpc>
+- [documented] same ClientToken, other parameters: IdempotentParameterMismatch <EC2 API: ensuring idempotency>
 - [not supported by the lab] an instance with more than one interface
 """
 
@@ -43,7 +42,7 @@ _SECOND_INTERFACE = re.compile(r"^NetworkInterface\.[2-9]\d*\.(DeviceIndex|Netwo
 
 
 def check(call: Call, backend: Any) -> None:
-    """Refuse the EC2 call as EC2 would. Raises Refused."""
+    """Raise Refused if EC2 would reject the call."""
     if call.flag("DryRun"):
         raise Refused("DryRunOperation", "Request would have succeeded, but DryRun flag is set.", 412)
     moto_gateways.settle(backend)
@@ -55,7 +54,7 @@ def _destination_is_allowed(call: Call, backend: Any) -> None:
     table = backend.route_tables.get(call.params.get("RouteTableId", ""))
     text = call.params.get("DestinationCidrBlock", "")
     if not table or not text:
-        return  # moto has the right words for both
+        return  # moto reports both errors correctly
     destination = _network(text)
     if destination is None:
         raise Refused(
@@ -92,7 +91,7 @@ def _route_is_new(call: Call, backend: Any) -> None:
 
 
 def _target_exists(call: Call, backend: Any) -> None:
-    """Moto's ReplaceRoute takes the old target away before it finds that the new one is missing."""
+    """Reject a missing target early: moto's ReplaceRoute removes the old target before it checks."""
     eni = call.params.get("NetworkInterfaceId")
     if eni and eni not in backend.enis:
         raise Refused("InvalidNetworkInterfaceID.NotFound", f"The networkInterface ID '{eni}' does not exist")
@@ -109,7 +108,7 @@ def _target_exists(call: Call, backend: Any) -> None:
 
 
 def _acl_and_association_exist(call: Call, backend: Any) -> None:
-    """Moto takes the old association away before it finds that the new ACL is missing."""
+    """Reject a missing ACL early: moto removes the old association before it checks."""
     association, acl = call.params.get("AssociationId", ""), call.params.get("NetworkAclId", "")
     if not any(association == a.id for found in backend.network_acls.values() for a in found.associations):
         raise Refused("InvalidAssociationID.NotFound", f"The association ID '{association}' does not exist")
@@ -118,7 +117,7 @@ def _acl_and_association_exist(call: Call, backend: Any) -> None:
 
 
 def _tables_reach_the_service_once(call: Call, backend: Any) -> None:
-    """Moto would make a second endpoint beside the first."""
+    """Reject a second endpoint for the same service in a route table, which moto allows."""
     endpoint = backend.vpc_end_points.get(call.params.get("VpcEndpointId", ""))
     service = endpoint.service_name if endpoint else call.params.get("ServiceName")
     for table in call.listed("RouteTableId") + call.listed("AddRouteTableId"):
@@ -184,7 +183,7 @@ def _addresses_are_free(call: Call, backend: Any) -> None:
 def _one_interface(call: Call, _backend: Any) -> None:
     given = [key for key in call.params if _SECOND_INTERFACE.match(key)]
     if given or call.params.get("DeviceIndex", "0") != "0":
-        raise Refused("UnsupportedOperation", "A machine of this lab has exactly one network interface.")
+        raise Refused("UnsupportedOperation", "The lab supports only one network interface per instance.")
 
 
 def _interface_is_available(call: Call, backend: Any) -> None:
@@ -219,7 +218,7 @@ def _network(text: str) -> ipaddress.IPv4Network | None:
 
 
 def vpc_networks(vpc: Any) -> list[ipaddress.IPv4Network]:
-    """The VPC's CIDRs, all of them."""
+    """Return all IPv4 CIDR blocks of the VPC."""
     return [ipaddress.IPv4Network(c["cidr_block"]) for c in vpc.get_cidr_block_association_set(ipv6=False)]
 
 

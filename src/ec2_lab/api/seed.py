@@ -1,10 +1,10 @@
-"""What a fresh region holds: no default VPC, one AMI as Debian publishes it.
+"""The initial state of a region: no default VPC, and one AMI named like Debian's.
 
 Simulated:
 - [documented] AMI owner 136693071363, name `debian-RELEASE-amd64-DATE-SERIAL`, root device /dev/xvda
   <wiki.debian.org/Cloud/AmazonEC2Image>
 - [documented (it can be deleted)] the account has no default VPC <VPC user guide: default VPCs>
-- [assumed] prefix lists of S3 and DynamoDB hold the lab's own address of the service
+- [assumed] the S3 and DynamoDB prefix lists contain the lab's address for that service
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ IMAGE_BUILT = "20250911-2232"
 
 
 def ec2() -> Any:
-    """Moto's EC2 of this region."""
+    """Return moto's EC2 backend for the region."""
     from moto.backends import get_backend
 
     return get_backend("ec2")[ACCOUNT][REGION]
 
 
 def fresh_region(debian: int) -> Any:
-    """Forget everything moto holds, then make an empty region. Returns its EC2."""
+    """Reset moto and create an empty region. Returns its EC2 backend."""
     from moto.core.base_backend import BackendDict
 
     BackendDict.reset()

@@ -1,11 +1,11 @@
-"""IAM's policy simulator, by the same judgement as the calls themselves.
+"""The IAM policy simulator, using the same evaluation as real calls.
 
 Simulated:
-- [documented] SimulatePrincipalPolicy answers allowed, explicitDeny or implicitDeny for each action, with the
-  context keys that it lacked <IAM API: SimulatePrincipalPolicy>
-- [assumed] one result for each action and resource; without resources one for `*`
-- [assumed] the controller's user, whom the lab lets do everything, is simulated as such
-- [not simulated] context entries, resource policies, boundaries, the scenarios of RunInstances
+- [documented] SimulatePrincipalPolicy returns allowed, explicitDeny or implicitDeny for each action, and the
+  missing context keys <IAM API: SimulatePrincipalPolicy>
+- [assumed] one result per action and resource; the default resource is `*`
+- [assumed] the controller's user is simulated with the full access that it has in the lab
+- [not simulated] context entries, resource policies, permissions boundaries, RunInstances scenarios
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ def _member(statements: list[dict[str, Any]], request: Request) -> str:
 
 
 def _lacked(statements: list[dict[str, Any]], request: Request) -> Iterator[str]:
-    """Keys of conditions that would decide, had the request them."""
+    """Yield the missing condition keys of Allow statements that otherwise match the request."""
     for statement in statements:
         bare = {key: value for key, value in statement.items() if key != "Condition"}
         if statement.get("Effect") == "Allow" and decide([bare], request) is Decision.ALLOWED:

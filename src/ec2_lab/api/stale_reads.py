@@ -1,7 +1,7 @@
-"""EC2's state as it was a moment ago, and a copy of it to try a change on.
+"""Earlier copies of EC2's state for stale reads, and scratch copies for trying a change.
 
-Moto finds its state in one dictionary. Whoever holds the region's lock may put another there for one
-question and take it away again; nobody else sees it.
+Moto looks its state up in one dictionary. The holder of the region's lock can swap in a copy for one request
+without other callers seeing it.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from ec2_lab.api import ACCOUNT, REGION
 
 @contextlib.contextmanager
 def instead(backend: Any) -> Iterator[None]:
-    """Let moto answer from this EC2 until the end of the block. Under the lock."""
+    """Serve EC2 calls from `backend` until the block ends. Call under the lock."""
     from moto.backends import get_backend
 
     regions = get_backend("ec2")[ACCOUNT]
@@ -30,19 +30,19 @@ def instead(backend: Any) -> Iterator[None]:
 
 
 class PastStates:
-    """Copies, each true until the moment it was made. Under the lock."""
+    """Copies of EC2's state, each valid up to the time it was taken. Use under the lock."""
 
     def __init__(self) -> None:
         self._copies: deque[tuple[float, Any]] = deque()
 
     def keep(self, backend: Any, now: float, for_s: float) -> None:
-        """Keep the state that is about to change; copies nobody may ask for any more go."""
+        """Copy the state before it changes, and drop copies older than `for_s`."""
         while self._copies and self._copies[0][0] <= now - for_s:
             self._copies.popleft()
         self._copies.append((now, copy.deepcopy(backend)))
 
     def as_of(self, moment: float) -> Any | None:
-        """The state of that moment, None when it has not changed since."""
+        """Return the state at that time, or None if it has not changed since."""
         return next((state for until, state in self._copies if until > moment), None)
 
     def forget(self) -> None:

@@ -1,12 +1,11 @@
-"""How often an account may call EC2: a token bucket per action, as AWS publishes them.
+"""EC2 request throttling: one token bucket per action, with AWS's published limits.
 
 Simulated:
-- [documented] token buckets per action: 100 calls, then 20/s for what reads, 50 then 5/s for what
-  changes, and the exceptions in `BUCKETS` <EC2 API: request throttling>
-- [documented] a list without filter and page size has a smaller bucket: 50, then 10/s <EC2 API: request
-  throttling>
-- [assumed] a list by ids counts as filtered
-- [documented] one account: all callers share the buckets <EC2 API: request throttling>
+- [documented] a token bucket per action: 100 calls, then 20/s for reads; 50, then 5/s for mutating calls;
+  exceptions are in `BUCKETS` <EC2 API: request throttling>
+- [documented] unfiltered, unpaginated Describe calls get only 50, then 10/s <EC2 API: request throttling>
+- [assumed] a Describe call by ID counts as filtered
+- [documented] all callers in the account share the buckets <EC2 API: request throttling>
 - [not simulated] resource token buckets, and limits of other services
 """
 
@@ -40,11 +39,11 @@ _NARROWED = ("Filter.", "InstanceId.", "NetworkInterfaceId.", "VolumeId.")
 
 @dataclass(slots=True)
 class Bucket:
-    """Tokens that grow back. Full at the start."""
+    """A token bucket, initially full."""
 
     size: float
     per_s: float
-    at: float  # when `tokens` was true
+    at: float  # when `tokens` was last updated
     tokens: float = field(init=False)
 
     def __post_init__(self) -> None:
@@ -60,14 +59,14 @@ class Bucket:
 
 
 class Throttle:
-    """The account's buckets. Under the lock; `now` is a monotonic clock."""
+    """The account's token buckets. Use under the lock; `now` is a monotonic clock."""
 
     def __init__(self, now: Callable[[], float] = time.monotonic) -> None:
         self._now = now
         self._buckets: dict[tuple[str, bool], Bucket] = {}
 
     def take(self, call: Call) -> None:
-        """Refuse the call when its bucket is empty. Raises Refused."""
+        """Take a token for the call. Raises Refused if its bucket is empty."""
         if call.service != "ec2":
             return
         bare = call.action in _LISTS and not _is_narrowed(call)

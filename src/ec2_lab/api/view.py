@@ -1,4 +1,4 @@
-"""Moto's EC2 state, read and described in the lab's own words (`model.Network`, `HostSpec`)."""
+"""Convert moto's EC2 state to the lab's model (`model.Network`, `HostSpec`)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from ec2_lab.model import (
 
 
 def network(backend: Any, plugged: Set[str]) -> Network:
-    """All networking as the API states it. Routes lead only to interfaces that are plugged in."""
+    """Return the network as the API describes it. Routes point only to interfaces in `plugged`."""
     return Network(
         vpc_cidrs=tuple((v.id, tuple(str(c) for c in vpc_networks(v))) for v in backend.vpcs.values()),
         subnets=tuple(
@@ -91,13 +91,13 @@ def host(backend: Any, instance: Any) -> HostSpec:
 
 
 def addressing(eni: Any) -> tuple[int, str]:
-    """Prefix length and gateway of the interface's subnet."""
+    """Return the prefix length and gateway of the interface's subnet."""
     cidr = ipaddress.IPv4Network(eni.subnet.cidr_block)
     return cidr.prefixlen, str(cidr.network_address + 1)
 
 
 def data_volumes(instance: Any) -> tuple[Volume, ...]:
-    """What is attached, without the root volume (the machine's own disk)."""
+    """Return the attached volumes, except the root volume."""
     return tuple(
         Volume(block.volume_id, int(block.size), device)
         for device, block in sorted(instance.block_device_mapping.items())
@@ -161,7 +161,7 @@ def _routes(backend: Any, route: Any, plugged: Set[str]) -> list[Route]:
 
 
 def _private_dns(backend: Any, vpc_id: str) -> tuple[Route, ...]:
-    """Where the VPC has an interface endpoint for EC2."""
+    """Return a route to the API if the VPC has an EC2 interface endpoint with private DNS."""
     found = any(
         e.vpc_id == vpc_id
         and e.state != "deleted"

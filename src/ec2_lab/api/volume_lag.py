@@ -1,9 +1,9 @@
-"""A new instance shows its volumes later than itself.
+"""Delay the appearance of a new instance's volumes in Describe responses.
 
 Simulated:
-- [documented (it happens), assumed (until 2 s after it runs)] the block devices of a new instance are
-  missing from DescribeInstances, and its volumes from those that are attached
-  <github.com/hashicorp/packer/issues/9476; EC2 API: eventual consistency>
+- [documented (it happens), assumed (until 2 s after it runs)] a new instance has no block devices in
+  DescribeInstances, and its volumes are not shown as attached <github.com/hashicorp/packer/issues/9476; EC2
+  API: eventual consistency>
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from ec2_lab.lifecycle import VirtualMachine
 
 @contextmanager
 def hidden(vms: Iterable[VirtualMachine], lag_s: float) -> Iterator[None]:
-    """Let moto answer without the volumes of instances that are this young. Under the lock."""
+    """Hide the volumes of instances that booted less than `lag_s` ago. Call under the lock."""
     young = [vm.instance for vm in vms if lag_s and _is_young(vm, lag_s)]
     devices = [(instance, instance.block_device_mapping) for instance in young]
     volumes = [

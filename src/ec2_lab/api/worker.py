@@ -1,4 +1,4 @@
-"""A thread that does one thing after the other, for work that must not hold the region's lock."""
+"""A serial job queue for work that must not hold the region's lock."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any
 
 
 class Worker:
-    """Jobs in the order they were given. The thread ends with the process."""
+    """Runs jobs in submission order on a daemon thread."""
 
     def __init__(self, name: str) -> None:
         self._jobs: queue.SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] = queue.SimpleQueue()
@@ -22,7 +22,7 @@ class Worker:
         return future
 
     def stop(self) -> None:
-        """End after the jobs given so far."""
+        """Stop after the jobs submitted so far."""
         self._jobs.put(None)
 
     def _work(self) -> None:
@@ -30,5 +30,5 @@ class Worker:
             job, future = item
             try:
                 future.set_result(job())
-            except BaseException as error:  # the one who waits for the future is told
+            except BaseException as error:  # passed on through the future
                 future.set_exception(error)

@@ -1,7 +1,6 @@
-"""`ec2-lab`: start a region, look at it, break it.
+"""`ec2-lab`: start and inspect a simulated region, and inject faults.
 
-Errors go to standard error, with a hint, and end with status 1. `exec` and `tunnel` are called
-all the time, so nothing heavy is imported before it is needed.
+Errors go to stderr with a hint and exit status 1. `exec` and `tunnel` run often, so slow imports are lazy.
 """
 
 from __future__ import annotations
@@ -20,13 +19,13 @@ from ec2_lab.errors import LabError
 from ec2_lab.model import LabPaths
 
 DEFAULT_LAB = "primacy"
-# Part of names of namespaces and control groups, and of the path of a socket.
+# The lab name becomes part of namespace names, cgroup names and a socket path.
 LAB_NAME = re.compile(r"[a-z][a-z0-9-]{0,30}")
 FROZEN_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,79}")
 
 
 class _Group(click.Group):
-    """Turns what was foreseen into a message and a hint."""
+    """A command group that reports a LabError as a message and a hint."""
 
     def invoke(self, ctx: click.Context) -> Any:
         try:
@@ -41,22 +40,22 @@ def fail(error: LabError) -> NoReturn:
 
 
 def say(line: str) -> None:
-    """Our own words: never on standard output."""
+    """Print a progress message to standard error."""
     click.echo(line, err=True)
 
 
 def call(paths: LabPaths, path: str, order: dict[str, object] | None = None) -> Any:
-    """Ask the running lab (control.call)."""
+    """Send a request to the running lab (control.call)."""
     from ec2_lab import control
 
     return control.call(paths, path, order)
 
 
 @click.group(cls=_Group, context_settings={"help_option_names": ["-h", "--help"]})
-@click.option("--lab", "name", envvar="EC2_LAB", default=DEFAULT_LAB, show_default=True, help="Which lab.")
+@click.option("--lab", "name", envvar="EC2_LAB", default=DEFAULT_LAB, show_default=True, help="Lab name.")
 @click.pass_context
 def main(ctx: click.Context, name: str) -> None:
-    """An EC2 region on this machine."""
+    """Run a simulated EC2 region on this machine."""
     if not LAB_NAME.fullmatch(name):
         raise LabError(f"{name!r} cannot name a lab", hint="a letter, then up to 30 of a-z, 0-9 and -")
     ctx.obj = LabPaths(name)
@@ -67,14 +66,14 @@ with_postgres = click.option(
     type=click.Choice(["13", "15", "17", "18"]),
     default="17",
     show_default=True,
-    help="The version that hosts can install. They run Debian 12 for 13 and 15, Debian 13 for the others; "
-    "18 is conda-forge's, and needs micromamba.",
+    help="PostgreSQL version that hosts can install. Hosts run Debian 12 for 13 and 15, otherwise Debian 13. "
+    "18 comes from conda-forge and needs micromamba.",
 )
 
 
 def _frozen_name(_: click.Context, __: click.Parameter, name: str | None) -> str | None:
     if name is not None and not FROZEN_NAME.fullmatch(name):
-        raise click.BadParameter(f"{name!r}: use up to 80 letters, digits and . _ -, a letter or digit first")
+        raise click.BadParameter(f"{name!r}: use a letter or digit, then up to 79 of those and . _ -")
     return name
 
 
@@ -83,13 +82,13 @@ def _frozen_name(_: click.Context, __: click.Parameter, name: str | None) -> str
 @click.option("--from", "source", metavar="NAME", callback=_frozen_name, help="Copy this frozen region.")
 @click.pass_context
 def up(ctx: click.Context, postgres: str, source: str | None) -> None:
-    """Start the lab, empty or as a copy of a frozen region. Without --from, does nothing when it is up."""
+    """Start the lab, empty or from a frozen region. Without --from, does nothing if it is already up."""
     from ec2_lab.cli import lifecycle
 
     if source is None:
         lifecycle.up(ctx.obj, int(postgres), say)
     elif ctx.get_parameter_source("postgres") is not click.core.ParameterSource.DEFAULT:
-        raise click.UsageError("a frozen region keeps its own image: leave out --postgres, or --from")
+        raise click.UsageError("a frozen region keeps its own image: omit either --postgres or --from")
     else:
         lifecycle.up_from(ctx.obj, source, say)
 
@@ -98,7 +97,7 @@ def up(ctx: click.Context, postgres: str, source: str | None) -> None:
 @click.argument("name", callback=_frozen_name)
 @click.pass_obj
 def freeze(paths: LabPaths, name: str) -> None:
-    """Shut the hosts down, save the whole region as NAME, and remove the lab."""
+    """Shut the hosts down, save the region as NAME, and remove the lab."""
     from ec2_lab.cli import lifecycle
 
     lifecycle.freeze(paths, name, say)
@@ -110,10 +109,10 @@ def frozen() -> None:
 
 
 @frozen.command(name="list")
-@click.option("--json", "as_json", is_flag=True, help="For programs.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def list_frozen(paths: LabPaths, as_json: bool) -> None:
-    """The frozen regions of this machine, and why one can no longer start."""
+    """List the frozen regions, with the reason for any that can no longer start."""
     from ec2_lab.frozen import FrozenRegions
 
     regions = FrozenRegions(paths.frozen)
@@ -146,17 +145,17 @@ def delete_frozen(paths: LabPaths, name: str) -> None:
 @main.command()
 @click.pass_obj
 def down(paths: LabPaths) -> None:
-    """Remove the lab with all its machines and disks. Never asks."""
+    """Remove the lab with all its hosts and disks, without asking for confirmation."""
     from ec2_lab.cli import lifecycle
 
     lifecycle.down(paths, say)
 
 
 @main.command()
-@click.option("--json", "as_json", is_flag=True, help="For programs.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def status(paths: LabPaths, as_json: bool) -> None:
-    """What the lab is doing. Fails when it is not up."""
+    """Show the lab's status. Fails if the lab is not up."""
     found = call(paths, "/status")
     if as_json:
         click.echo(json.dumps(found, indent=2))
@@ -167,10 +166,10 @@ def status(paths: LabPaths, as_json: bool) -> None:
 
 
 @main.command()
-@click.option("--json", "as_json", is_flag=True, help="For programs.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def hosts(paths: LabPaths, as_json: bool) -> None:
-    """The machines, with their real power state."""
+    """List the hosts with their actual power state."""
     found = call(paths, "/hosts")
     if as_json:
         click.echo(json.dumps(found, indent=2))
@@ -179,11 +178,11 @@ def hosts(paths: LabPaths, as_json: bool) -> None:
 
 
 @main.command()
-@click.option("--count", default=50, show_default=True, type=click.IntRange(1), help="How many calls.")
-@click.option("--json", "as_json", is_flag=True, help="For programs.")
+@click.option("--count", default=50, show_default=True, type=click.IntRange(1), help="Calls to show.")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.pass_obj
 def history(paths: LabPaths, count: int, as_json: bool) -> None:
-    """The newest calls of the API, oldest first."""
+    """Show the most recent API calls, oldest first."""
     found = call(paths, f"/history?count={count}")
     if as_json:
         click.echo(json.dumps(found, indent=2))
@@ -205,7 +204,7 @@ def _table(rows: list[dict[str, Any]], columns: tuple[str, ...]) -> None:
 @main.command()
 @click.pass_obj
 def env(paths: LabPaths) -> None:
-    """Shell lines that point any AWS client at the lab: eval "$(ec2-lab env)"."""
+    """Print the variables that point AWS clients at the lab: eval "$(ec2-lab env)"."""
     from ec2_lab.daemon import Endpoint
 
     call(paths, "/status")
@@ -239,7 +238,7 @@ def execute(paths: LabPaths, host: str, command: tuple[str, ...]) -> None:
 @click.argument("port", type=click.IntRange(1, 65535))
 @click.pass_obj
 def tunnel(paths: LabPaths, host: str, port: int) -> None:
-    """Connect standard input and output with a port of a host: ssh -o ProxyCommand='ec2-lab tunnel %h %p'."""
+    """Connect stdin and stdout to a port on a host: ssh -o ProxyCommand='ec2-lab tunnel %h %p'."""
     from ec2_lab import enter
 
     enter.tunnel(paths, host, port)
@@ -248,7 +247,7 @@ def tunnel(paths: LabPaths, host: str, port: int) -> None:
 @main.command()
 @with_postgres
 def image(postgres: str) -> None:
-    """Build the host image and print where it is."""
+    """Build the host image and print its path."""
     from ec2_lab import image as host_image
 
     click.echo(host_image.build(say, int(postgres)))
@@ -256,29 +255,29 @@ def image(postgres: str) -> None:
 
 @main.group()
 def fault() -> None:
-    """Break something, or put it right again. Every verb may be repeated."""
+    """Inject or clear a fault. All subcommands are idempotent."""
 
 
 @fault.command()
 @click.argument("host")
-@click.option("--from", "peer", help="Only between HOST and this one.")
-@click.option("--one-way", is_flag=True, help="Only what HOST sends; what is sent to it arrives.")
+@click.option("--from", "peer", help="Cut only the traffic between HOST and this host.")
+@click.option("--one-way", is_flag=True, help="Drop only the packets that HOST sends.")
 @click.pass_obj
 def cut(paths: LabPaths, host: str, peer: str | None, one_way: bool) -> None:
-    """Drop silently what HOST sends and what is sent to it."""
+    """Silently drop all packets to and from HOST."""
     call(paths, "/fault", {"verb": "cut", "host": host, "peer": peer, "one_way": one_way})
 
 
 _MEANINGS = {  # the keys are control.HOST_VERBS
-    "crash": "Power loss: what is not on the disk is lost.",
-    "start": "Give HOST power again; succeeds when it runs.",
-    "pause": "Stop the machine in the middle of whatever it does.",
-    "resume": "Let a paused machine go on.",
-    "heal": "Undo every cut that names HOST.",
-    "disk-hang": "Let every write to HOST's data volume wait, as a stuck EBS volume does.",
-    "disk-free": "Let a hung data volume go on.",
-    "disk-fill": "Leave no free block on HOST's data volume.",
-    "disk-empty": "Give the blocks back.",
+    "crash": "Cut HOST's power. Unsynced writes are lost.",
+    "start": "Restore HOST's power. Also succeeds if it is already running.",
+    "pause": "Suspend all of HOST's processes and drop its traffic.",
+    "resume": "Resume a paused host.",
+    "heal": "Undo every network cut that involves HOST.",
+    "disk-hang": "Block writes to HOST's data volume, as stuck EBS does.",
+    "disk-free": "Unblock a hung data volume.",
+    "disk-fill": "Fill HOST's data volume completely.",
+    "disk-empty": "Free the space that disk-fill took.",
 }
 
 

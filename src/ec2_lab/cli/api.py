@@ -1,4 +1,4 @@
-"""`ec2-lab fault api …`: what is wrong with the API, for callers inside the VPC."""
+"""`ec2-lab fault api …`: inject API faults for callers inside the VPC."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ import click
 from ec2_lab.model import LabPaths
 
 _MEASURED = {  # the keys are api.faults.KINDS
-    "slow": ("seconds", "Answer every call SECONDS late."),
-    "throttle": ("rate", "Refuse what is more than RATE calls a second."),
-    "stale": ("seconds", "Let EC2's Describe answers be SECONDS old."),
-    "late-routes": ("seconds", "Answer route changes at once and do them SECONDS later."),
-    "slow-stops": ("seconds", "Let an instance that a host stops stay `stopping` for SECONDS."),
+    "slow": ("seconds", "Delay every response by SECONDS."),
+    "throttle": ("rate", "Reject calls in excess of RATE per second."),
+    "stale": ("seconds", "Serve EC2 Describe responses that are SECONDS old."),
+    "late-routes": ("seconds", "Acknowledge route changes at once, but apply them SECONDS later."),
+    "slow-stops": ("seconds", "Keep an instance that a host stops in `stopping` for SECONDS."),
 }
 
 
 @click.group()
 def api() -> None:
-    """Break the API for the hosts; 0 or off ends it."""
+    """Inject an AWS API fault for the hosts; 0 or off clears it."""
 
 
 def _order(paths: LabPaths, **words: object) -> None:
@@ -29,14 +29,14 @@ def _order(paths: LabPaths, **words: object) -> None:
 @api.command()
 @click.pass_obj
 def down(paths: LabPaths) -> None:
-    """Take the API's addresses away from the hosts."""
+    """Make the API endpoints unreachable from the hosts."""
     _order(paths, reachable=False)
 
 
 @api.command()
 @click.pass_obj
 def up(paths: LabPaths) -> None:
-    """Give the API's addresses back."""
+    """Make the API endpoints reachable again."""
     _order(paths, reachable=True)
 
 
@@ -44,7 +44,7 @@ def up(paths: LabPaths) -> None:
 @click.argument("state", type=click.Choice(["on", "off"]))
 @click.pass_obj
 def lost_answers(paths: LabPaths, state: str) -> None:
-    """Do what is asked and hang up without an answer."""
+    """Execute each call, then close the connection without a response."""
     _order(paths, fault="lost-answers", value=float(state == "on"))
 
 

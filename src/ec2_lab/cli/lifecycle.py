@@ -1,4 +1,4 @@
-"""Up, freeze and down: the only verbs that work on a lab from outside its daemon."""
+"""The `up`, `freeze` and `down` commands, which manage a lab from outside its daemon."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ Say = Callable[[str], None]
 
 
 def up(paths: LabPaths, postgres: int, say: Say) -> None:
-    """Start the lab, or find it up already. Builds the host image the first time."""
+    """Start the lab unless it is already up. Builds the host image on first use."""
     preflight.check()
     with _alone(paths):
         if _answers(paths):
-            say(f"lab {paths.name} is up already")
+            say(f"lab {paths.name} is already up")
             return
         from ec2_lab import image
 
@@ -48,8 +48,8 @@ def up_from(paths: LabPaths, name: str, say: Say) -> None:
     with _alone(paths):
         if _answers(paths):
             raise LabError(
-                f"lab {paths.name} is up already, and a copy of {name} would replace its hosts and disks",
-                hint=f"remove it with `ec2-lab --lab {paths.name} down`, or name another lab with --lab",
+                f"lab {paths.name} is already up, and a copy of {name} would replace its hosts and disks",
+                hint=f"remove it with `ec2-lab --lab {paths.name} down`, or choose another lab with --lab",
             )
         _remove(paths)
         try:
@@ -89,7 +89,7 @@ def freeze(paths: LabPaths, name: str, say: Say) -> None:
 
 
 def down(paths: LabPaths, say: Say) -> None:
-    """Remove the lab with its machines and disks, whatever state it is in. Never asks."""
+    """Remove the lab with its hosts and disks, whatever state it is in."""
     if os.geteuid() != 0:
         preflight.check()
     with _alone(paths) as lock:
@@ -100,13 +100,13 @@ def down(paths: LabPaths, say: Say) -> None:
 
 @contextlib.contextmanager
 def _alone(paths: LabPaths) -> Iterator[Path]:
-    """Let nobody else start or remove this lab meanwhile; gives the file that is locked."""
+    """Lock the lab against concurrent starts and removals; yields the lock file."""
     paths.run.parent.mkdir(parents=True, exist_ok=True)
     path = paths.run.with_suffix(".lock")
     while True:
         with path.open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
-            # Whoever had it before us may have removed the file: then the lock is on nothing.
+            # The previous holder may have deleted the file, which would make this lock worthless.
             if path.exists() and path.stat().st_ino == os.fstat(lock.fileno()).st_ino:
                 yield path
                 return
@@ -136,7 +136,7 @@ def _start(paths: LabPaths, image_root: Path, debian: int) -> None:
             stdout=out,
             stderr=out,
             pass_fds=(tell,),
-            start_new_session=True,  # our terminal may go, the lab stays
+            start_new_session=True,  # the lab outlives the terminal
             cwd="/",
         )
     os.close(tell)
@@ -144,17 +144,17 @@ def _start(paths: LabPaths, image_root: Path, debian: int) -> None:
         heard = select.select([pipe], [], [], START_DEADLINE_S)[0]
         if heard and pipe.read(16):
             return
-    why = "ended before it served" if heard else f"did not serve within {START_DEADLINE_S:g} s"
+    why = "exited during startup" if heard else f"was not ready within {START_DEADLINE_S:g} s"
     tail = "\n".join(log.read_text().splitlines()[-LOG_TAIL_LINES:])
     _end(Process.of(child.pid))
     raise LabError(
-        f"the daemon of lab {paths.name} {why}. Its last words:\n{tail}",
-        hint=f"the whole log is {log}; `ec2-lab down` removes what is left",
+        f"the daemon of lab {paths.name} {why}. Its log ends with:\n{tail}",
+        hint=f"the full log is {log}; `ec2-lab down` removes what is left",
     )
 
 
 def _remove(paths: LabPaths) -> None:
-    """End the daemon, then take away what it, or a killed one before it, left."""
+    """Stop the daemon, then remove whatever it or an earlier, killed daemon left behind."""
     from ec2_lab import hosts, vpc
 
     _end(Process.running(paths))
@@ -165,7 +165,7 @@ def _remove(paths: LabPaths) -> None:
 
 
 def _end(process: Process | None) -> None:
-    """Ask it to end, and kill it when it has not within END_DEADLINE_S."""
+    """Send SIGTERM, then SIGKILL if the process has not exited within END_DEADLINE_S."""
     if process is None:
         return
     try:
@@ -181,6 +181,6 @@ def _end(process: Process | None) -> None:
     finally:
         os.close(handle)
     raise LabError(
-        f"process {process.pid} does not die",
-        hint="it waits for a disk: look for D in `ps`, thaw what is frozen",
+        f"process {process.pid} did not exit after SIGKILL",
+        hint="it is blocked on disk I/O: look for state D in `ps`, and unfreeze any frozen file system",
     )

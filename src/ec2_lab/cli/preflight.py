@@ -1,4 +1,4 @@
-"""What this computer must have for a lab, asked before anything is started."""
+"""Check the system requirements before a lab starts."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pathlib import Path
 
 from ec2_lab.errors import MachineMissing
 
-# Program → the Debian package that has it.
+# Program → the Debian package that provides it.
 PROGRAMS = {
     "systemd-nspawn": "systemd-container",
     "mmdebstrap": "mmdebstrap",
@@ -23,12 +23,12 @@ PROGRAMS = {
     "losetup": "mount",
     "mkfs.ext4": "e2fsprogs",
 }
-# Module → the requirement that has it, as the extra `lab` of pyproject.toml begins.
+# Module → the start of its requirement in the `lab` extra of pyproject.toml.
 MODULES = {"moto": "moto[server]", "flask_cors": "moto[server]", "waitress": "waitress"}
 DISK_NEEDED_MIB = 4096
 STATE = Path("/var/lib")
 
-# Each proves one thing in a namespace that ends with the program.
+# Each command tests one kernel feature in a temporary namespace.
 KERNEL_CHECKS = (
     ("network namespaces", ["true"]),
     ("veth links", ["ip", "link", "add", "one", "type", "veth", "peer", "name", "other"]),
@@ -42,26 +42,24 @@ KERNEL_CHECKS = (
 
 
 def check() -> None:
-    """MachineMissing, in one sentence, for the first thing that is not there."""
+    """Raise MachineMissing for the first requirement that is not met."""
     check_modules()
     if os.geteuid() != 0:
-        raise MachineMissing(f"the lab needs root, we are uid {os.geteuid()}", hint="use sudo")
+        raise MachineMissing(f"the lab needs root, but runs as uid {os.geteuid()}", hint="use sudo")
     absent = [name for name in PROGRAMS if shutil.which(name) is None]
     if absent:
         packages = " ".join(sorted({PROGRAMS[name] for name in absent}))
         raise MachineMissing(f"the lab needs {', '.join(absent)}", hint=f"apt-get install {packages}")
     if " cgroup2 " not in Path("/proc/mounts").read_text():
-        raise MachineMissing("no cgroup2 is mounted, and hosts live in its groups", hint="boot with systemd")
+        raise MachineMissing("the lab needs cgroup v2, which is not mounted", hint="boot with systemd")
     if not Path("/dev/loop-control").exists():
-        raise MachineMissing(
-            "/dev/loop-control is not there, and disks are loop devices", hint="modprobe loop"
-        )
+        raise MachineMissing("the lab needs /dev/loop-control for its disks", hint="modprobe loop")
     _check_disk()
     _check_kernel()
 
 
 def check_modules() -> None:
-    """Whoever installs the project without its extra `lab` has a command, but not all that it needs."""
+    """Check the Python dependencies: `ec2-lab` is installed even without the `lab` extra."""
     absent = {requirement for module, requirement in MODULES.items() if find_spec(module) is None}
     if absent:
         named = [line.partition(";")[0].strip() for line in requires("primacy") or ()]
@@ -75,7 +73,7 @@ def check_modules() -> None:
 def _check_disk() -> None:
     free = shutil.disk_usage(STATE).free >> 20
     if free < DISK_NEEDED_MIB:
-        raise MachineMissing(f"{STATE} has {free} MiB free, a lab needs {DISK_NEEDED_MIB}", hint="make room")
+        raise MachineMissing(f"{STATE} has {free} MiB free, a lab needs {DISK_NEEDED_MIB}", hint="free space")
 
 
 def _check_kernel() -> None:
@@ -84,6 +82,6 @@ def _check_kernel() -> None:
         if done.returncode != 0:
             said = done.stderr.strip().partition("\n")[0]
             raise MachineMissing(
-                f"this kernel gives us no {what}: {said}",
-                hint="inside a container, use a machine of its own",
+                f"the lab cannot use {what} on this kernel: {said}",
+                hint="if this is a container, use a virtual machine instead",
             )

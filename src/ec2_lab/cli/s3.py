@@ -1,4 +1,4 @@
-"""`ec2-lab fault s3 …`: what is wrong with S3 alone, for callers inside the VPC."""
+"""`ec2-lab fault s3 …`: inject S3 faults for callers inside the VPC."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ec2_lab.model import LabPaths
 
 @click.group()
 def s3() -> None:
-    """Break S3 for the hosts; 0 or off ends it."""
+    """Inject an S3 fault for the hosts; 0 or off clears it."""
 
 
 def _order(paths: LabPaths, **words: object) -> None:
@@ -21,14 +21,14 @@ def _order(paths: LabPaths, **words: object) -> None:
 @s3.command()
 @click.pass_obj
 def down(paths: LabPaths) -> None:
-    """Take S3's address away from the hosts."""
+    """Make S3 unreachable from the hosts."""
     _order(paths, reachable=False)
 
 
 @s3.command()
 @click.pass_obj
 def up(paths: LabPaths) -> None:
-    """Give S3's address back."""
+    """Make S3 reachable again."""
     _order(paths, reachable=True)
 
 
@@ -36,7 +36,7 @@ def up(paths: LabPaths) -> None:
 @click.argument("seconds", type=click.FloatRange(0))
 @click.pass_obj
 def slow(paths: LabPaths, seconds: float) -> None:
-    """Answer every call SECONDS late."""
+    """Delay every response by SECONDS."""
     _order(paths, fault="slow", value=seconds)
 
 
@@ -44,7 +44,7 @@ def slow(paths: LabPaths, seconds: float) -> None:
 @click.argument("state", type=click.Choice(["on", "off"]))
 @click.pass_obj
 def refuse(paths: LabPaths, state: str) -> None:
-    """Answer every call with AccessDenied."""
+    """Fail every request with AccessDenied."""
     _order(paths, fault="refuse", value=float(state == "on"))
 
 
@@ -52,5 +52,5 @@ def refuse(paths: LabPaths, state: str) -> None:
 @click.argument("share", type=click.FloatRange(0, 1))
 @click.pass_obj
 def errors(paths: LabPaths, share: float) -> None:
-    """Answer this SHARE of the calls, from 0 to 1, with 503 SlowDown."""
+    """Fail a SHARE of the requests (0 to 1) with 503 SlowDown."""
     _order(paths, fault="errors", value=share)

@@ -1,4 +1,4 @@
-"""The machines of the lab: systemd-nspawn hosts with disks that can lose power."""
+"""The lab's hosts: systemd-nspawn containers whose disks can simulate a power loss."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ __all__ = ["Hosts", "sweep"]
 
 
 def __getattr__(name: str) -> object:
-    # Loaded when asked for: `ec2-lab exec` needs only the cgroups and must start quickly.
+    # Imported lazily: `ec2-lab exec` needs only the cgroups and must start quickly.
     if name == "Hosts":
         from ec2_lab.hosts.machines import Hosts
 

@@ -1,7 +1,7 @@
-"""One cgroup per host: its power switch (kill), its pause button (freeze), the list of all it runs.
+"""One cgroup per host, used to kill, pause and list all of its processes.
 
-These are in the unified hierarchy. Machines with systemd's hybrid layout have it under
-/sys/fs/cgroup/unified, pure ones at /sys/fs/cgroup. Only `scheduling_group` uses an older one.
+They are in the cgroup v2 hierarchy: /sys/fs/cgroup, or /sys/fs/cgroup/unified with systemd's hybrid layout.
+Only `scheduling_group` uses cgroup v1.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ from ec2_lab.errors import CommandFailed, MachineMissing
 from ec2_lab.model import LabPaths
 
 CPU_V1 = Path("/sys/fs/cgroup/cpu")
-CPU_SHARES = 4 * 1024  # on EC2 the hosts have processors of their own, whatever the controller does
-RT_RUNTIME_US = 200_000  # a second; without any, the kernel refuses real-time priority in the group
+CPU_SHARES = 4 * 1024  # on EC2, hosts do not compete with the controller for CPU
+RT_RUNTIME_US = 200_000  # per second; with 0 the kernel refuses real-time priority in the group
 
 
 @functools.cache
 def unified() -> Path:
-    """Where cgroup v2 is mounted on this machine."""
+    """Return the mount point of cgroup v2."""
     for line in Path("/proc/self/mounts").read_text().splitlines():
         _, where, kind, *_ = line.split()
         if kind == "cgroup2":
@@ -38,10 +38,10 @@ def lab_cgroup(paths: LabPaths) -> Path:
 
 @functools.cache
 def scheduling_group() -> Path | None:
-    """The CPU cgroup that the hosts of all labs share on a hybrid layout; None where there can be none.
+    """Return the CPU cgroup that all lab hosts share on a hybrid layout, or None if unavailable.
 
-    Outside of one, the kernel gives each session an equal share (autogroup) and so ignores a unit's `Nice=`:
-    beside a playbook, an agent then restarts more slowly than its lease lasts.
+    Without it, the kernel gives each session an equal share (autogroup) and ignores a unit's `Nice=`. While a
+    playbook runs, an agent then takes longer to restart than its lease lasts.
     """
     group = CPU_V1 / "ec2-lab"
     if not (CPU_V1 / "cpu.shares").exists():
@@ -57,7 +57,7 @@ def scheduling_group() -> Path | None:
 
 
 class HostCgroup:
-    """The cgroup of one host. `payload` below it is what the host itself sees as its root."""
+    """The cgroup of one host. The host sees its `payload` child as the root cgroup."""
 
     def __init__(self, paths: LabPaths, instance_id: str) -> None:
         self.path = lab_cgroup(paths) / instance_id
@@ -74,7 +74,7 @@ class HostCgroup:
                 Path(directory).rmdir()
 
     def pids(self) -> list[int]:
-        """All processes of the host, those that run it from outside included."""
+        """List all processes of the host, including those that supervise it from outside."""
         found: list[int] = []
         for directory, _, files in os.walk(self.path):
             if "cgroup.procs" in files:
@@ -83,14 +83,14 @@ class HostCgroup:
         return found
 
     def init_pid(self) -> int | None:
-        """The host's own process 1 as seen from outside, None while it is off."""
+        """Return the outside PID of the host's init process, or None while the host is off."""
         return next((pid for pid in self.pids() if _is_init_of_a_host(pid)), None)
 
     def populated(self) -> bool:
         return self._events().get("populated") == "1"
 
     def frozen(self) -> bool:
-        """Asked to be frozen; a process stuck in the kernel freezes the moment it comes back from there."""
+        """True if a freeze was requested. A process blocked in the kernel freezes when it returns."""
         try:
             return (self.path / "cgroup.freeze").read_text().strip() == "1"
         except FileNotFoundError:
@@ -141,12 +141,12 @@ def wait_until_dead(cgroup: HostCgroup, timeout_s: float) -> None:
         stuck = cgroup.pids()
         raise CommandFailed(
             f"{cgroup.path.name} still has processes {stuck} {timeout_s:g} s after they were killed",
-            hint="a process in state D waits for a disk; `cat /proc/PID/stack` shows which",
+            hint="a process in state D is blocked on a disk; `cat /proc/PID/stack` shows which",
         )
 
 
 def instances(paths: LabPaths) -> Iterator[str]:
-    """Every instance that has a cgroup in this lab."""
+    """Yield the ID of every instance that has a cgroup in this lab."""
     directory = lab_cgroup(paths)
     if directory.is_dir():
         yield from (child.name for child in directory.iterdir() if child.is_dir())

@@ -1,4 +1,4 @@
-"""Remove everything a lab's machines left, also after its owner was killed."""
+"""Remove everything that a lab's hosts left behind, even after its daemon was killed."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ KILL_TIMEOUT_S = 10.0
 
 
 def sweep(paths: LabPaths) -> None:
-    """Kill this lab's hosts and delete their disks and files; of other labs nothing. May be repeated."""
+    """Kill this lab's hosts and delete their disks and files. Idempotent; other labs are untouched."""
     hosts = [cgroups.HostCgroup(paths, instance_id) for instance_id in cgroups.instances(paths)]
     for host in hosts:
-        # Shut down rather than only thawed: nothing on these disks is worth writing out any more.
+        # Shut the file systems down instead of thawing them: their data is about to be deleted.
         disks.cut_power(disks.mounted_disks(host.pids(), paths.disks))
         host.kill()
     for host in hosts:
@@ -33,7 +33,7 @@ def sweep(paths: LabPaths) -> None:
     directory = cgroups.lab_cgroup(paths)
     if directory.is_dir():
         directory.rmdir()
-    with contextlib.suppress(OSError):  # others may have left something of theirs there
+    with contextlib.suppress(OSError):  # the directory may hold other components' files
         paths.run.rmdir()
 
 

@@ -1,15 +1,14 @@
-"""A data volume that hangs, and one that is full, made from outside of the host.
+"""Hung and full data volumes, injected from outside the host. All operations are idempotent.
 
-Every verb may be repeated. A hung volume is a frozen file system: writers wait inside the kernel, where
-no signal reaches them, exactly as for an EBS volume that does not answer (`disks.cut_power`, a crash,
-thaws it). Full is one file of a fixed name in the volume's top folder that takes every free block.
+A hung volume is a frozen file system: writers block uninterruptibly in the kernel, as on an unresponsive EBS
+volume. A crash (`disks.cut_power`) thaws it. A full volume has a filler file that takes every free block.
 
 Simulated:
-- [documented] an EBS volume that does not answer: writers wait for ever and cannot be killed, as images
-  set nvme_core.io_timeout to its maximum <EBS user guide: I/O operation timeout>
-- [assumed (AWS: reads wait, too)] reads of a hung volume are answered
-- [assumed] a power loss frees a hung volume
-- [assumed] a full volume is full for root, too
+- [documented] on an unresponsive EBS volume, writers block forever and cannot be killed, because AMIs set
+  nvme_core.io_timeout to its maximum <EBS user guide: I/O operation timeout>
+- [assumed (AWS blocks reads too)] reads from a hung volume succeed
+- [assumed] a power loss releases a hung volume
+- [assumed] a full volume has no space left for root either
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ def hang(disks: Iterable[MountedDisk]) -> None:
 
 
 def fill(disks: Iterable[MountedDisk]) -> None:
-    """Take every free block of the volume; what was written out already keeps its place."""
+    """Allocate every free block of the volume. Existing data is not affected."""
     for disk in disks:
         with _opened(disk.path) as directory:
             _refuse_hung(disk, directory)
@@ -55,7 +54,7 @@ def empty(disks: Iterable[MountedDisk]) -> None:
 
 
 def _take_all(file: int) -> None:
-    """Ask for less and less until not even one block is to be had."""
+    """Allocate ever smaller extents until not a single block is left."""
     space = os.fstatvfs(file)
     block = space.f_frsize
     size = os.fstat(file).st_size
@@ -66,7 +65,7 @@ def _take_all(file: int) -> None:
         except OSError as full:
             if full.errno != errno.ENOSPC:
                 raise
-            # ext4 keeps what it got before it ran out; what it did not get is looked for again.
+            # ext4 keeps a partial allocation, so continue from the new size.
             size = max(size, os.fstat(file).st_size)
             wanted = min(wanted // 2, os.fstatvfs(file).f_bfree)
         else:
@@ -75,7 +74,7 @@ def _take_all(file: int) -> None:
 
 
 def _freeze(directory: int) -> bool:
-    """Whether it was we who froze it."""
+    """Freeze the file system. False if it was already frozen."""
     try:
         fcntl.ioctl(directory, FIFREEZE, 0)
     except OSError as already:
@@ -86,9 +85,9 @@ def _freeze(directory: int) -> bool:
 
 
 def _refuse_hung(disk: MountedDisk, directory: int) -> None:
-    """A write of ours would wait like any other. The only way to ask is to freeze it for a moment."""
+    """Raise VolumeHangs if a write would block. The only way to test that is to freeze briefly."""
     if not _freeze(directory):
-        raise VolumeHangs(f"{disk.image.stem} hangs, nothing can be written to it", hint="disk-free it first")
+        raise VolumeHangs(f"{disk.image.stem} is hung and accepts no writes", hint="run disk-free first")
     fcntl.ioctl(directory, FITHAW, 0)
 
 

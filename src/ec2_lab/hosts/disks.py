@@ -1,12 +1,12 @@
-"""Disks as sparse files on loop devices, and the loss of what was never synced to them.
+"""Disks as sparse files on loop devices, which lose unsynced writes in a power loss.
 
-The page cache belongs to the one kernel all hosts share and would survive the death of a host, so a
-forgotten fsync would never show. `cut_power` therefore tells each file system to stop at once without
-writing anything out (the shutdown ioctl that ext4 and XFS have for tests of crash recovery).
+All hosts share one kernel, so the page cache would survive a host's crash and hide a missing fsync.
+`cut_power` therefore shuts each file system down without flushing it, with the ioctl that ext4 and XFS
+provide for crash recovery tests.
 
 Simulated:
-- [documented] a power loss keeps what was synced and loses what was not <POSIX: fsync>
-- [assumed] no limit of IOPS or throughput
+- [documented] a power loss keeps synced writes and loses the rest <POSIX: fsync>
+- [assumed] no IOPS or throughput limits
 """
 
 from __future__ import annotations
@@ -32,20 +32,20 @@ LOOP_RELEASE_TIMEOUT_S = 10.0
 
 
 class VolumeBusy(LabError):
-    """The volume is mounted in a host and cannot be taken away."""
+    """The volume is mounted on a host and cannot be detached."""
 
 
 class VolumeNotMounted(LabError):
-    """The host has no data volume mounted that a fault could be made on."""
+    """The host has no mounted data volume to inject a fault into."""
 
 
 class VolumeHangs(LabError):
-    """The volume takes no writes at present, ours included."""
+    """The volume is hung and blocks all writes, including the lab's."""
 
 
 @dataclass(frozen=True, slots=True)
 class MountedDisk:
-    """A file system on one of the lab's disks, and a path that leads to it from here."""
+    """A mounted file system on a lab disk, and a path to it from outside the host."""
 
     device: str  # loop device number as major:minor
     image: Path
@@ -53,7 +53,7 @@ class MountedDisk:
 
 
 def make_image(image: Path, size_gib: int) -> None:
-    """Make the sparse file, or let it grow; a disk never shrinks."""
+    """Create or grow the sparse file; a disk never shrinks."""
     image.parent.mkdir(parents=True, exist_ok=True)
     with image.open("ab") as file:
         if file.tell() < size_gib << 30:
@@ -61,14 +61,14 @@ def make_image(image: Path, size_gib: int) -> None:
 
 
 def format_root(image: Path) -> None:
-    """An empty ext4; nothing is written that a sparse file already reads as zero."""
+    """Create an empty ext4 file system, without writing zeros to the sparse file."""
     _run(
         "mkfs.ext4", "-q", "-F", "-m", "0", "-E", "assume_storage_prezeroed=1,lazy_journal_init=1", str(image)
     )
 
 
 def loop_of(image: Path) -> Path | None:
-    """The loop device that shows this image, if any."""
+    """Return the loop device backed by this image, if any."""
     if not image.exists():
         return None
     listed = _run("losetup", "--associated", str(image), "--noheadings", "--output", "NAME").split()
@@ -80,7 +80,7 @@ def attach_loop(image: Path) -> Path:
 
 
 def detach_loop(image: Path) -> None:
-    """Let go of the image; waits for the last mount of it, in whatever namespace, to be gone."""
+    """Detach the image, and wait until no namespace has it mounted."""
     loop = loop_of(image)
     if loop is None:
         return
@@ -90,17 +90,16 @@ def detach_loop(image: Path) -> None:
     while _shows(backing_file, image):
         if time.monotonic() > deadline:
             raise CommandFailed(
-                f"{loop} still shows {image} {LOOP_RELEASE_TIMEOUT_S:g} s after it was detached",
-                hint=f"`grep -l {loop} /proc/*/mounts` shows who holds it",
+                f"{loop} still maps {image} {LOOP_RELEASE_TIMEOUT_S:g} s after it was detached",
+                hint=f"`grep -l {loop} /proc/*/mounts` shows which process holds it",
             )
-        time.sleep(0.002)  # the kernel unmounts for a dead namespace in its own time, without an event
+        time.sleep(0.002)  # the kernel cleans up a dead namespace asynchronously, with no event
 
 
 def mounted_disks(pids: Iterable[int], below: Path) -> list[MountedDisk]:
-    """The file systems on images in the folder `below` that these processes have mounted.
+    """List the file systems that these processes have mounted from images under `below`.
 
-    Looks into every mount namespace among them: a service with a namespace of its own may hold a
-    mount that the rest of its host no longer has.
+    Checks all their mount namespaces: a service may still hold a mount that the rest of its host has dropped.
     """
     found: dict[str, MountedDisk] = {}
     seen: set[str] = set()
@@ -108,7 +107,7 @@ def mounted_disks(pids: Iterable[int], below: Path) -> list[MountedDisk]:
         try:
             namespace = str(Path(f"/proc/{pid}/ns/mnt").readlink())
             lines = [] if namespace in seen else Path(f"/proc/{pid}/mountinfo").read_text().splitlines()
-        except OSError:  # ended meanwhile
+        except OSError:  # the process has exited
             continue
         seen.add(namespace)
         for line in lines:
@@ -119,12 +118,12 @@ def mounted_disks(pids: Iterable[int], below: Path) -> list[MountedDisk]:
 
 
 def cut_power(disks: Iterable[MountedDisk]) -> None:
-    """From now on nothing reaches these disks any more; what was not synced is lost."""
+    """Shut these file systems down without flushing, so that unsynced writes are lost."""
     for disk in disks:
         try:
             fd = os.open(disk.path, os.O_RDONLY | os.O_DIRECTORY)
         except OSError:
-            continue  # unmounted between the look and now: then it is synced
+            continue  # unmounted in the meantime, and therefore synced
         try:
             fcntl.ioctl(fd, IOC_SHUTDOWN, WITHOUT_FLUSHING_THE_LOG)
             _thaw(fd)
@@ -133,7 +132,7 @@ def cut_power(disks: Iterable[MountedDisk]) -> None:
 
 
 def thaw(disks: Iterable[MountedDisk]) -> None:
-    """Undo every fsfreeze: who waits for a frozen disk cannot even be killed."""
+    """Undo every fsfreeze. A process that is blocked on a frozen disk cannot even be killed."""
     for disk in disks:
         with contextlib.suppress(OSError):
             fd = os.open(disk.path, os.O_RDONLY | os.O_DIRECTORY)
@@ -189,6 +188,6 @@ def _run(*argv: str) -> str:
     if done.returncode != 0:
         raise CommandFailed(
             f"`{' '.join(argv)}` exited with {done.returncode}: {done.stderr.strip()}",
-            hint="is the disk full, or are we not root?",
+            hint="check that the disk is not full and that the lab runs as root",
         )
     return done.stdout

@@ -25,12 +25,12 @@ CONSOLE_TAIL_BYTES = 2000
 
 @dataclass(frozen=True, slots=True)
 class Launch:
-    """Everything nspawn has to be told."""
+    """The parameters for one systemd-nspawn launch."""
 
     machine: str  # unique on this computer
     netns: str
     cgroup: HostCgroup
-    folder: Path  # with `disk` and `root`, the places to mount on
+    folder: Path  # contains the mount points `disk` and `root`
     root_loop: Path
     lower: str  # overlay's lowerdir, topmost first
     nodes: tuple[tuple[Path, str], ...]  # (loop device, its path in the host)
@@ -39,18 +39,18 @@ class Launch:
 
 
 def machine_name(paths: LabPaths, instance_id: str) -> str:
-    """What nspawn calls the host; unique on this computer."""
+    """Return the host's nspawn machine name, which is unique across labs."""
     return f"ec2-{paths.name}-{instance_id}"
 
 
 def remove_nspawn_folder(machine: str) -> None:
-    """nspawn makes one per machine and leaves it behind when it is killed."""
+    """Remove the per-machine directory that nspawn leaves behind when it is killed."""
     with contextlib.suppress(FileNotFoundError):
         Path("/run/systemd/nspawn/propagate", machine).rmdir()
 
 
 def launch(plan: Launch) -> int:
-    """Boot the host; returns the pid of its init. CommandFailed carries the end of its console."""
+    """Boot the host and return its init PID. On failure, CommandFailed includes the console's tail."""
     if shutil.which("systemd-nspawn") is None:
         raise MachineMissing(
             "program systemd-nspawn is not installed", hint="apt-get install systemd-container"
@@ -67,7 +67,7 @@ def launch(plan: Launch) -> int:
             stdout=console,
             stderr=subprocess.STDOUT,
             cwd="/",
-            start_new_session=True,  # the host outlives whoever booted it
+            start_new_session=True,  # the host outlives the process that booted it
             env={
                 "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
                 "NOTIFY_SOCKET": str(plan.notify),
@@ -84,7 +84,9 @@ def launch(plan: Launch) -> int:
         process.wait()
         wait_until_dead(plan.cgroup, KILL_TIMEOUT_S)
         tail = plan.console.read_bytes()[-CONSOLE_TAIL_BYTES:].decode(errors="replace")
-        raise CommandFailed(f"{plan.machine} did not boot:\n{tail}", hint=f"all it said is in {plan.console}")
+        raise CommandFailed(
+            f"{plan.machine} did not boot:\n{tail}", hint=f"see its console log {plan.console}"
+        )
     threading.Thread(target=process.wait, daemon=True).start()  # reap it when the host goes
     return pid
 
@@ -96,7 +98,7 @@ def _argv(plan: Launch) -> list[str]:
     argv += ["systemd-nspawn", "--quiet", "--boot", f"--directory={plan.folder / 'root'}"]
     argv += [f"--machine={plan.machine}", f"--network-namespace-path=/run/netns/{plan.netns}"]
     argv += ["--register=no", "--keep-unit", "--resolv-conf=off", "--timezone=off", "--link-journal=no"]
-    # All hosts have one clock, so none may set it; everything else root may do on a machine of its own.
+    # All hosts share one clock, so none may set it. Root keeps every other capability.
     argv += ["--capability=all", "--drop-capability=CAP_SYS_TIME", "--console=read-only"]
     argv += ["--setenv=TERM=dumb", "--setenv=SYSTEMD_COLORS=0"]
     argv += [f"--bind={loop}:{node}" for loop, node in plan.nodes]

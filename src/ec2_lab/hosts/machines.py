@@ -1,15 +1,14 @@
-"""`Hosts`: boots, stops, crashes and pauses the machines behind the instances.
+"""Boot, stop, crash and pause the hosts behind the instances.
 
-Nothing is remembered between calls. Whether a host runs is read from its cgroup, what it has from its
-state file and its disks, so any process may continue where another was killed.
+Nothing is cached between calls. Power state comes from a host's cgroup, and the rest from its state file and
+disks, so any process can continue where a killed one stopped.
 
 Simulated:
-- [documented] an EBS volume appears under the name Nitro instances have for it <EBS user guide: identify
-  NVMe volumes>
-- [assumed] a machine is a container: all hosts share one kernel, its clock and its version
-- [assumed] a paused machine's processes stand still and its cable is dumb; timers in the kernel go on
-- [documented] a reboot from inside keeps disks and addresses <EC2 user guide: reboot>
-- [documented] a volume that is mounted stays `detaching` <EBS user guide: detach a volume>
+- [documented] EBS volumes have the device names of Nitro instances <EBS user guide: identify NVMe volumes>
+- [assumed] a host is a container: all hosts share one kernel and one clock
+- [assumed] a paused host's processes are suspended and its traffic is dropped; kernel timers keep running
+- [documented] a reboot from inside the host keeps its disks and addresses <EC2 user guide: reboot>
+- [documented] a mounted volume stays in `detaching` <EBS user guide: detach a volume>
 """
 
 from __future__ import annotations
@@ -29,19 +28,19 @@ from ec2_lab.hosts.cgroups import HostCgroup, wait_until_dead
 from ec2_lab.hosts.launcher import Launch, launch, machine_name, remove_nspawn_folder
 from ec2_lab.model import HostSpec, LabPaths, Power, Volume
 
-# Beside a root disk: the image under it. `image.build` keeps images that a link names.
+# A symlink next to each root disk, to its base image. `image.build` keeps the images that are linked.
 IMAGE_LINK = "image"
-VOLUMES = "volumes"  # the folder of the data volumes' images
+VOLUMES = "volumes"  # the directory of the data volume images
 POWEROFF = signal.SIGRTMIN + 4  # systemd(1): starts poweroff.target
 KILL_TIMEOUT_S = 10.0
 FREEZE_TIMEOUT_S = 2.0
 
 
 def device_node(volume_id: str) -> str:
-    """Where a volume appears in its host: the name Nitro instances have for it, whatever the API's device.
+    """Return the volume's device path on its host: the Nitro name, whatever device the API reports.
 
-    https://docs.aws.amazon.com/ebs/latest/userguide/identify-nvme-ebs-device.html. There it is a link
-    to /dev/nvmeXn1; here the node itself.
+    On EC2 it is a symlink to /dev/nvmeXn1, here the device node itself. See
+    https://docs.aws.amazon.com/ebs/latest/userguide/identify-nvme-ebs-device.html.
     """
     return f"/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_{volume_id.replace('-', '')}"
 
@@ -51,21 +50,21 @@ def volume_image(paths: LabPaths, volume_id: str) -> Path:
 
 
 class Hosts:
-    """ports.Machines on systemd-nspawn."""
+    """Implements `ports.Machines` with systemd-nspawn."""
 
     def __init__(self, paths: LabPaths, image_root: Path) -> None:
         self._paths = paths
         self._image_root = image_root
 
     def boot(self, spec: HostSpec, netns: str) -> None:
-        """Bring the machine up in the namespace `netns`; returns when its init runs."""
+        """Boot the host in the network namespace `netns`; returns when its init process runs."""
         with self._locked(spec.instance_id) as cgroup:
             if cgroup.populated():
                 return
             self._release(spec.instance_id)
             volumes = tuple(volume.volume_id for volume in spec.volumes)
             facts = state.HostState(spec.instance_id, spec.name, spec.private_ip, netns, 0, volumes)
-            state.write(self._paths, facts)  # before anything is attached, so that it is found again
+            state.write(self._paths, facts)  # before anything is attached, so that cleanup can find it
             cgroup.create()
             try:
                 pid = launch(self._prepared(spec, netns, cgroup))
@@ -75,13 +74,13 @@ class Hosts:
             state.write(self._paths, replace(facts, init_pid=pid))
 
     def shut_down(self, instance_id: str, timeout_s: float) -> None:
-        """Ask init to power off, crash the machine when it has not after `timeout_s`."""
+        """Ask init to power off, and cut the power if the host is still up after `timeout_s`."""
         cgroup = HostCgroup(self._paths, instance_id)
         init = cgroup.init_pid()
         if init is not None:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(init, POWEROFF)
-            # Without the lock: a crash may come meanwhile, and then a boot.
+            # The lock is not held, so the host may crash and even boot again meanwhile.
             if not cgroup.wait_until_empty(timeout_s):
                 self.crash(instance_id)
         with self._locked(instance_id):
@@ -89,17 +88,17 @@ class Hosts:
                 self._release(instance_id)
 
     def crash(self, instance_id: str) -> None:
-        """Cut the power. Also the way to clean up after a machine that is off already."""
+        """Cut the power. Also cleans up after a host that is already off."""
         with self._locked(instance_id) as cgroup:
             if cgroup.populated():
-                cgroup.freeze(True)  # nobody shall live to see the disks fail
+                cgroup.freeze(True)  # no process may observe the disks failing
                 disks.cut_power(disks.mounted_disks(cgroup.pids(), self._paths.disks))
                 cgroup.kill()
                 wait_until_dead(cgroup, KILL_TIMEOUT_S)
             self._release(instance_id)
 
     def pause(self, instance_id: str) -> None:
-        """Freeze every process. Who waits for a disk inside the kernel freezes when it returns from there."""
+        """Freeze every process. One that is blocked on disk I/O freezes when the I/O returns."""
         cgroup = self._running(instance_id)
         cgroup.freeze(True)
         cgroup.wait_until_frozen(FREEZE_TIMEOUT_S)
@@ -108,7 +107,7 @@ class Hosts:
         self._running(instance_id).freeze(False)
 
     def hang_disk(self, instance_id: str) -> None:
-        """Whoever writes to a data volume waits until `free_disk`, or for the machine's death."""
+        """Block writes to the data volumes until `free_disk` or a crash."""
         with self._locked(instance_id) as cgroup:
             disk_faults.hang(self._mounted_volumes(instance_id, cgroup))
 
@@ -117,7 +116,7 @@ class Hosts:
             disks.thaw(self._mounted_volumes(instance_id, cgroup))
 
     def fill_disk(self, instance_id: str) -> None:
-        """Leave no free block on the data volumes, until `empty_disk`."""
+        """Fill the data volumes completely, until `empty_disk`."""
         with self._locked(instance_id) as cgroup:
             disk_faults.fill(self._mounted_volumes(instance_id, cgroup))
 
@@ -126,13 +125,13 @@ class Hosts:
             disk_faults.empty(self._mounted_volumes(instance_id, cgroup))
 
     def destroy(self, instance_id: str) -> None:
-        """Crash it and delete its root disk; its data volumes stay."""
+        """Crash the host and delete its root disk. Its data volumes are kept."""
         self.crash(instance_id)
         shutil.rmtree(self._folder(instance_id), ignore_errors=True)
         state.forget(self._paths, instance_id)
 
     def attach_volume(self, instance_id: str, volume: Volume) -> None:
-        """Make the volume appear in the host; in one that is off it appears at boot."""
+        """Attach the volume. If the host is off, the device appears at the next boot."""
         with self._locked(instance_id) as cgroup:
             init = cgroup.init_pid()
             facts = state.read(self._paths, instance_id)
@@ -148,13 +147,13 @@ class Hosts:
                 os.mknod(node, 0o600 | 0o060000, loop.stat().st_rdev)  # S_IFBLK
 
     def detach_volume(self, instance_id: str, volume_id: str) -> None:
-        """Take the volume away; VolumeBusy while the host has it mounted (EBS stays in `detaching` then)."""
+        """Detach the volume. Raises VolumeBusy while it is mounted (EBS would stay in `detaching`)."""
         image = volume_image(self._paths, volume_id)
         with self._locked(instance_id) as cgroup:
             for disk in disks.mounted_disks(cgroup.pids(), self._paths.disks):
                 if disk.image == image:
                     raise disks.VolumeBusy(
-                        f"{volume_id} is mounted in {instance_id}", hint="unmount it in the host first"
+                        f"{volume_id} is mounted on {instance_id}", hint="unmount it on the host first"
                     )
             init = cgroup.init_pid()
             if init is not None:
@@ -180,12 +179,12 @@ class Hosts:
         return HostCgroup(self._paths, instance_id).init_pid()
 
     def _prepared(self, spec: HostSpec, netns: str, cgroup: HostCgroup) -> Launch:
-        """Disks on loop devices, the seed layer written: all that the launch needs."""
+        """Attach the disks, write the seed layer, and return the launch parameters."""
         folder = self._folder(spec.instance_id)
         disk = folder / "root.img"
         if not disk.exists():
             self._make_root_disk(disk)
-        # A disk fits only the image it was made on, whatever is the newest by now.
+        # A root disk works only with the image it was created on, even if a newer one exists.
         image = (folder / IMAGE_LINK).readlink()
         seed.write(folder / "seed", spec, image, self._paths.s3_authority)
         return Launch(
@@ -216,7 +215,7 @@ class Hosts:
         unfinished.rename(image)
 
     def _release(self, instance_id: str) -> None:
-        """After the last process is gone: no loop device, no cgroup, disks ready for the next boot."""
+        """Detach the loop devices and remove the cgroup, once the host's last process has exited."""
         facts = state.read(self._paths, instance_id)
         disks.detach_loop(self._folder(instance_id) / "root.img")
         for volume_id in facts.volumes if facts else ():
@@ -231,17 +230,15 @@ class Hosts:
         found = disks.mounted_disks(pids, self._paths.disks / VOLUMES)
         if not found:
             raise disks.VolumeNotMounted(
-                f"{instance_id} has no data volume mounted, its power is {self.power(instance_id).value}",
-                hint="start the host and mount the volume in it",
+                f"{instance_id} has no data volume mounted (power state: {self.power(instance_id).value})",
+                hint="start the host and mount the volume",
             )
         return found
 
     def _running(self, instance_id: str) -> HostCgroup:
         cgroup = HostCgroup(self._paths, instance_id)
         if not cgroup.populated():
-            raise CommandFailed(
-                f"{instance_id} is off, it cannot be paused or resumed", hint="start it first"
-            )
+            raise CommandFailed(f"{instance_id} is off, so it cannot pause or resume", hint="start it first")
         return cgroup
 
     def _folder(self, instance_id: str) -> Path:
@@ -252,7 +249,7 @@ class Hosts:
 
     @contextlib.contextmanager
     def _locked(self, instance_id: str) -> Iterator[HostCgroup]:
-        """One change at a time per host, among threads and processes alike."""
+        """Serialize changes to one host across threads and processes."""
         lock = self._run_file(instance_id, "lock")
         lock.parent.mkdir(parents=True, exist_ok=True)
         with lock.open("w") as file:

@@ -1,13 +1,12 @@
-"""cloud-init's part: name, /etc/hosts and the key pair's public key, as a thin layer under the host's disk.
+"""Replace cloud-init: provide the host name, /etc/hosts and the SSH key in an overlay layer.
 
-Being a layer below what the host writes, it is what a host finds until it changes it, and can be made
-again at every boot without touching the host's own changes.
+The layer is below the host's writable one, so it can be rebuilt at each boot without undoing local changes.
 
 Simulated:
-- [documented] host name after the private address <EC2 user guide: instance hostname types>
-- [documented] the key pair's public key is in the image's user's authorized_keys <EC2 user guide: key pairs>
-- [assumed (AWS: cloud-init, in the instance, after boot)] both are there when init starts
-- [assumed (AWS: public ones)] hosts have the certificate authority of the lab's S3 in a file of its own
+- [documented] the host name is derived from the private address <EC2 user guide: instance hostname types>
+- [documented] the key pair's public key is in the default user's authorized_keys <EC2 user guide: key pairs>
+- [assumed (AWS: set by cloud-init after boot)] the host name and the key are set before init starts
+- [assumed (AWS uses public CAs)] hosts have the CA certificate for the lab's S3 in a separate file
 - [not simulated] user data
 """
 
@@ -23,12 +22,12 @@ S3_AUTHORITY = "etc/ssl/certs/ec2-lab-s3.pem"
 
 
 def hostname(private_ip: str) -> str:
-    """EC2's default for IP-based naming: ip-10-0-11-10."""
+    """Return EC2's IP-based host name, such as ip-10-0-11-10."""
     return "ip-" + private_ip.replace(".", "-")
 
 
 def write(seed: Path, spec: HostSpec, image_root: Path, s3_authority: Path) -> None:
-    """Make the layer. Its folders look like the image's: an overlay shows those of the topmost layer."""
+    """Write the layer. Directories copy the image's owner and mode, as an overlay shows the topmost."""
     name = hostname(spec.private_ip)
     shutil.rmtree(seed, ignore_errors=True)
     seed.mkdir(parents=True)

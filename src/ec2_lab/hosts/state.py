@@ -1,6 +1,6 @@
-"""What must be known of a host besides what the kernel tells: a small file per host.
+"""One small state file per host, for the facts that the kernel cannot provide.
 
-Power is never written here. It is read from the host's cgroup, so nothing can disagree with it.
+Power state is not stored: it is always read from the host's cgroup, so the two cannot disagree.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ class HostState:
     name: str
     private_ip: str
     netns: str
-    init_pid: int  # of the last boot; a host that rebooted by itself has another (ask its cgroup)
+    init_pid: int  # at the last boot; after a reboot from inside, ask the cgroup
     volumes: tuple[str, ...]  # ids of the attached data volumes
 
 

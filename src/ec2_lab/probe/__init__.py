@@ -1,7 +1,7 @@
-"""A second reader of the VPC: what the API says must be what packets do.
+"""An independent check that packets in the VPC behave as the API describes.
 
-It shares nothing with the rooms that build the VPC but the names of namespaces: it asks the API as any
-client would, works out by itself where a packet must arrive, sends it, and listens everywhere.
+It shares only namespace names with the code that builds the VPC. It queries the API like any client, computes
+where each packet should arrive, sends it, and listens on every interface.
 """
 
 from ec2_lab.probe.packets import Disagreement, disagreements

@@ -1,4 +1,4 @@
-"""`python -m ec2_lab.probe --lab NAME`: print every pair on which API and packets disagree."""
+"""`python -m ec2_lab.probe --lab NAME`: print each flow whose packets contradict the API."""
 
 from __future__ import annotations
 

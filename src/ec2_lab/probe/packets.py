@@ -1,6 +1,6 @@
-"""Sends one SYN per question, each with a source port of its own, and listens at every interface.
+"""Send one SYN per probe, each from its own source port, and listen on every interface.
 
-A packet counts where it arrives, before any firewall of the host sees it, so hosts need no service.
+Packets are captured before the host's firewall sees them, so hosts need no listening service.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ from ec2_lab.vpc import namespace
 
 LISTEN_S = 0.8  # shorter than the first retransmission, long for packets between namespaces
 FIRST_PORT, PORTS_MAX = 20000, 10000
-UNNAMED_PORT = 4  # in no rule of anybody
-FOREIGN = "172.30.99.99"  # nobody's address
+UNNAMED_PORT = 4  # appears in no rule
+FOREIGN = "172.30.99.99"  # assigned to no host
 IP_TRANSPARENT, PACKET_OUTGOING, ETH_P_IP = 19, 4, 0x0800
 TCP, SYN, ACK = 6, 0x02, 0x10
 
@@ -33,14 +33,14 @@ T = TypeVar("T")
 @dataclass(frozen=True, slots=True)
 class Probe:
     source: Host
-    address: str  # under which it is sent
+    address: str  # source address
     destination: str
     port: int
 
 
 @dataclass(frozen=True, slots=True)
 class Disagreement:
-    """The API says `stated`, the packets went `seen`; interfaces in order, empty for nowhere."""
+    """A flow whose path (`seen`) contradicts the API (`stated`). Paths list interfaces in order."""
 
     source: str
     address: str
@@ -53,12 +53,12 @@ class Disagreement:
         stated, seen = (" → ".join(p) or "nowhere" for p in (self.stated, self.seen))
         return (
             f"{self.source} as {self.address} to {self.destination} port {self.port}:"
-            f" by the API {stated}, by packets {seen}"
+            f" expected from the API: {stated}; observed: {seen}"
         )
 
 
 def disagreements(paths: LabPaths, ec2: Any) -> list[Disagreement]:
-    """Everything the API says of the running hosts and packets do not do, or the other way round."""
+    """Probe the running hosts and return the flows whose packets contradict the API."""
     facts = reading.read(ec2)
     asked = list(probes(facts))
     arrived = observe(paths, facts, asked)
@@ -72,7 +72,7 @@ def disagreements(paths: LabPaths, ec2: Any) -> list[Disagreement]:
 
 
 def probes(facts: Facts) -> Iterator[Probe]:
-    """Every pair at every port that a rule names and at one that none does, also under a foreign address."""
+    """Yield probes for every pair: on each port in a rule, on one in none, and with a spoofed source."""
     addresses = {a for host in facts.hosts for a in host.addresses}
     for source in facts.hosts:
         for destination in sorted((addresses | facts.overlays() | {API_ADDRESS}) - {*source.addresses}):
@@ -83,9 +83,9 @@ def probes(facts: Facts) -> Iterator[Probe]:
 
 
 def observe(paths: LabPaths, facts: Facts, asked: list[Probe]) -> list[list[str]]:
-    """For each question the places at which its packet arrived."""
+    """Send the probes and return where each packet arrived."""
     if len(asked) > PORTS_MAX:
-        raise ValueError(f"{len(asked)} questions, there are {PORTS_MAX} source ports")
+        raise ValueError(f"{len(asked)} probes, but only {PORTS_MAX} source ports")
     with contextlib.ExitStack() as stack:
         threads = {
             h.eni_id: stack.enter_context(_NamespaceThread(paths.host_netns(h.instance_id)))
@@ -131,21 +131,21 @@ def _sniffer(link: str) -> socket.socket:
 
 
 def _send(probe: Probe, source_port: int) -> socket.socket:
-    """Begin a connection and do not wait for it; the packet is sent by the time this returns."""
+    """Start a non-blocking connect. The SYN has been sent when this returns."""
     made = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     made.setblocking(False)
     made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     made.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # leave nothing behind
-    made.setsockopt(socket.SOL_IP, IP_TRANSPARENT, 1)  # also under an address that is not its own
+    made.setsockopt(socket.SOL_IP, IP_TRANSPARENT, 1)  # allow a spoofed source address
     made.bind((probe.address, source_port))
     made.connect_ex((probe.destination, probe.port))
     return made
 
 
 def _hear(sniffers: dict[socket.socket, str], count: int) -> Iterator[tuple[str, int]]:
-    """(place, number of the question) for every first packet that arrives while we listen.
+    """Yield (place, probe number) for every SYN that arrives within LISTEN_S.
 
-    The last look comes after the time is over: what arrived while this process stood still lies there.
+    The final read follows the deadline, to collect packets that arrived while this process was stalled.
     """
     deadline = time.monotonic() + LISTEN_S
     while True:
@@ -162,7 +162,7 @@ def _hear(sniffers: dict[socket.socket, str], count: int) -> Iterator[tuple[str,
 
 
 def _number(packet: bytes) -> int:
-    """Which question this IPv4 packet belongs to, -1 for none."""
+    """Return the number of the probe that this IPv4 packet belongs to, or -1."""
     header = (packet[0] & 0x0F) * 4
     if packet[9] != TCP or packet[header + 13] & (SYN | ACK) != SYN:
         return -1

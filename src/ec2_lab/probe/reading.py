@@ -1,4 +1,4 @@
-"""What the API says every packet may do, worked out from its answers alone."""
+"""Compute the expected path of a packet from API responses alone."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Host:
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """A line of a security group that concerns TCP."""
+    """A security group rule that applies to TCP."""
 
     low: int
     high: int
@@ -36,7 +36,7 @@ class Rule:
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """All that matters to a packet. Routes: (destination, target), target an interface or a word."""
+    """The configuration that decides a packet's path. A route is (destination, interface or keyword)."""
 
     hosts: tuple[Host, ...]
     routes: dict[str, tuple[tuple[str, str], ...]]  # by subnet
@@ -50,15 +50,15 @@ class Facts:
         return next((h for h in self.hosts if address in h.addresses), None)
 
     def ports(self) -> set[int]:
-        """Every port a rule begins at."""
+        """Return the first port of every rule."""
         return {r.low for rules in (*self.ingress.values(), *self.egress.values()) for r in rules if r.low}
 
     def translators(self) -> set[str]:
-        """Interfaces of NAT instances: what they send under a foreign address becomes their own."""
+        """Return the interfaces of NAT instances, which rewrite foreign source addresses to their own."""
         return {target for routes in self.routes.values() for to, target in routes if to == "0.0.0.0/0"}
 
     def overlays(self) -> set[str]:
-        """Single addresses that routes send to interfaces."""
+        """Return the virtual IPs: the /32 destinations that are routed to interfaces."""
         return {
             to.removesuffix("/32")
             for routes in self.routes.values()
@@ -68,7 +68,7 @@ class Facts:
 
 
 def read(ec2: Any) -> Facts:
-    """Ask the API for everything."""
+    """Read the hosts, routes and security groups from the API."""
     groups = ec2.describe_security_groups()["SecurityGroups"]
     return Facts(
         hosts=tuple(_hosts(ec2)),
@@ -138,7 +138,7 @@ def _rules(permissions: list[dict[str, Any]]) -> Iterator[Rule]:
 
 
 def path(facts: Facts, source: Host, address: str, destination: str, port: int) -> tuple[str, ...]:
-    """Where the first packet of a TCP flow from `source`, sent under `address`, must arrive; in order."""
+    """Return the places, in order, that a SYN from `source` with source `address` must reach."""
     if source.check and address not in source.addresses:
         return ()
     if not _allowed(facts, facts.egress, source, destination, port):
@@ -153,13 +153,13 @@ def path(facts: Facts, source: Host, address: str, destination: str, port: int) 
         return ()
     if not _allowed(facts, facts.ingress, receiver, address, port):
         return ()
-    if _route(facts, receiver, destination) == INTERNET:  # a NAT instance: it sends on under its own
+    if _route(facts, receiver, destination) == INTERNET:  # a NAT instance forwards with its own address
         return (receiver.eni_id, *path(facts, receiver, receiver.addresses[0], destination, port))
     return (receiver.eni_id,)
 
 
 def _route(facts: Facts, source: Host, destination: str) -> str:
-    """The target of the longest prefix."""
+    """Return the target of the longest matching prefix."""
     wanted = ipaddress.IPv4Address(destination)
     fitting = [
         (ipaddress.IPv4Network(to).prefixlen, target)

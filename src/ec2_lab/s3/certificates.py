@@ -1,4 +1,4 @@
-"""The lab's own certificate authority: it signs S3's certificate once, and its key is then forgotten."""
+"""The lab's certificate authority. It signs S3's certificate once, then discards its key."""
 
 from __future__ import annotations
 
@@ -20,15 +20,15 @@ _PEM = serialization.Encoding.PEM
 
 @dataclass(frozen=True, slots=True)
 class Certificates:
-    """Where they are."""
+    """The paths of the CA certificate, the server certificate and the server key."""
 
-    authority: Path  # what hosts trust
+    authority: Path  # trusted by hosts
     own: Path
     key: Path
 
 
 def make(paths: LabPaths, address: str) -> Certificates:
-    """For a server at this address. Some clients, pgBackRest among them, look for it among the names."""
+    """Create certificates for `address`. It is also a DNS name, where clients such as pgBackRest look."""
     made = Certificates(paths.s3_authority, paths.run / "s3.pem", paths.run / "s3.key")
     root, leaf = (ec.generate_private_key(ec.SECP256R1()) for _ in range(2))
     issuer = _named(f"EC2 lab {paths.name}")

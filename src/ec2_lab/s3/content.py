@@ -1,12 +1,12 @@
-"""Objects as files: moto keeps them in memory, and reads the whole of one for a range of it.
+"""Store objects in files. Moto keeps them in memory, and reads a whole object to serve a range.
 
-A `Content` looks like bytes where moto needs it: it has a length, can be sliced and is read in blocks.
-Nothing is copied where an object is put together from its parts, or copied to another key.
+`Content` behaves like bytes where moto needs it to: it has a length, can be sliced and is read in blocks.
+Completing a multipart upload or copying an object copies no data.
 
 Simulated:
-- [documented] an upload in parts becomes an object when it is completed <S3 API: CompleteMultipartUpload>
-- [not simulated] checksums of whole objects that were uploaded in parts; ETags are right
-- [not simulated] lifecycle rules: they are kept and shown, and nothing is ever deleted by them
+- [documented] a multipart upload becomes an object when it is completed <S3 API: CompleteMultipartUpload>
+- [not simulated] full-object checksums of multipart uploads; ETags are correct
+- [not simulated] lifecycle rules are stored and returned, but never delete anything
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ PART_BYTES_MIN = 5 << 20
 
 
 class _File:
-    """A file that goes with the last object that is made of it."""
+    """A file that is deleted with the last object that refers to it."""
 
     def __init__(self, data: bytes) -> None:
         handle, self.path = tempfile.mkstemp(prefix="object-")
@@ -33,7 +33,7 @@ class _File:
             file.write(data)
 
     def __getstate__(self) -> str:
-        """Only its name: a copy of the lab has the file in a directory of its own."""
+        """Save only the name: a copy of the lab has the file in a different directory."""
         return Path(self.path).name
 
     def __setstate__(self, name: str) -> None:
@@ -45,7 +45,7 @@ class _File:
 
 
 class Content:
-    """Parts of files, one after the other."""
+    """An object's data, as a sequence of file ranges."""
 
     def __init__(self, spans: Iterable[tuple[_File, int, int]] = ()) -> None:
         self._spans = tuple(span for span in spans if span[2])  # file, offset, size
@@ -60,7 +60,7 @@ class Content:
         return cls(span for part in parts for span in part._spans)
 
     def __deepcopy__(self, _memo: dict[int, Any]) -> Content:
-        return self  # a second _File would take the first one's file along when it ends
+        return self  # a copied _File would delete the shared file when collected
 
     def __len__(self) -> int:
         return self._size
@@ -88,13 +88,13 @@ class Content:
 
 
 class _Forgetful(list[Any]):
-    """Moto notes every object that it ever made, so that none of them would ever end."""
+    """A list that stays empty. Moto tracks every object it creates, so none would ever be freed."""
 
     def append(self, _: Any) -> None: ...
 
 
 def keep_on_disk(directory: Path) -> None:
-    """From now on moto keeps the content of objects in this folder. For the whole process."""
+    """Patch moto, for the whole process, to store object data in this directory."""
     from moto.s3 import models
 
     tempfile.tempdir = str(directory)
@@ -117,7 +117,7 @@ def _set_value(key: Any, value: Content | bytes | str) -> None:
 
 
 def _get_state(key: Any) -> dict[str, object]:
-    """Moto would save the content itself."""
+    """Return the key's state without the object data, which moto would include."""
     return {name: value for name, value in vars(key).items() if name not in ("lock", "_value_buffer")}
 
 
@@ -139,7 +139,7 @@ def _dispose(key: Any, garbage: bool = False) -> None:  # noqa: ARG001 - moto's 
 
 
 def _complete(multipart: Any, named: Iterable[tuple[int, str]]) -> tuple[Content, str, None]:
-    """What FakeMultipart.complete does, without reading a byte."""
+    """Replace FakeMultipart.complete with a version that reads no data."""
     from moto.s3.exceptions import EntityTooSmall, InvalidPart, MalformedXML
 
     parts: list[Any] = []

@@ -1,12 +1,11 @@
-"""S3's front end: faults, rights, then moto, one request at a time; bodies are read and sent outside.
+"""The S3 front end: faults, IAM, then moto. Requests are serialized, but body transfers are not.
 
 Simulated:
-- [documented] S3 answers with and without TLS <AWS general reference: service endpoints>
-- [documented] too many calls: 503 SlowDown <S3 user guide: best practices for performance>
-- [documented (it happens), assumed (its length)] an answer that is slow <S3 user guide: best practices for
-  performance>
-- [assumed] who is refused on purpose hears AccessDenied, whatever was asked for
-- [assumed] the share of calls that fail so is spread evenly: of four with a share of 0.25 it is the fourth
+- [documented] S3 serves both HTTPS and HTTP <AWS general reference: service endpoints>
+- [documented] throttling: 503 SlowDown <S3 user guide: best practices for performance>
+- [documented (it happens), assumed (duration)] slow responses <S3 user guide: best practices for performance>
+- [assumed] with `s3 refuse`, every request fails with AccessDenied
+- [assumed] injected errors are evenly spaced: with a share of 0.25, every fourth request fails
 - [not supported by the lab] more than 256 MiB in one request (AWS: 5 GiB)
 """
 
@@ -35,11 +34,11 @@ from ec2_lab.s3.request import S3Request
 log = logging.getLogger(__name__)
 
 SLOW, REFUSE, ERRORS = S3_FAULTS
-ASKED_AGAIN_S = 0.5  # so soon who waits for a slow answer feels that the fault is over
+ASKED_AGAIN_S = 0.5  # how often a delayed request checks whether the fault was cleared
 
 
 class S3Frontend:
-    """The WSGI application for callers in the VPC. `who_is` asks the region whose access key it is."""
+    """The WSGI application for callers in the VPC. `who_is` resolves an access key in the region."""
 
     def __init__(self, who_is: Callable[[str], Caller], history: History) -> None:
         from moto.moto_server.werkzeug_app import create_backend_app
@@ -48,7 +47,7 @@ class S3Frontend:
         self._moto = create_backend_app("s3")
         self._lock = threading.Lock()
         self._replication = replication.Replication(self._lock)
-        self._errors = 0.0  # how much of the next one is due
+        self._errors = 0.0  # accumulated share; a request fails when it reaches 1
 
     def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
         began, wanted = time.monotonic(), request.read(environ)
@@ -70,27 +69,27 @@ class S3Frontend:
         return sent
 
     def for_controller(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
-        """The same without faults and rights; the daemon, which hands these calls on, notes them itself."""
+        """Serve the controller, without faults or IAM. The daemon relays and records these requests."""
         wanted = request.read(environ)
         answer, sent = _answered(environ, lambda body: self._ask_moto(environ, wanted, body))
         start_response(answer.status, answer.headers)
         return sent
 
     def save(self, file: Path) -> None:
-        """Write buckets and keys, between two requests. The objects' content is in files already."""
+        """Save the buckets and keys between two requests. Object data is already on disk."""
         self._replication.flush()
         with self._lock:
             moto_state.save(file, s3_backends.bucket_accounts)
 
     def load(self, file: Path) -> None:
-        """Without the buckets' owners, CreateBucket would replace a bucket with an empty one."""
+        """Load the state, with bucket owners: without them CreateBucket would empty an existing bucket."""
         s3_backends.bucket_accounts.update(moto_state.load(file))
 
     def _apply_faults(self, access_key: str, began: float) -> Caller:
-        """Wait, or fail, as the lab was told to; then say who calls."""
+        """Apply the injected delay or error, then return the caller."""
         caller = self._who_is(access_key)
         while (left_s := began + caller.faults.get(SLOW, 0.0) - time.monotonic()) > 0:
-            time.sleep(min(left_s, ASKED_AGAIN_S))  # the delay is what the lab was told to make
+            time.sleep(min(left_s, ASKED_AGAIN_S))  # the injected delay
             caller = self._who_is(access_key)
         if caller.faults.get(REFUSE):
             raise Refused("AccessDenied", "Access Denied", 403)
@@ -137,13 +136,13 @@ class S3Frontend:
 def _answered(
     environ: dict[str, Any], ask: Callable[[bytes], tuple[Answer, Iterable[bytes]]]
 ) -> tuple[Answer, Iterable[bytes]]:
-    """What `ask` says to the body, or the error that it raised in S3's words."""
+    """Call `ask` with the request body, and convert any exception to an S3 error response."""
     try:
         answer, sent = ask(_body(environ))
     except Refused as refused:
         answer = _refusal(refused)
         sent = [answer.body]
-    except Exception as error:  # whatever moto threw, the caller gets S3's own kind of 500
+    except Exception as error:  # report any moto failure as S3's InternalError
         log.exception("%s %s failed", environ["REQUEST_METHOD"], environ["PATH_INFO"])
         answer = _refusal(Refused("InternalError", f"{type(error).__name__}: {error}", 500))
         sent = [answer.body]

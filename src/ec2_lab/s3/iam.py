@@ -1,14 +1,13 @@
-"""Who may do what with buckets and objects: the role's policies and the bucket's, together.
+"""S3 authorization, from the role's policies and the bucket policy together.
 
 Simulated:
-- [documented] what the role's policies or the bucket's allow is allowed, what either denies is denied <S3
+- [documented] a request needs an Allow in the role's policies or the bucket policy, and a Deny in neither <S3
   user guide: how S3 authorizes a request>
-- [documented] an access key that nobody issued: InvalidAccessKeyId <S3 API: error responses>
-- [documented] for an object that is not there, who may not list the bucket hears AccessDenied <S3 API:
-  GetObject>
-- [assumed] the controller may do everything, whatever a bucket's policy says
-- [not simulated] signatures, ACLs, other accounts, endpoint policies, `aws:SourceVpce`, and the nodes' rights
-  to the KMS key of a bucket
+- [documented] an unknown access key: InvalidAccessKeyId <S3 API: error responses>
+- [documented] without permission to list the bucket, a missing object is AccessDenied <S3 API: GetObject>
+- [assumed] the controller has full access, regardless of the bucket policy
+- [not simulated] signatures, ACLs, other accounts, endpoint policies, `aws:SourceVpce`, and the nodes'
+  permissions on a bucket's KMS key
 """
 
 from __future__ import annotations
@@ -26,14 +25,14 @@ from ec2_lab.s3.request import S3Request
 
 @dataclass(frozen=True, slots=True)
 class Caller:
-    """Whose access key it is, as the region knows."""
+    """The owner of an access key, as reported by the region."""
 
     who: str = ""  # instance/role, for the history
     arn: str = ""  # of the session
     role: str = ""
     statements: tuple[Mapping[str, Any], ...] = ()
     trusted: bool = False  # the controller
-    faults: Mapping[str, float] = field(default_factory=dict)  # what S3 has to suffer now
+    faults: Mapping[str, float] = field(default_factory=dict)  # the active S3 faults
 
     @property
     def role_arn(self) -> str:
@@ -41,7 +40,7 @@ class Caller:
 
 
 def disable_moto_checks() -> None:
-    """Moto denies whatever a bucket's policy denies to somebody, and looks at no condition."""
+    """Disable moto's bucket policy check, which ignores principals and conditions in a Deny."""
     from moto.iam.access_control import PermissionResult
     from moto.s3 import models
 
@@ -50,7 +49,7 @@ def disable_moto_checks() -> None:
 
 
 def check(caller: Caller, call: S3Request, body: bytes) -> None:
-    """Raises Refused."""
+    """Raise Refused if the caller lacks permission for the request."""
     if caller.trusted:
         return
     if not caller.role:
@@ -65,7 +64,7 @@ def check(caller: Caller, call: S3Request, body: bytes) -> None:
 
 
 def may_list(caller: Caller, bucket: str) -> bool:
-    """Who may not is told that an object is forbidden where there is none."""
+    """True if the caller may list the bucket; otherwise a missing object is reported as forbidden."""
     secure = {"aws:securetransport": ("true",), "aws:principalarn": (caller.role_arn,)}
     call = Request("s3:ListBucket", f"arn:aws:s3:::{bucket}", secure)
     return caller.trusted or _decide(caller, call) is Decision.ALLOWED
@@ -76,11 +75,11 @@ def _decide(caller: Caller, request: Request) -> Decision:
     try:
         return decide([*caller.statements, *_of_bucket(bucket, caller)], request)
     except UnknownCondition as condition:
-        raise Refused("NotImplemented", f"This lab cannot judge {condition}", 501) from condition
+        raise Refused("NotImplemented", f"The lab cannot evaluate {condition}", 501) from condition
 
 
 def _of_bucket(name: str, caller: Caller) -> Iterator[Mapping[str, Any]]:
-    """The statements of the bucket's policy that speak of this caller."""
+    """Yield the bucket policy's statements that apply to this caller."""
     from moto.backends import get_backend
 
     bucket = get_backend("s3")[ACCOUNT]["aws"].buckets.get(name)

@@ -1,4 +1,4 @@
-"""Where S3 listens: HTTPS and HTTP for hosts, a Unix socket for the daemon."""
+"""S3's listeners: HTTPS and HTTP for hosts, and a Unix socket for the daemon."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ from ec2_lab.s3 import certificates, content, iam
 from ec2_lab.s3.frontend import S3Frontend
 from ec2_lab.s3.iam import Caller
 
-THREADS = 16  # per door: each may have a part of an object in memory. A connection that waits keeps none
+THREADS = 16  # per listener; each may hold an object part in memory. Idle connections use none
 IDLE_S = 20
-BODY_BYTES_MAX = 256 << 20  # of one request; it is in memory for a moment
-# cheroot shakes hands on the thread that accepts: a host that dies in the middle must not hold it long.
+BODY_BYTES_MAX = 256 << 20  # per request; the body is briefly held in memory
+# cheroot does the TLS handshake on the accepting thread, so a host that dies midway must not block it long.
 HANDSHAKE_S = 2
 
 
@@ -35,7 +35,7 @@ class _Tls(BuiltinSSLAdapter):
 
 
 class Listeners:
-    """All of them lead to one `Front`."""
+    """The listeners, which all serve one `S3Frontend`."""
 
     def __init__(self, paths: LabPaths, objects: Path) -> None:
         objects.mkdir(parents=True, exist_ok=True)
@@ -48,7 +48,7 @@ class Listeners:
         self._servers: list[wsgi.Server] = []
 
     def open(self, address: str, *, https: int, http: int) -> None:
-        """Port 0 is any free one."""
+        """Start listening. Port 0 selects any free port."""
         made = certificates.make(self._paths, address)
         self._serve((address, https), self._front, _Tls(str(made.own), str(made.key)))
         self._serve((address, http), self._front)
@@ -57,7 +57,7 @@ class Listeners:
         self._paths.s3_socket.chmod(0o600)
 
     def ports(self) -> tuple[int, int]:
-        """Of HTTPS and HTTP."""
+        """Return the HTTPS and HTTP ports."""
         https, http = (int(server.bind_addr[1]) for server in self._servers[:2])
         return https, http
 

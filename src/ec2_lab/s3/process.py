@@ -1,4 +1,4 @@
-"""The daemon's side of S3: starts its process, ends it, and hands the controller's calls on to it."""
+"""Start and stop the S3 process from the daemon, and relay the controller's requests to it."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _ITS_OWN = {"connection", "transfer-encoding", "server", "date", "keep-alive"}
 
 
 class S3Process:
-    """`python -m ec2_lab.s3`; it also ends when this process dies, which closes its standard input."""
+    """The `python -m ec2_lab.s3` child. It also exits if this process dies, which closes its stdin."""
 
     def __init__(self, paths: LabPaths) -> None:
         argv = [sys.executable, "-m", "ec2_lab.s3", "--lab", paths.name, "--objects", str(paths.disks / "s3")]
@@ -34,13 +34,13 @@ class S3Process:
             )
 
     def wait_ready(self) -> None:
-        """Raises LabError."""
+        """Wait until S3 is serving. Raises LabError."""
         self._expect(b"ready\n", "start")
 
     def save(self) -> None:
-        """Have it write its state among the lab's disks. Raises LabError."""
+        """Have S3 save its state next to the lab's disks. Raises LabError."""
         assert self._child.stdin
-        request = f"{time.monotonic_ns()}\n".encode()  # a late answer to an earlier one is not this one's
+        request = f"{time.monotonic_ns()}\n".encode()  # unique, so that a late earlier reply cannot match
         self._child.stdin.write(request)
         self._child.stdin.flush()
         self._expect(request, "save its state")
@@ -50,7 +50,7 @@ class S3Process:
         assert told
         if not select.select([told], [], [], START_DEADLINE_S)[0] or told.readline() != line:
             tail = "\n".join(self._log.read_text().splitlines()[-5:])
-            raise LabError(f"S3 did not {step}: {tail}", hint=f"the whole log is {self._log}")
+            raise LabError(f"S3 did not {step}: {tail}", hint=f"the full log is {self._log}")
 
     def end(self) -> None:
         if self._child.stdin:
@@ -73,7 +73,7 @@ class _Connection(http.client.HTTPConnection):
 
 
 def relay(paths: LabPaths) -> Callable[[dict[str, Any], Callable[..., Any]], Iterable[bytes]]:
-    """The WSGI application that asks S3 what it is asked itself, block by block."""
+    """Return a WSGI application that streams each request to the S3 process."""
 
     def app(environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
         connection = _Connection(paths.s3_socket)

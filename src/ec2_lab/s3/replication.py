@@ -1,13 +1,11 @@
-"""Replication between buckets, and the region that a bucket is in.
+"""Bucket replication, and the check of a request's region.
 
 Simulated:
-- [documented] a replication rule copies new objects under its prefix, asynchronously, and none that existed
-  before it <S3 user guide: what does Amazon S3 replicate?>
-- [documented] delete markers are replicated only if the rule says so <S3 user guide: replicating delete
-  markers>
-- [assumed] replicas arrive within a second, the newest first (AWS: in any order, most within 15 minutes)
-- [documented] a request that is signed for another region than the bucket's: AuthorizationHeaderMalformed
-  <S3 API: error responses>
+- [documented] a replication rule asynchronously copies new objects under its prefix, but not existing ones
+  <S3 user guide: what does Amazon S3 replicate?>
+- [documented] delete markers replicate only if the rule says so <S3 user guide: replicating delete markers>
+- [assumed] replicas arrive within a second, newest first (AWS: in any order, most within 15 minutes)
+- [documented] a request signed for the wrong region: AuthorizationHeaderMalformed <S3 API: error responses>
 - [not simulated] the permissions of the replication role, and KMS keys of replicas
 """
 
@@ -35,7 +33,7 @@ class Replication:
         self._pending: list[tuple[str, str, dict[str, Any]]] = []
 
     def changed(self, bucket: str, keys: list[str]) -> None:
-        """These keys were written or deleted."""
+        """Schedule replication of keys that were written or deleted."""
         with self._lock:
             rules = (getattr(_backend().buckets.get(bucket), "replication", None) or {}).get("Rule", ())
             due = [(bucket, key, rule) for rule in rules for key in keys if _covers(rule, key)]
@@ -51,12 +49,12 @@ class Replication:
             for bucket, key, rule in reversed(pending):
                 try:
                     _replicate(bucket, key, rule)
-                except Exception:  # such as a bucket that is gone: S3 marks the object, and tells nobody
+                except Exception:  # e.g. a deleted bucket; S3 would only mark the object as failed
                     log.exception("%s/%s was not replicated", bucket, key)
 
 
 def refuse_other_region(call: S3Request) -> None:
-    """Raises Refused. The controller's SDK would follow the redirect, so only hosts are refused."""
+    """Reject a host's request for the wrong region. The controller's SDK would follow the redirect."""
     bucket = _backend().buckets.get(call.bucket)
     if bucket is not None and call.region not in ("", bucket.region_name):
         text = f"the region '{call.region}' is wrong; expecting '{bucket.region_name}'"

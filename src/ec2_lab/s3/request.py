@@ -1,13 +1,11 @@
-"""What a request wants of S3, in IAM's words: who asks, which bucket and object, which actions.
+"""Parse an S3 request into its caller, bucket, object and IAM actions.
 
 Simulated:
-- [documented] the actions behind the requests that `_BUCKET` and `_OBJECT` name <Service Authorization
-  Reference: Amazon S3>
-- [assumed] a setting of a bucket that they do not name needs the right `GetBucket…` or `PutBucket…`
-- [documented] a copy needs the right to read its source, too <S3 API: CopyObject>
-- [documented] a bucket is named by the path or by the host's name <S3 user guide: virtual hosting of buckets>
-- [assumed] a request that deletes several objects is refused as a whole where one of them is protected (AWS:
-  it deletes the others)
+- [documented] the IAM actions in `_BUCKET` and `_OBJECT` <Service Authorization Reference: Amazon S3>
+- [assumed] any other bucket setting needs `GetBucket…` or `PutBucket…`
+- [documented] a copy also needs permission to read its source <S3 API: CopyObject>
+- [documented] path-style and virtual-hosted-style requests <S3 user guide: virtual hosting of buckets>
+- [assumed] a multi-object delete fails entirely if one object is protected (AWS deletes the others)
 """
 
 from __future__ import annotations
@@ -24,8 +22,8 @@ from ec2_lab.api.policies import Request
 from ec2_lab.model import S3_ADDRESS
 
 _KEY = re.compile(r"Credential=([^/,\s]+)/(?:\d+/([^/,\s]+)/)?")
-_BUCKET_IN_HOST = re.compile(r"(.+)\.s3\.")  # also as AWS names it, for who connects by address
-# Sub-resource → actions of GET and of whatever changes it.
+_BUCKET_IN_HOST = re.compile(r"(.+)\.s3\.")  # also AWS's host names, for clients that connect by address
+# Sub-resource → (action to read it, action to change it).
 _BUCKET = {
     "delete": ("", "DeleteObject"),
     "encryption": ("GetEncryptionConfiguration", "PutEncryptionConfiguration"),
@@ -44,7 +42,7 @@ _OBJECT = {
     "legal-hold": ("GetObjectLegalHold", "PutObjectLegalHold"),
     "retention": ("GetObjectRetention", "PutObjectRetention"),
 }
-# Words of a query that choose among what is listed or read, and name no sub-resource.
+# Query parameters that filter a listing or a read, and are not sub-resources.
 _CHOICES = re.compile(
     r"list-type|prefix|delimiter|marker|max-.*|encoding-type|start-after|continuation-token|fetch-owner"
     r"|.*-marker|x-id|x-amz-.*|response-.*|partNumber|bucket-region",
@@ -61,9 +59,9 @@ class S3Request:
     key: str = ""
     query: dict[str, str] = field(default_factory=dict)
     access_key: str = ""
-    secure: bool = False  # by TLS
+    secure: bool = False  # sent over TLS
     source: tuple[str, str, str] | None = None  # of a copy: bucket, key, version
-    region: str = ""  # that it is signed for
+    region: str = ""  # the region in the signature
 
     @property
     def reads(self) -> bool:
@@ -71,13 +69,13 @@ class S3Request:
 
     @property
     def action(self) -> str:
-        """The first of the actions that it needs a right for, as the history names it."""
+        """The request's main IAM action, as shown in the history."""
         if not self.bucket:
             return "ListAllMyBuckets"
         return self._of_object() if self.key else self._of_bucket()
 
     def requests(self, body: bytes, role_arn: str) -> list[Request]:
-        """All of them must be allowed."""
+        """Return the IAM requests that must all be allowed."""
         context: dict[str, Sequence[str]] = {
             "aws:requestedregion": (REGION,),
             "aws:securetransport": ("true" if self.secure else "false",),
@@ -96,7 +94,7 @@ class S3Request:
         return found
 
     def changed_keys(self, body: bytes) -> list[str]:
-        """The objects that it writes or deletes."""
+        """Return the keys that the request writes or deletes."""
         if "delete" in self.query and not self.key:
             return [key for key, _ in _named_in(body)]
         is_part = "partNumber" in self.query or "uploads" in self.query
@@ -121,7 +119,7 @@ class S3Request:
 
 
 def read(environ: dict[str, Any]) -> S3Request:
-    """Without its body. A bucket named by the host's name is put into the path, for whoever reads it next."""
+    """Parse the request except its body, and rewrite a virtual-hosted request to path style in place."""
     if found := _BUCKET_IN_HOST.match(environ.get("HTTP_HOST", "")):
         bucket = found[1]
         environ["HTTP_HOST"] = S3_ADDRESS
@@ -145,7 +143,7 @@ def read(environ: dict[str, Any]) -> S3Request:
 
 
 def _text(path: str) -> str:
-    """WSGI hands bytes over as if they were Latin-1."""
+    """Decode a path as UTF-8; WSGI passes its bytes as Latin-1."""
     return path.encode("latin-1").decode("utf-8", "replace")
 
 
@@ -158,7 +156,7 @@ def _source(header: str) -> tuple[str, str, str] | None:
 
 
 def _named_in(body: bytes) -> Iterator[tuple[str, str]]:
-    """The objects, and versions, that a DeleteObjects names."""
+    """Yield the keys and versions in a DeleteObjects body."""
     for element in ElementTree.fromstring(body):  # noqa: S314 - from the lab's own hosts
         if element.tag.rpartition("}")[2] == "Object":
             words = {child.tag.rpartition("}")[2]: child.text or "" for child in element}

@@ -1,4 +1,4 @@
-"""The VPC in the kernel: cables, route tables, security groups, the internet gateway."""
+"""The VPC in the kernel: links, route tables, security groups and the internet gateway."""
 
 from ec2_lab.vpc.wires import Vpc, sweep
 

@@ -1,16 +1,15 @@
-"""Network ACLs as chains of the router's nftables table; pure.
+"""Render network ACLs as chains of the router's nftables table. No I/O.
 
 Simulated:
-- [documented] a network ACL keeps no state: answers need a rule of their own, and a change cuts connections
-  that stand <VPC user guide: network ACLs; EC2 user guide: security group connection tracking>
-- [documented] rules are tried by number, the first that fits decides, and what no rule fits is denied <VPC
+- [documented] a network ACL is stateless: replies need their own rule, and a change affects established
+  connections <VPC user guide: network ACLs; EC2 user guide: security group connection tracking>
+- [documented] rules are evaluated by number, the first match decides, and unmatched traffic is denied <VPC
   user guide: network ACL rules>
-- [documented] it guards the border of its subnet: what goes out and what comes in; neighbours in one subnet
-  do not meet it <VPC user guide: network ACLs>
-- [documented] it is evaluated before the groups of who is sent to, and after those of who sends: a packet
-  needs both <VPC user guide: internetwork traffic privacy>
-- [documented] the metadata service is not subject to it <VPC user guide: network ACLs>
-- [assumed (AWS: no time is promised)] a change that was answered is in force for the next packet
+- [documented] an ACL filters traffic into and out of its subnet, not within it <VPC user guide: network ACLs>
+- [documented] an ACL is evaluated after the sender's security groups and before the receiver's; a packet must
+  pass all of them <VPC user guide: internetwork traffic privacy>
+- [documented] ACLs do not filter the metadata service <VPC user guide: network ACLs>
+- [assumed (AWS promises no time)] an acknowledged change applies to the next packet
 - [not simulated] ICMP types, IPv6
 """
 
@@ -31,7 +30,7 @@ _SIDES = ((Direction.EGRESS, "leaves", "out"), (Direction.INGRESS, "enters", "in
 
 
 def chains(network: Network) -> Iterator[str]:
-    """Sets and chains. A subnet whose ACL lets everything pass costs its packets nothing."""
+    """Yield the sets and chains. A subnet whose ACL allows everything adds no per-packet cost."""
     acls = {acl.acl_id: acl for acl in network.acls}
     guarded: dict[Direction, list[str]] = {direction: [] for direction, _, _ in _SIDES}
     for subnet in network.subnets:
@@ -71,7 +70,7 @@ def _acl(acl: NetworkAcl, direction: Direction, short: str) -> str:
 
 def _line(entry: AclEntry) -> str:
     field = "daddr" if entry.direction is Direction.EGRESS else "saddr"
-    verdict = "return" if entry.allow else "drop"  # what may pass still meets security groups
+    verdict = "return" if entry.allow else "drop"  # allowed packets still face the security groups
     return f"  ip {field} {entry.cidr} {_traffic(entry)} {verdict}"
 
 

@@ -1,8 +1,7 @@
-"""A network namespace one can work in: a thread that lives there, starts programs and opens sockets.
+"""Run programs and open sockets inside a network namespace.
 
-Namespaces belong to threads, not processes, so the daemon keeps one thread in each of the lab's own
-namespaces. A program started from that thread starts in the namespace; `ip netns exec` and its
-mounts, several milliseconds each, are not needed.
+Namespaces are per thread, so the daemon keeps one thread in each of the lab's own. Programs started from that
+thread inherit the namespace, which avoids `ip netns exec` and its mounts (several milliseconds each).
 """
 
 from __future__ import annotations
@@ -48,18 +47,18 @@ def add(name: str) -> None:
 
 
 def delete(name: str) -> None:
-    """Remove a namespace's name; the kernel removes what is in it once nobody uses it."""
+    """Remove a namespace's name; the kernel frees its contents when it is no longer in use."""
     if exists(name):
         command(["ip", "netns", "delete", name])
 
 
 def names() -> list[str]:
-    """All named namespaces of the machine."""
+    """List all named network namespaces."""
     return sorted(p.name for p in RUN_NETNS.iterdir()) if RUN_NETNS.is_dir() else []
 
 
 def inhabited(name: str) -> bool:
-    """Whether any process lives in the namespace."""
+    """True if any process runs in the namespace."""
     wanted = (RUN_NETNS / name).stat().st_ino
     for process in Path("/proc").iterdir():
         if process.name.isdecimal():
@@ -71,24 +70,24 @@ def inhabited(name: str) -> bool:
 
 
 def command(argv: list[str], text: str = "") -> str:
-    """Run one of our own programs with `text` as its input; CommandFailed with what it said otherwise."""
+    """Run a command with `text` as its input. Raises CommandFailed with its error output."""
     try:
         done = subprocess.run(argv, input=text, text=True, capture_output=True, timeout=COMMAND_TIMEOUT_S)
     except subprocess.TimeoutExpired as late:
         raise CommandFailed(
             f"`{' '.join(argv)}` did not finish within {COMMAND_TIMEOUT_S:g} s",
-            hint="look at the machine's load; `ec2-lab down` removes what is left",
+            hint="check the system load; `ec2-lab down` removes what is left",
         ) from late
     if done.returncode != 0:
         raise CommandFailed(
-            f"`{' '.join(argv)}` ended with {done.returncode}: {done.stderr.strip()}",
-            hint=f"it was given:\n{text}" if text else "run it by hand",
+            f"`{' '.join(argv)}` exited with {done.returncode}: {done.stderr.strip()}",
+            hint=f"its input was:\n{text}" if text else "run it by hand",
         )
     return done.stdout
 
 
 def batch(lines: Iterable[str], *, netns: str = "") -> None:
-    """Give `ip` several commands at once; it stops at the first that fails."""
+    """Run several `ip` commands in one batch, stopping at the first failure."""
     text = "\n".join(lines)
     if text:
         inside = ["-n", netns] if netns else []
@@ -96,13 +95,13 @@ def batch(lines: Iterable[str], *, netns: str = "") -> None:
 
 
 def batch_anyway(lines: Iterable[str]) -> None:
-    """The same, going on after failures: for removing what may not be there."""
+    """Run an `ip` batch and ignore failures, to remove things that may not exist."""
     with contextlib.suppress(CommandFailed):
         command(["ip", "-force", "-batch", "-"], "\n".join(lines) + "\n")
 
 
 class Namespace:
-    """A namespace of the lab's own, with a thread in it. Made fresh: what had the name before is removed."""
+    """A new network namespace with a thread in it. Replaces any namespace of the same name."""
 
     def __init__(self, name: str) -> None:
         delete(name)
@@ -119,7 +118,7 @@ class Namespace:
         self.do(lambda: batch(lines))
 
     def nft(self, text: str) -> None:
-        """One transaction: all of it or nothing."""
+        """Apply an nftables script as one transaction."""
         self.do(lambda: command(["nft", "-f", "-"], text))
 
     def sysctl(self, settings: dict[str, str]) -> None:
@@ -130,7 +129,7 @@ class Namespace:
         self.do(write)
 
     def listen(self, address: str, port: int) -> socket.socket:
-        """A listening TCP socket; it stays in this namespace whichever thread uses it."""
+        """Return a listening TCP socket, which stays in this namespace whichever thread uses it."""
 
         def make() -> socket.socket:
             made = socket.socket(socket.AF_INET, socket.SOCK_STREAM)

@@ -1,15 +1,14 @@
-"""Which kernel routes and policy rules a network needs; pure.
+"""Compute the kernel routes and policy rules for a network. No I/O.
 
-Every subnet's packets enter by their interface's own link and are looked up in the kernel table of
-the subnet's route table (`ip rule iif`). What is local to the VPC is thrown from there to the VPC's
-own table, which knows every interface by its /32 and drops the rest.
+A packet is routed by the kernel table of its subnet's route table, chosen by link (`ip rule iif`). VPC-local
+traffic is thrown to the VPC's own table, which has a /32 per interface and drops the rest.
 
 Simulated:
 - [documented] the longest prefix wins <VPC user guide: route priority>
-- [documented] a subnet uses the table associated with it, else the VPC's main table <VPC user guide:
-  subnet route tables>
-- [documented] a blackhole drops silently <EC2 API: Route.State>
-- [assumed (AWS: seconds at most)] an answered route change is in force for the next packet
+- [documented] a subnet uses its associated route table, else the main one <VPC user guide: subnet route
+  tables>
+- [documented] a blackhole route drops packets silently <EC2 API: Route.State>
+- [assumed (AWS: seconds at most)] an acknowledged route change applies to the next packet
 """
 
 from __future__ import annotations
@@ -24,13 +23,13 @@ from ec2_lab.vpc.names import IGW, IGW_FAR, SVC, SVC_FAR, VOID, link
 FIRST_TABLE = 1000
 SUBNET_PREF, VPC_PREF, ANYWHERE_PREF = 100, 200, 300
 
-# Destination that stays where it is → nothing else in the lab has this key.
+# (kernel table, destination), which identifies a route.
 RouteKey = tuple[int, str]
 
 
 @dataclass(slots=True)
 class TableNumbers:
-    """Kernel table numbers by VPC or route table id; a number once given stays."""
+    """Kernel table numbers by VPC or route table ID. An assigned number never changes."""
 
     given: dict[str, int] = field(default_factory=dict)
 
@@ -40,11 +39,10 @@ class TableNumbers:
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What the router's kernel should hold.
+    """The desired routing state of the router namespace.
 
-    `routes` maps (table, destination) to the rest of the `ip route` line, and to its type where it
-    has one; `rules` are `ip rule` selectors with their preference; `gateways` the addresses that
-    subnets believe their router to have.
+    `routes` maps (table, destination) to the rest of the `ip route` line, or to the route type. `rules` are
+    `ip rule` selectors with their preference, and `gateways` are the subnets' router addresses.
     """
 
     routes: dict[RouteKey, str]
@@ -53,7 +51,7 @@ class Plan:
 
 
 def plan(network: Network, plugged: frozenset[str], numbers: TableNumbers) -> Plan:
-    """The kernel's state for `network` when the interfaces `plugged` (by id) have a cable."""
+    """Return the routing state for `network`, given the IDs of the interfaces that have a link."""
     interfaces = {i.eni_id: i for i in network.interfaces}
     subnets = {s.subnet_id: s for s in network.subnets}
     routes: dict[RouteKey, str] = {}
@@ -74,7 +72,7 @@ def plan(network: Network, plugged: frozenset[str], numbers: TableNumbers) -> Pl
 
 
 def gateway(subnet: Subnet) -> str:
-    """The subnet's first address, AWS's router ("Subnet CIDR blocks", VPC user guide)."""
+    """Return the subnet's first address, AWS's router ("Subnet CIDR blocks", VPC user guide)."""
     return str(ipaddress.ip_network(subnet.cidr)[1])
 
 
@@ -85,7 +83,7 @@ def _destination(route: Route) -> str:
 def _addresses(
     interface: Interface, subnets: dict[str, Subnet], plugged: frozenset[str], numbers: TableNumbers
 ) -> dict[RouteKey, str]:
-    """A /32 per private address; without a machine the address still answers ARP, then silence."""
+    """Return a /32 route per private address. Without a host, ARP succeeds but packets are dropped."""
     number = numbers.of(interface.vpc_id)
     subnet = subnets.get(interface.subnet_id)
     source = f" src {gateway(subnet)}" if subnet else ""
@@ -119,7 +117,7 @@ def _rules(
             if subnet and subnet.table_id:
                 yield f"pref {SUBNET_PREF} {iif} lookup {numbers.of(subnet.table_id)}"
             yield f"pref {VPC_PREF} {iif} lookup {numbers.of(interface.vpc_id)}"
-    # For what comes from the internet and from the router itself (metadata answers, tunnels).
+    # For traffic from the internet and from the router itself (metadata responses, tunnels).
     for vpc_id, cidrs in network.vpc_cidrs:
         for cidr in cidrs:
             yield f"pref {ANYWHERE_PREF} to {cidr} lookup {numbers.of(vpc_id)}"
@@ -138,7 +136,7 @@ def _route_line(verb: str, key: RouteKey, what: str) -> str:
 
 
 def changes(was: Plan, wanted: Plan) -> list[str]:
-    """`ip -batch` lines that turn one plan into the other; no traffic finds a gap it had not before."""
+    """Return the `ip -batch` lines that turn one plan into the other without interrupting traffic."""
     lines = [f"address replace {a}/32 dev lo" for a in sorted(wanted.gateways - was.gateways)]
     for key, what in wanted.routes.items():
         if was.routes.get(key) != what:
@@ -151,6 +149,6 @@ def changes(was: Plan, wanted: Plan) -> list[str]:
 
 
 def afresh(numbers: TableNumbers) -> list[str]:
-    """Lines (for `ip -force`) that empty all our tables, when nobody knows any more what is in them."""
+    """Return `ip -force` lines that flush all our tables, for when their contents are unknown."""
     flush = [f"route flush table {number}" for number in numbers.given.values()]
     return [*flush, "rule flush", "rule add pref 32766 lookup main"]

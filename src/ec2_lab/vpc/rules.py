@@ -1,19 +1,17 @@
-"""Security groups, source/destination check, internet gateway and cuts as one nftables table; pure.
+"""Render security groups, source/destination checks, NAT and cuts as one nftables table. No I/O.
 
 Simulated:
-- [documented] a security group is stateful: the first packet of a flow must be let out by the sender's
-  groups and in by the receiver's; what follows passes, also after the rule is gone <EC2 user guide:
-  security group connection tracking>
-- [assumed (AWS: per interface)] flows are tracked per region: one whose route moves to another interface
-  stays allowed
-- [documented] the source/destination check drops what an interface sends or is sent under an address
-  that is not its own <VPC user guide: NAT instances>
-- [documented] the internet gateway translates public addresses one to one and serves nobody else <VPC
-  user guide: internet gateways>
-- [documented] only what is addressed to the metadata service from the interface's own address reaches it
-  <EC2 user guide: instance metadata service>
-- [documented] a NAT gateway sends on under its own public address <VPC user guide: NAT gateways>
-- [not simulated] the way from a NAT gateway's own subnet to the internet gateway: it is taken for granted
+- [documented] security groups are stateful: the sender's and receiver's groups must allow a flow's first
+  packet; later ones pass even after the rule is removed <EC2 user guide: security group connection tracking>
+- [assumed (AWS: per interface)] flows are tracked per region, and stay allowed when their route moves
+- [documented] the source/destination check drops packets that an interface sends from, or receives for, an
+  address that is not its own <VPC user guide: NAT instances>
+- [documented] the internet gateway does 1:1 NAT, only for public addresses <VPC user guide: internet
+  gateways>
+- [documented] the metadata service is reachable only from the interface's own address <EC2 user guide:
+  instance metadata service>
+- [documented] a NAT gateway forwards with its own public address <VPC user guide: NAT gateways>
+- [not simulated] the route from a NAT gateway's subnet to the internet gateway: it always works
 - [not simulated] idle timeouts of tracked flows, IPv6
 """
 
@@ -44,23 +42,23 @@ ALL_PORTS = (0, 65535)
 
 @dataclass(slots=True)
 class Faults:
-    """What someone broke on purpose; link names, so that they outlive the cable."""
+    """Injected network faults, by link name so that they survive the link's deletion."""
 
-    silenced: set[str] = field(default_factory=set)  # a machine without power
+    silenced: set[str] = field(default_factory=set)  # hosts without power
     cut: set[str] = field(default_factory=set)
-    muted: set[str] = field(default_factory=set)  # what it sends is lost, what is sent to it arrives
+    muted: set[str] = field(default_factory=set)  # outgoing packets are dropped, incoming ones arrive
     pairs: set[tuple[str, str]] = field(default_factory=set)  # from, to
     api_down: bool = False
     s3_down: bool = False
 
     @property
     def unreachable(self) -> set[str]:
-        """Addresses of the API."""
+        """The API addresses that are currently unreachable."""
         return set(API_ADDRESSES) if self.api_down else {S3_ADDRESS} if self.s3_down else set()
 
 
 def ruleset(network: Network, faults: Faults) -> str:
-    """The whole table, as one transaction that replaces the one before."""
+    """Return the whole table as one transaction that replaces the previous one."""
     chains = (*_group_chains(network), *_interface_chains(network), *acls.chains(network))
     body = "\n".join([*_sets(network, faults), *chains, acls.HOOK, _HOOKS])
     return f"table ip {TABLE} {{}}\ndelete table ip {TABLE}\ntable ip {TABLE} {{\n{body}\n}}\n"
@@ -164,7 +162,7 @@ def _sets(network: Network, faults: Faults) -> Iterator[str]:
 
 
 def by_nat_gateway(network: Network) -> Iterator[tuple[str, str]]:
-    """Subnets whose hosts reach the internet through a NAT gateway, with its public address."""
+    """Yield the subnets that reach the internet through a NAT gateway, with its public address."""
     tables = {table.table_id: table for table in network.tables}
     for subnet in network.subnets:
         for route in tables[subnet.table_id].routes if subnet.table_id in tables else ():

@@ -1,19 +1,19 @@
-"""The VPC's router, kept equal to what the API says.
+"""The VPC router, kept in line with the API's state.
 
     host netns          router netns (ec2-LAB-vpc)             internet netns (ec2-LAB-net)
     eth0 ───── eni-… ── routed, one link per interface ── igw ───── igw   1:1 NAT, public addresses
                                                        └─ svc ───── svc   gateway endpoints, no NAT
                         lo: 169.254.169.254, subnet gateways       lo: the API's addresses
 
-There is no bridge: AWS has no layer 2 either, so also neighbours in one subnet meet the router, their
-security groups and the source/destination check. The router answers ARP for everybody (proxy_arp).
+There is no bridge, because AWS has no layer 2 either. Traffic within a subnet also passes the router, the
+security groups and the source/destination check. The router answers all ARP requests (proxy_arp).
 
 Simulated:
-- [documented] neighbours in one subnet meet their security groups, too: there is no layer 2 <EC2 user
-  guide: security groups>
-- [assumed] the VPC's router drops silently, without an ICMP error but `packet too big`
-- [documented] an address whose machine is off answers nothing <VPC user guide: VPC networking>
-- [assumed] a security group lets a segment of a tracked flow pass whatever its sequence numbers are
+- [documented] security groups also apply within a subnet: there is no layer 2 <EC2 user guide: security
+  groups>
+- [assumed] the router drops packets silently; its only ICMP error is `packet too big`
+- [documented] the address of a host that is off does not respond <VPC user guide: VPC networking>
+- [assumed] security groups pass any segment of a tracked flow, whatever its sequence numbers
 - [assumed] no latency, loss or bandwidth limit between hosts, whatever their AZ
 """
 
@@ -38,7 +38,7 @@ ROUTER_SYSCTLS = {
     "net.ipv4.conf.default.proxy_arp": "1",
     "net.ipv6.conf.all.disable_ipv6": "1",
     "net.ipv6.conf.default.disable_ipv6": "1",
-    # A flow whose route has moved meets a host that never saw it; its answers must still get back.
+    # After a route change, a flow reaches a host that never saw it; that host's replies must still pass.
     "net.netfilter.nf_conntrack_tcp_be_liberal": "1",
     "net.netfilter.nf_conntrack_tcp_ignore_invalid_rst": "1",
 }
@@ -46,7 +46,7 @@ INTERNET_SYSCTLS = {"net.ipv4.conf.all.rp_filter": "0", "net.ipv4.conf.default.r
 
 
 class Vpc:
-    """Implements `ports.Wires`. Starts from nothing: what an earlier lab of this name left is removed."""
+    """Implements `ports.Wires`. First removes whatever an earlier lab of this name left behind."""
 
     def __init__(self, paths: LabPaths) -> None:
         sweep(paths)
@@ -56,8 +56,8 @@ class Vpc:
         self._plugged: dict[str, str] = {}  # ENI id → namespace of its host
         self._faults = rules.Faults()
         self._numbers = routing.TableNumbers()
-        self._planned: routing.Plan | None = routing.EMPTY  # None: nobody knows
-        self._judged: object = None  # what the security groups in the kernel were made from
+        self._planned: routing.Plan | None = routing.EMPTY  # None: unknown
+        self._judged: object = None  # the inputs of the current nftables ruleset
         self._services: frozenset[str] = frozenset()
         self._internet = namespace.Namespace(paths.internet_netns)
         self._router = namespace.Namespace(paths.router_netns)
@@ -79,10 +79,10 @@ class Vpc:
         self._internet.ip([*far, f"route add default via {IGW_ROUTER} dev {IGW}"])
 
     def plug(self, interface: Interface, *, prefix_length: int, gateway: str) -> str:
-        """Make the namespace and cable of a machine about to boot; returns the namespace's name.
+        """Create the namespace and link for a host that is about to boot; returns the namespace name.
 
-        A namespace that someone lives in is left as it is, any other is made anew: nothing of the
-        machine's last life (addresses, firewall, orphaned sockets) may be there when it boots.
+        A namespace with running processes is kept. Any other is recreated, so that no addresses, firewall
+        rules or orphaned sockets survive from the previous boot.
         """
         with self._lock:
             netns = self._paths.host_netns(interface.instance_id)
@@ -91,8 +91,8 @@ class Vpc:
                 return netns
             if namespace.exists(netns) and namespace.inhabited(netns):
                 raise LabError(
-                    f"{interface.instance_id} runs already, without interface {interface.eni_id}",
-                    hint="stop the instance first; a second interface of a host is not part of the lab",
+                    f"{interface.instance_id} is already running, without interface {interface.eni_id}",
+                    hint="stop the instance first; the lab supports only one interface per host",
                 )
             self.unplug(interface.eni_id)
             namespace.delete(netns)
@@ -113,20 +113,20 @@ class Vpc:
         namespace.batch(inside, netns=netns)
 
     def silence(self, eni_id: str) -> None:
-        """Stop every packet from and to this interface at once, without a word (before a crash)."""
+        """Silently drop all packets to and from this interface, for a crash or a pause."""
         with self._lock:
             self._faults.silenced.add(link(eni_id))
             self._elements("add", silenced=rules.quoted([link(eni_id)]))
 
     def wake(self, eni_id: str) -> None:
-        """Undo `silence`; `plug` does so, too."""
+        """Undo `silence`, as `plug` also does."""
         with self._lock:
             if link(eni_id) in self._faults.silenced:
                 self._elements("delete", silenced=rules.quoted([link(eni_id)]))
                 self._faults.silenced.discard(link(eni_id))
 
     def unplug(self, eni_id: str) -> None:
-        """Remove cable and namespace; routes to the interface become blackholes first."""
+        """Remove the link and namespace, after turning routes to the interface into blackholes."""
         with self._lock:
             netns = self._plugged.pop(eni_id, None)
             if netns is None:
@@ -136,13 +136,13 @@ class Vpc:
             namespace.delete(netns)
 
     def apply(self, network: Network) -> None:
-        """Make routes, security groups, checks and NAT equal `network`; touches only what differs."""
+        """Apply the changed routes, security groups, source/destination checks and NAT in `network`."""
         with self._lock:
             self._network = network
             self._settle()
 
     def _settle(self) -> None:
-        """Bring the kernel from what it was last told to what the network and the cables ask for."""
+        """Update the kernel to match the current network and links."""
         network = self._network
         by_nat = tuple(rules.by_nat_gateway(network))
         judged = (network.groups, network.interfaces, network.subnets, network.acls, by_nat)
@@ -163,7 +163,7 @@ class Vpc:
         self._planned = wanted
 
     def _answer_services(self) -> None:
-        """The region's services answer private addresses over the endpoint link."""
+        """Route the services' replies to private addresses over the endpoint link."""
         wanted = frozenset(c for _, cidrs in self._network.vpc_cidrs for c in cidrs)
         if wanted != self._services:
             lines = [f"route replace {c} via {SVC_ROUTER} dev {SVC}" for c in sorted(wanted)]
@@ -172,7 +172,7 @@ class Vpc:
             self._services = wanted
 
     def cut(self, eni_id: str, peer_eni_id: str | None = None, *, one_way: bool = False) -> None:
-        """Drop silently all traffic of an interface, or only that between two; one way: what it sends."""
+        """Drop an interface's traffic, or only that with one peer; `one_way` drops only what it sends."""
         with self._lock:
             name = link(eni_id)
             if peer_eni_id is not None:
@@ -189,7 +189,7 @@ class Vpc:
                 self._elements("add", cut=rules.quoted([name]))
 
     def heal(self, eni_id: str) -> None:
-        """Undo every cut that names this interface."""
+        """Undo every cut that involves this interface."""
         with self._lock:
             name = link(eni_id)
             pairs = {p for p in self._faults.pairs if name in p}
@@ -205,13 +205,13 @@ class Vpc:
             self._faults.pairs -= pairs
 
     def reach_api(self, reachable: bool) -> None:
-        """Let the machines reach the API's addresses, or drop what they send there."""
+        """Allow or drop the hosts' traffic to the API's addresses."""
         with self._lock:
             before, self._faults.api_down = self._faults.unreachable, not reachable
             self._reach(before)
 
     def reach_s3(self, reachable: bool) -> None:
-        """The same for S3 alone."""
+        """Allow or drop traffic to S3 only."""
         with self._lock:
             before, self._faults.s3_down = self._faults.unreachable, not reachable
             self._reach(before)
@@ -231,7 +231,7 @@ class Vpc:
             self._router.nft("".join(lines))
 
     def listen(self, place: Place, address: str, port: int) -> socket.socket:
-        """A listening TCP socket bound inside one of the lab's own namespaces."""
+        """Return a listening TCP socket in the router or internet namespace."""
         netns = self._router if place == "router" else self._internet
         return netns.listen(address, port)
 
@@ -245,9 +245,9 @@ class Vpc:
 
 
 def sweep(paths: LabPaths) -> None:
-    """Remove every namespace of this lab, and with them its cables. May be repeated."""
+    """Remove all of this lab's namespaces, and with them its links. Idempotent."""
     own = [paths.router_netns, paths.internet_netns]
     hosts = re.compile(re.escape(paths.host_netns("i-")) + "[0-9a-f]+")
-    # The router first: its end of each cable takes the host's end along, whoever still lives there.
+    # The router first: deleting its end of a link also deletes the host's end, even in a namespace in use.
     for name in [*own, *filter(hosts.fullmatch, namespace.names())]:
         namespace.delete(name)

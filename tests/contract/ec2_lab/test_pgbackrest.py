@@ -1,4 +1,4 @@
-"""pgBackRest itself works with the lab's S3: by TLS alone, in parts, with the rights that nodes get."""
+"""pgBackRest works with the lab's S3: TLS only, multipart uploads, and the nodes' IAM permissions."""
 
 from __future__ import annotations
 
@@ -70,5 +70,5 @@ def test_it_writes_lists_reads_and_removes_what_it_keeps(
     assert pgbackrest("repo-get", "base/16384") == content
     pgbackrest("repo-rm", "--recurse", "base")
     assert pgbackrest("repo-ls") == b""
-    # 1: there is none. Were it forbidden instead, pgBackRest would end with another.
+    # 1 means not found. If access were denied, pgBackRest would exit with another status.
     pgbackrest("repo-get", "--ignore-missing", "base/16384", ends_with=1)

@@ -1,4 +1,4 @@
-"""A VPC without machines, for tests of packets."""
+"""A VPC without hosts, for packet-level tests."""
 
 from __future__ import annotations
 
@@ -19,6 +19,6 @@ def region() -> Iterator[World]:
 
 @pytest.fixture
 def world(region: World) -> Iterator[World]:
-    """The same, as it was made."""
+    """The shared VPC, in its initial state."""
     yield region
     region.restore()

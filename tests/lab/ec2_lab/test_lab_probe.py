@@ -1,4 +1,4 @@
-"""A region with real instances, read by the second reader; and labs that die without a word.
+"""The probe checks a region with real instances; killed labs are cleaned up.
 
 subnet a: db1, app1    subnet b: db2    public subnet: nat, with a public address
 The VIP's route leads to db1 in a and to db2 in b.
@@ -116,7 +116,7 @@ class Region:
             subprocess.run(["ip", "netns", "exec", netns, *argv], check=True)
 
     def said(self) -> set[tuple[str, str]]:
-        """Pairs on which API and packets disagree."""
+        """Return the pairs whose packets contradict the API."""
         return {(d.source, d.destination) for d in disagreements(self.paths, self.ec2)}
 
 

@@ -1,4 +1,4 @@
-"""Hosts boot, die, freeze and come back, on the real kernel.
+"""Hosts boot, crash, pause and restart on the real kernel.
 
 lab namespace ── veth 10.99.0.1 ◀──▶ 10.99.0.10 ── host db1 with one data volume
 """
@@ -110,7 +110,7 @@ def shell(script: str) -> int:
 
 
 def said(script: str) -> str:
-    """Standard output of a script in the host, asked as a user would: through a process of its own."""
+    """Run a script on the host from a separate process, as a user would, and return its output."""
     program = "sys.exit(enter.run_in(model.LabPaths(sys.argv[1]), 'db1', ['bash', '-ec', sys.argv[2]]))"
     return python(program, PATHS.name, script).stdout.decode().strip()
 
@@ -357,7 +357,7 @@ def test_sweep_removes_what_a_killed_owner_left(host: Hosts) -> None:
 
 
 def ssh_greeting(deadline: float) -> bytes:
-    """What port 22 says first, asked again until the deadline (monotonic) while it refuses."""
+    """Return the SSH banner, retrying refused connections until the (monotonic) deadline."""
     while (left_s := deadline - time.monotonic()) > 0:
         greeting: list[bytes] = []
         asking = threading.Thread(target=lambda found=greeting, left=left_s: found.append(ask_ssh(left)))

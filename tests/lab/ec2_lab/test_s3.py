@@ -1,4 +1,4 @@
-"""S3 carries hundreds of megabytes while agents renew their lease as quickly as ever."""
+"""S3 transfers hundreds of megabytes without slowing down lease renewals."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ BUCKET = "carried"
 PYTHON = "/opt/failover-agent/current/venv/bin/python"
 MEGABYTES = 200
 QUICK_MS = 500  # an agent gives a renewal up after a second
-# As a node does it: by TLS, with the keys of its role.
+# Like a node: over TLS, with its role's credentials.
 CARRY = f"""
 import hashlib, random, sys
 import boto3
@@ -42,7 +42,7 @@ sys.exit(Sink.digest.digest() != hashlib.sha256(data).digest())
 
 @pytest.fixture
 def bucket(cluster: Cluster) -> Iterator[str]:
-    """One that the nodes' role may use; both are gone afterwards."""
+    """A bucket that the nodes' role may use; both are deleted afterwards."""
     environment = cluster.lab.environment()
 
     def client(service: str) -> Any:

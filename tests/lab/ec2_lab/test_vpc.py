@@ -1,4 +1,4 @@
-"""What the lab's VPC promises, shown by packets."""
+"""Packet-level tests of the lab's VPC."""
 
 from __future__ import annotations
 

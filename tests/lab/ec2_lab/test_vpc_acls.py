@@ -1,4 +1,4 @@
-"""What a network ACL does to packets: it keeps no state, and it guards a subnet's border."""
+"""Network ACLs are stateless and filter traffic at a subnet's boundary."""
 
 from __future__ import annotations
 

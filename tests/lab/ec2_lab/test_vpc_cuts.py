@@ -1,4 +1,4 @@
-"""Cuts of the lab's network, shown by packets: whole hosts, pairs of them, one way only, silence."""
+"""Packet-level tests of network cuts: whole hosts, pairs, one-way cuts and silenced interfaces."""
 
 from __future__ import annotations
 
@@ -90,5 +90,5 @@ def test_a_silenced_interface_wakes_with_its_connections(world: World) -> None:
         assert gets_no_echo(connection, "one ")
 
         world.vpc.wake(eni("db1"))
-        # The retransmission's turn comes later and later.
+        # Retransmissions back off.
         assert echo(connection, "two ", within_s=30).startswith("one ")

@@ -1,4 +1,4 @@
-"""How the probe listens, shown by packets."""
+"""Packet-level tests of the probe's packet capture."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def world() -> Iterator[World]:
 def test_what_arrived_while_the_prober_stood_still_is_heard(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Method: the time to listen is over when the listening begins; the packet lies there already."""
+    """Method: the deadline has passed before listening begins, and the packet is already queued."""
     monkeypatch.setattr(packets, "LISTEN_S", 0.0)
     question = Probe(APP1, ADDRESSES["app1"], ADDRESSES["db1"], PORT)
     with (

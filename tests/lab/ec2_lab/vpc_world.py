@@ -1,4 +1,4 @@
-"""A small region for the tests of the VPC: real namespaces and real packets, no machines.
+"""A small region for the VPC tests: real namespaces and packets, but no hosts.
 
 subnet a 10.0.11.0/24   subnet b 10.0.12.0/24   public subnet 10.0.1.0/24
   db1 .10, app1 .20       db2 .10                 nat .10 = 198.51.100.7, check off
@@ -35,8 +35,8 @@ T = TypeVar("T")
 
 VPC, CIDR = "vpc-01", "10.0.0.0/16"
 VIP = "172.16.0.1"
-ANSWER_S = 10.0  # until what must come has come, on a machine where anybody may stand still for seconds
-SILENCE_S = 1.0  # how long we listen to silence: long for one packet between namespaces
+ANSWER_S = 10.0  # timeout for expected packets; any process may stall for seconds
+SILENCE_S = 1.0  # how long to wait for a packet that must not arrive
 PORT = 5432
 EVERYWHERE = ("0.0.0.0/0",)
 
@@ -152,7 +152,7 @@ def _datagrams(address: str, within_s: float) -> socket.socket:
 
 
 class Spot:
-    """A place in the network from which one can talk and listen."""
+    """A network namespace that can connect and listen."""
 
     def __init__(self, name: str, netns: str) -> None:
         self.name, self.netns = name, netns
@@ -177,12 +177,12 @@ class Spot:
     def dial(
         self, address: str, port: int = PORT, *, source: str = "", within_s: float = ANSWER_S
     ) -> socket.socket:
-        """A connection; TimeoutError when nobody says anything, ConnectionError when refused."""
+        """Connect. Raises TimeoutError if nothing answers, ConnectionError if refused."""
         bound = (source, 0) if source else None
         return self.do(lambda: socket.create_connection((address, port), within_s, source_address=bound))
 
     def ask(self, address: str, port: int = PORT, *, source: str = "", within_s: float = ANSWER_S) -> str:
-        """`HOST SEEN`: who answered, and which address it saw; `silence` when nobody did."""
+        """Return `HOST SEEN`: the host that answered and the source address it saw, or `silence`."""
         try:
             with self.dial(address, port, source=source, within_s=within_s) as connection:
                 return connection.recv(100).decode().strip()
@@ -193,7 +193,7 @@ class Spot:
         return self.ask(address, port, source=source, within_s=SILENCE_S) == "silence"
 
     def hears(self, sender: Spot, address: str, *, source: str = "", within_s: float = ANSWER_S) -> bool:
-        """Whether one datagram from `sender` to `address` arrives here; no answer takes part in it."""
+        """True if a datagram from `sender` to `address` arrives here. No reply is involved."""
         with (
             self.do(lambda: _datagrams("0.0.0.0", within_s)) as ear,  # noqa: S104
             sender.do(lambda: _datagrams(source, within_s)) as mouth,
@@ -215,7 +215,7 @@ class Spot:
 
 
 def echo(connection: socket.socket, word: str = "ping", *, within_s: float = ANSWER_S) -> str:
-    """What comes back for `word`, `silence` when nothing does."""
+    """Return the reply to `word`, or `silence` if there is none."""
     connection.settimeout(within_s)
     try:
         connection.sendall(word.encode())
@@ -229,7 +229,7 @@ def gets_no_echo(connection: socket.socket, word: str = "ping") -> bool:
 
 
 class World:
-    """The region above, plugged in; everybody serves PORT, the internet's addresses port 80."""
+    """The region above, connected. Every host serves PORT; the internet's addresses serve port 80."""
 
     def __init__(self, name: str) -> None:
         self.paths = LabPaths(name)

@@ -1,4 +1,4 @@
-"""Wires and machines that do nothing but remember, so that the API can be tried without root."""
+"""Fake network and hosts that only record calls, so that the API can be tested without root."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ec2_lab.ports import Place
 
 
 class RecordingWires:
-    """Remembers every verb in order and the network it was last given."""
+    """Records every call in order, and the last network applied."""
 
     def __init__(self) -> None:
         self.log: list[tuple[str, ...]] = []
@@ -55,7 +55,7 @@ class RecordingWires:
 
 
 class RecordingMachines:
-    """Remembers every verb in order; `hold` keeps boots waiting, `fail_boot` breaks them."""
+    """Records every call in order; `hold` blocks boots, and `fail_boot` makes them fail."""
 
     def __init__(self) -> None:
         self.log: list[tuple[str, ...]] = []
@@ -122,7 +122,7 @@ class RecordingMachines:
 
 
 def until(fact: Callable[[], bool], within_s: float = 60.0) -> None:
-    """Wait until a fact holds; fails when it does not in time."""
+    """Wait until the condition is true; fail on timeout."""
     end = time.monotonic() + within_s
     pause = threading.Event()
     while not fact():

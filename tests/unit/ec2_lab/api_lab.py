@@ -1,4 +1,4 @@
-"""A region over recording wires and machines, served on real sockets, and a small VPC in it."""
+"""A region with a fake network and hosts, served on real sockets, with a small VPC."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Wsgi = Callable[[dict[str, Any], Any], Iterable[bytes]]
 
 
 class Quiet(WSGIRequestHandler):
-    """Requests stand in the history already."""
+    """Log nothing: the call history already records requests."""
 
     protocol_version = "HTTP/1.1"
 
@@ -60,7 +60,7 @@ def served(app: Wsgi) -> Iterator[int]:
 
 @dataclass
 class Lab:
-    """The API, what stands behind it, and clients of it."""
+    """The API, its fakes and its clients."""
 
     api: ApiServer
     wires: RecordingWires
@@ -99,7 +99,7 @@ class Lab:
         ec2.associate_route_table(RouteTableId=self.table, SubnetId=self.subnet)
 
     def run(self, name: str, **more: Any) -> tuple[str, str]:
-        """Run an instance; its id and its interface's."""
+        """Launch an instance and return its ID and its interface's ID."""
         tags = [{"ResourceType": "instance", "Tags": [{"Key": "Name", "Value": name}]}]
         asked = {"ImageId": IMAGE, "MinCount": 1, "MaxCount": 1, "SubnetId": self.subnet} | more
         made = self.client("ec2").run_instances(TagSpecifications=tags, **asked)["Instances"][0]
@@ -116,7 +116,7 @@ class Lab:
         return next(r for r in tables[0]["Routes"] if r.get("DestinationCidrBlock") == VIP)
 
     def kernel_routes(self) -> dict[str, tuple[str, str]]:
-        """Destination → (kind, target) of our table, as the wires were last told."""
+        """Return destination → (kind, target) of our route table, as last applied."""
         table = next(t for t in self.wires.network.tables if t.table_id == self.table)
         return {r.destination: (r.kind.value, r.target) for r in table.routes}
 

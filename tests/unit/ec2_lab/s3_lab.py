@@ -1,4 +1,4 @@
-"""S3 beside a region, on loopback: with TLS, without, and for the controller."""
+"""A region's S3 on loopback: HTTPS, HTTP and the controller's socket."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class S3Lab:
         self.controller().create_bucket(Bucket=name, CreateBucketConfiguration=where)
 
     def client(self, access_key: str, *, tls: bool = True, **config: Any) -> Any:
-        """As a host uses it."""
+        """Return a client configured like a host's."""
         url = f"https://127.0.0.1:{self.https}" if tls else f"http://127.0.0.1:{self.http}"
         return boto3.client(
             "s3",
@@ -66,5 +66,5 @@ def fresh_s3(here: Path) -> Iterator[S3Lab]:
             yield S3Lab(region, paths.s3_authority, *listeners.ports(), here)
         finally:
             listeners.close()
-            tempfile.tempdir = usual  # of this process, where S3 has one of its own in a lab
+            tempfile.tempdir = usual  # in a real lab, S3 has its own process
             asked.stop()

@@ -1,4 +1,4 @@
-"""Network ACLs as the API states them reach the wires, and a mistake changes nothing."""
+"""Network ACLs reach the network as the API describes them, and an invalid call changes nothing."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def association(lab: Lab) -> tuple[str, str]:
 
 
 def in_force(lab: Lab) -> tuple[str, tuple[AclEntry, ...]]:
-    """What the wires were last told of the subnet's border."""
+    """Return the subnet's ACL as last applied to the network."""
     network = lab.wires.network
     acl_id = next(s.acl_id for s in network.subnets if s.subnet_id == lab.subnet)
     return acl_id, next(a.entries for a in network.acls if a.acl_id == acl_id)

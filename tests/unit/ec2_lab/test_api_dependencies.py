@@ -1,4 +1,4 @@
-"""What EC2 refuses because something else is there already, or still."""
+"""Calls that EC2 rejects because of a conflicting or dependent resource."""
 
 from __future__ import annotations
 

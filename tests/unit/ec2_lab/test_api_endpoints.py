@@ -1,4 +1,4 @@
-"""Who answers where, one at a time, and what is written down."""
+"""Endpoint routing, serialization of calls, the call history and the metadata service."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the API does wrong when told to, and to whom: callers inside the VPC, never the controller."""
+"""Injected API faults affect callers inside the VPC, never the controller."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ LONG_S = 3600.0
 
 @pytest.fixture
 def inside(lab: Lab) -> Any:
-    """EC2 as a host in the VPC sees it. Its key may do everything."""
+    """An EC2 client inside the VPC, with full access."""
     lab.api.front.iam.trust("AKIACONTROLLER")
     return lab.client("ec2", lab.port_of(lab.api.at(API_ADDRESS)))
 
 
 @pytest.fixture
 def ends(lab: Lab) -> tuple[str, str]:
-    """Two interfaces, the VIP's route leading to the first."""
+    """Two interfaces, with the virtual IP routed to the first."""
     (_, first), (_, second) = lab.run("db1"), lab.run("db2")
     lab.client("ec2").create_route(RouteTableId=lab.table, DestinationCidrBlock=VIP, NetworkInterfaceId=first)
     return first, second

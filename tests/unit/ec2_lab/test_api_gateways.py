@@ -1,4 +1,4 @@
-"""NAT gateways and interface endpoints live and die as EC2 says it."""
+"""NAT gateways and interface endpoints follow EC2's documented lifecycle."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the API is told becomes true of machines and wires, in the right order."""
+"""API calls are applied to the hosts and the network in the right order."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a role's policies do not name is denied, in AWS' words; the controller may do everything."""
+"""IAM denies what a role's policies do not allow, with AWS's errors; the controller has full access."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Node:
     """A host in the VPC with a role, whose policies the test chooses."""
 
     def __init__(self, lab: Lab, role: str = "") -> None:
-        """With a new role called node, unless one that is there is named."""
+        """Use the named existing role, or create one called node."""
         self.lab, self.iam = lab, lab.client("iam")
         if not role:
             self.iam.create_role(RoleName="node", AssumeRolePolicyDocument=DOCUMENT)
@@ -243,7 +243,7 @@ def test_the_nodes_policy_lets_it_fence_by_the_method_that_was_chosen_and_no_oth
 
 
 def tagged(lab: Lab, cluster: str, *resources: str) -> None:
-    """As the playbook tags a node's machine, subnet and route table."""
+    """Tag a node's instance, subnet and route table as the playbook does."""
     tags = {"primacy:cluster": cluster, "primacy:role": "db", "primacy:table": "private"}
     lab.client("ec2").create_tags(
         Resources=list(resources), Tags=[{"Key": key, "Value": value} for key, value in tags.items()]
@@ -256,7 +256,7 @@ def an_acl(ec2: Any, node: Node) -> str:
 
 
 def test_the_nodes_policy_allows_what_the_agent_asks_and_no_more(lab: Lab, node: Node) -> None:
-    """Goal: roles/provision gives enough. Method: its own template, the calls of the agent's adapters."""
+    """The policy in roles/provision's template allows the calls of the agent's adapters."""
     node.may(*statements("c", "leases"))
     tagged(lab, "c", lab.table)
     make_table(lab.client("dynamodb"))

@@ -1,4 +1,4 @@
-"""What EC2 refuses, the API refuses too, and changes nothing."""
+"""The API rejects the calls that EC2 rejects, without changing anything."""
 
 from __future__ import annotations
 

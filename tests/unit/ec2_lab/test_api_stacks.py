@@ -1,4 +1,4 @@
-"""A stack's change set, as a check run of Ansible asks for one."""
+"""CloudFormation change sets, as Ansible's check mode requests them."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ TEMPLATE = (Path(__file__).parents[3] / "roles/provision/files/store.yml").read_
 
 
 def change_set(lab: Lab, table: str) -> dict[str, Any]:
-    """Of the stack `store`, which was made for the table `primacy`; it says nothing of its type."""
+    """A change set without a type, for the stack `store` that created the table `primacy`."""
     client = lab.client("cloudformation")
     asked = {"StackName": "store", "TemplateBody": TEMPLATE}
     client.create_stack(**asked, Parameters=[{"ParameterKey": "TableName", "ParameterValue": "primacy"}])

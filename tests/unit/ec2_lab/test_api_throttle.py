@@ -1,4 +1,4 @@
-"""AWS' token buckets: how many calls at once, how many a second, and which calls share one."""
+"""EC2's token buckets: burst size, refill rate, and which calls share a bucket."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ec2_lab.api.throttle import Throttle
 
 
 class Clock:
-    """Time that passes when told to."""
+    """A clock that the test advances."""
 
     def __init__(self) -> None:
         self.now = 0.0
@@ -28,7 +28,7 @@ def call(action: str, service: str = "ec2", **params: str) -> Call:
 
 
 def served(throttle: Throttle, asked: Call) -> int:
-    """How many of these calls pass before one is refused."""
+    """Count the calls that succeed before one is throttled."""
     return sum(itertools.takewhile(bool, (passes(throttle, asked) for _ in range(1000))))
 
 

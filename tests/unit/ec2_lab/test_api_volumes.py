@@ -1,4 +1,4 @@
-"""A volume as the API tells of it."""
+"""Volumes as the API reports them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The control interface over its real socket, with a region that notes what it is asked."""
+"""The control interface over its real socket, with a region that records calls."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ class NotingRegion:
 
 
 class ShortPaths(LabPaths):
-    """A lab whose socket lies in the test's own folder."""
+    """A lab whose socket is in the test's own directory."""
 
     @property
     def run(self) -> Path:

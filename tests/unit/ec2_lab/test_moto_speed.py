@@ -1,4 +1,4 @@
-"""What makes moto quicker changes none of its answers."""
+"""The moto speed-ups do not change its responses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Where the second reader expects a packet, from facts that differ in one thing at a time."""
+"""The probe's expected packet paths, varying one setting at a time."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def sent(
 
 
 def but(host: Host) -> Facts:
-    """The same facts, one host differing."""
+    """Return the base facts with one host replaced."""
     return replace(FACTS, hosts=tuple(host if h.eni_id == host.eni_id else h for h in FACTS.hosts))
 
 

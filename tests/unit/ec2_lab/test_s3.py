@@ -1,4 +1,4 @@
-"""S3 of the lab: what clients of a bucket rely on, over TLS, by the rights of a host's role."""
+"""The S3 behaviour that clients rely on, over TLS and with a host role's permissions."""
 
 from __future__ import annotations
 

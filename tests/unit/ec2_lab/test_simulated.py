@@ -1,4 +1,4 @@
-"""The page about the lab says what its modules say, and each behaviour says where it is from."""
+"""The lab's reference page matches the module docstrings, and documented behaviours have a source."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ def test_the_page_is_up_to_date() -> None:
     )
 
 
-def test_every_room_of_the_lab_says_what_it_simulates() -> None:
-    rooms = {one.module.rsplit(".", 1)[0] for one in simulated.behaviours()}
+def test_every_package_of_the_lab_says_what_it_simulates() -> None:
+    packages = {one.module.rsplit(".", 1)[0] for one in simulated.behaviours()}
 
-    assert rooms >= {"ec2_lab", "ec2_lab.api", "ec2_lab.hosts", "ec2_lab.vpc"}
+    assert packages >= {"ec2_lab", "ec2_lab.api", "ec2_lab.hosts", "ec2_lab.vpc"}
 
 
 @pytest.mark.parametrize(

@@ -95,7 +95,7 @@ PLANS = st.builds(
 
 
 class Kernel:
-    """As much of `ip -batch` as the lines use; like the kernel it refuses to add or delete twice."""
+    """A minimal `ip -batch`. Like the kernel, it rejects duplicate adds and deletes."""
 
     def __init__(self) -> None:
         self.routes: dict[tuple[int, str], str] = {}

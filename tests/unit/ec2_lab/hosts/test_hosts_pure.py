@@ -1,4 +1,4 @@
-"""What can be known of the machines without starting one."""
+"""Host logic that can be tested without booting a host."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_the_seed_carries_what_cloud_init_would_write(
     assert [oct(path.stat().st_mode & 0o777) for path in (keys, keys.parent, keys.parent.parent)] == [
         "0o600",  # sshd ignores a key file that others may write
         "0o700",
-        "0o700",  # as in the image: an overlay shows the folder of its topmost layer
+        "0o700",  # as in the image: an overlay shows its topmost layer's directory
     ]
 
 
