@@ -9,6 +9,7 @@ from typing import Any
 import yaml
 from ansible.errors import AnsibleError
 from ansible.utils.display import Display
+from ansible_collections.primacy.primacy.src.primacy.inventory import variables as inventory
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -25,11 +26,11 @@ def inventory_problems(hostvars: Mapping[str, Any], hosts: Iterable[str]) -> lis
     for host in hosts:
         variables = hostvars[host]
         names = [str(name) for name in variables]
-        for name, near in variables.misspelt(set(names) - compared, known).items():
+        for name, near in inventory.misspelt(set(names) - compared, known).items():
             Display().warning(f"Nothing reads the variable {name}. HINT: did you mean {near}?")
         compared.update(names)
         values = {name: value for name in names if name in judged for value in _value(variables, name)}
-        found |= dict.fromkeys(variables.problems(values, judged, tuple(own)))
+        found |= dict.fromkeys(inventory.problems(values, judged, tuple(own)))
     return list(found)
 
 
