@@ -1,1 +1,1 @@
-"""`./run test`: which tests belong to which command, how they are run, and what each one took."""
+"""`./run test`: select the tests for each command, run them, and record their durations."""

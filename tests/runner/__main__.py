@@ -27,7 +27,7 @@ def main(words: list[str]) -> int:
         print(*(f"{feature.name:<14}{feature.about}" for feature in FEATURES.values()), sep="\n")
         return 0
     if not part and words and not words[0].startswith("-") and not is_path(words[0]):
-        refuse(f"{words[0]} is no part, feature or path", "quick, lab, roles, long, full", *FEATURES)
+        refuse(f"{words[0]} is not a part, feature or path", "quick, lab, roles, long, full", *FEATURES)
     LOGS.mkdir(parents=True, exist_ok=True)
     TIMES.unlink(missing_ok=True)
     LABS.unlink(missing_ok=True)
@@ -45,7 +45,7 @@ def is_path(word: str) -> bool:
 
 
 def refuse(why: str, *known: str) -> NoReturn:
-    print(f"run: {why}\nHINT: there are {', '.join(known)}", file=sys.stderr)
+    print(f"run: {why}\nHINT: choose from {', '.join(known)}", file=sys.stderr)
     sys.exit(2)
 
 
@@ -85,7 +85,7 @@ def run(jobs: list[Job]) -> int:
 
 
 def remove_labs(running: list[Running]) -> None:
-    """Those that a test process left because it died, or because pytest-xdist cut its teardown short."""
+    """Remove labs left behind by a test process that died, or whose teardown pytest-xdist cut short."""
     names = set(LABS.read_text().split()) if LABS.exists() else set()
     names |= {"molecule" for one in running if one.job.name == "molecule"}
     for name in names:

@@ -29,7 +29,7 @@ class Feature:
         return sorted({str(path.relative_to(ROOT)) for path in found if "__pycache__" not in path.parts})
 
     def folder(self, kind: str) -> list[str]:
-        """Its folder of `contract` or `lab` tests, if it has one."""
+        """Return the feature's directory of `contract` or `lab` tests, if it has one."""
         return [path for path in [f"tests/{kind}/{self.name}"] if (ROOT / path).is_dir()]
 
 
@@ -88,7 +88,7 @@ FEATURES = {
         Feature("databases", "roles, databases, extensions and settings", "inventory", "postgresql"),
         Feature(
             "scaling",
-            "more or fewer nodes, other instance types",
+            "adding and removing nodes, changing instance types",
             "roles/test_shrink.py roles/test_change_type.py",
         ),
         Feature(
@@ -97,11 +97,11 @@ FEATURES = {
             "**/test_adoption.py roles/test_inspect_server.py",
         ),
         Feature("upgrade", "upgrades of the agent, also from both releases", "released", also=UPGRADES),
-        Feature("doctor", "failoverctl doctor, and the errors that it names", "errors"),
+        Feature("doctor", "failoverctl doctor, and the errors that it reports", "errors"),
         Feature("ec2_lab", "the simulated region itself", "ec2_lab rehearsal"),
     )
 }
-# Each builds on those before it; alone, it makes them first. `default` is what they make together.
+# Each builds on the earlier ones, and sets them up first if run alone. `default` checks the combined result.
 SCENARIOS = (
     *("preflight", "cluster_secrets", "provision", "file_set", "host_base", "nat_instance", "postgresql"),
     *("failover_agent", "backup", "pgbouncer", "pgpool", "pool_watch", "pacemaker", "app_host", "default"),

@@ -1,8 +1,8 @@
-"""Jobs run side by side, each with its steps in order and a log of its own.
+"""Run jobs in parallel, each with sequential steps and its own log.
 
-A shared machine stands still for half a minute now and then, and a test that fails by that is no finding.
-So failed tests get a second try, in a new session with new hosts, and the report lists them. Two writers or
-a lost write end pytest with a status of their own (tests/conftest.py) and get none.
+A shared machine occasionally stalls for half a minute, so failed tests get a second try in a new session with
+new hosts, and the report lists them. A split brain or a lost write is never retried: it ends pytest with a
+separate status (tests/conftest.py).
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from pathlib import Path
 from . import times
 
 TESTS_FAILED = 1  # pytest's status
-NICE = 5  # of a job that only computes
+NICE = 5  # for CPU-bound jobs
 _computing = threading.Semaphore(os.cpu_count() or 1)
 PYTEST = (sys.executable, "-m", "pytest")
 
@@ -39,7 +39,7 @@ class Job:
 
 
 class Running:
-    """A job in a thread. It ends at the first step that fails."""
+    """A job that runs in a thread, and stops at its first failed step."""
 
     def __init__(self, job: Job, logs: Path, cwd: Path) -> None:
         self.job, self.log = job, logs / f"{job.name}.log"
@@ -59,7 +59,7 @@ class Running:
             threading.Thread(target=job._run).start()
 
     def interrupt(self) -> None:
-        """As Ctrl-C does, so that fixtures remove their labs."""
+        """Send SIGINT, so that fixtures remove their labs."""
         self._interrupted = True
         if self._process and self._process.poll() is None:
             os.killpg(self._process.pid, signal.SIGINT)

@@ -8,22 +8,22 @@ from dataclasses import replace
 from .features import SCENARIOS, UPGRADES, Feature
 from .jobs import PYTEST, Job, Step
 
-# Named, because Molecule finds it by itself only in a git repository.
+# Molecule finds its base configuration automatically only in a git repository.
 MOLECULE = ("molecule", "--base-config", ".config/molecule/config.yml")
 BUILD = "tests/lab/provisioning/test_build.py"
-# What pytest selects where a part is given arguments.
+# The markers that pytest selects when a part is given arguments.
 SELECTIONS = {"quick": "not lab and not long", "lab": "lab", "long": "long", "": "not long"}
 
 
 def pytest(*words: str, workers: int = 1, second_try: bool = True) -> Step:
-    """A file's tests stay in one worker: they share its fixtures."""
+    """Return a pytest step. A file's tests stay in one worker, because they share fixtures."""
     parallel = ("-n", str(workers), "--dist", "loadfile", "--no-loadscope-reorder") if workers > 1 else ()
     return Step((*PYTEST, *parallel, *words), second_try)
 
 
 def lint() -> Job:
     commands = ("ruff check .", "ruff format --check .", "mypy", "lint-imports", "yamllint --strict .")
-    # Without machines there is no inventory to ask: the controller alone is enough to check playbooks.
+    # Without instances there is no dynamic inventory; the controller alone is enough to lint playbooks.
     playbooks = "env ANSIBLE_INVENTORY=inventory/lab/controller.yml ansible-lint --offline"
     return Job(
         "lint", tuple(Step(tuple(command.split())) for command in (*commands, playbooks)), computes=True
@@ -31,7 +31,7 @@ def lint() -> Job:
 
 
 def simulation(*paths: str) -> Job:
-    """No second try: the same seed fails again."""
+    """Return the simulation job. It has no second try, because the same seed would fail again."""
     return Job("simulation", (pytest(*paths, second_try=False),), computes=True)
 
 
@@ -49,10 +49,10 @@ def contracts(*words: str) -> Job:
 
 
 def hosts(*words: str, alone: bool = False) -> Job:
-    """The cluster is built first and once: if that fails, no other test tries again.
+    """Return the job for tests on hosts. It builds the cluster once, and stops if that fails.
 
-    A cluster with writing clients takes up to half a processor just to run. With more than two at a time, or
-    with Molecule beside them for long, little is left for the playbooks, and everything takes longer.
+    A cluster with writing clients uses up to half a core. More than two at once, or Molecule alongside for
+    long, would starve the playbooks and slow everything down.
     """
     tests = pytest(*words, f"--ignore={BUILD}", workers=2)
     return Job("hosts", (pytest(BUILD), replace(tests, alone=alone)))
@@ -60,7 +60,7 @@ def hosts(*words: str, alone: bool = False) -> Job:
 
 def molecule(scenarios: Iterable[str]) -> Job:
     named = (f"--scenario-name={name}" for name in sorted(scenarios, key=SCENARIOS.index))
-    # A run that was killed leaves its lab behind, and Molecule would go on with it.
+    # A run that was killed leaves its lab behind, and Molecule would reuse it.
     return Job("molecule", (Step((*MOLECULE, "destroy")), Step((*MOLECULE, "test", *named))))
 
 

@@ -1,4 +1,4 @@
-"""What a run of the tests prints at its end."""
+"""The summary at the end of a test run."""
 
 from __future__ import annotations
 
@@ -17,25 +17,25 @@ def minutes(seconds: float) -> str:
 
 
 def failures(log: str) -> str:
-    """All that pytest said about failed tests, or the end of another program's output."""
+    """Return pytest's failure report, or the end of another program's output."""
     if begin := re.search(r"^=+ (ERRORS|FAILURES) =+$", log, re.MULTILINE):
         return log[begin.start() :]
     return "\n".join(log.splitlines()[-LOG_TAIL_LINES:])
 
 
 def final(records: list[Record]) -> dict[str, Record]:
-    """The last try of each test."""
+    """Return the last try of each test."""
     return {record.test: record for record in sorted(records, key=lambda record: record.attempt)}
 
 
 def second_tries(records: list[Record]) -> list[Record]:
-    """The failed first tries of tests that passed when they were run again."""
+    """Return the failed first tries of tests that passed on the second."""
     last = final(records)
     return [r for r in records if r.outcome == "failed" and last[r.test].outcome == "passed"]
 
 
 def summary(records: list[Record], earlier_second_tries: list[Record]) -> Iterator[str]:
-    """Where the time went, what needed a second try, what failed, and the totals."""
+    """Yield the slowest files, the retried and the failed tests, and the totals."""
     cpu_s, wall_s = Counter[str](), Counter[str]()
     for record in records:
         file = record.test.partition("::")[0]

@@ -44,7 +44,7 @@ class Record:
 
 
 def read(file: Path) -> list[Record]:
-    """Without a line that is still being written."""
+    """Read the records, ignoring a line that is still being written."""
     lines = file.read_text().split("\n")[:-1] if file.exists() else []
     return [Record(**json.loads(line)) for line in lines]
 
@@ -106,6 +106,6 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_handlecrashitem(crashitem: str) -> None:
-    """A worker that died wrote no record. pytest-xdist runs its test again, so this one has another name."""
+    """Record a worker's crash, under a separate name because pytest-xdist reruns the test."""
     if file := os.environ.get(FILE):
         Record(f"{crashitem} {DIED}", "failed", 0.0, 0.0, error="see the log").append_to(Path(file))

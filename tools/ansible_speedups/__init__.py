@@ -1,6 +1,6 @@
 """Ansible plugins that run modules in forks instead of new interpreters. For the lab only.
 
-`./run` enables them by environment variables; `ansible.cfg` and the collection do not know them. They use
-private parts of ansible-core, and leave a process on each host that runs code as root for the SSH user,
-without sudo's log, until 90 s after the last task. Never enable them for a real cluster.
+`./run` enables them through environment variables; `ansible.cfg` and the collection do not refer to them.
+They use private parts of ansible-core, and leave a process on each host that runs code as root for the SSH
+user, bypassing sudo's log, until 90 s after the last task. Never enable them for a real cluster.
 """

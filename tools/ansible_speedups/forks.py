@@ -1,4 +1,4 @@
-"""Runs what would be a program of its own in a fork of this process."""
+"""Run a program in a fork of this process instead of a new interpreter."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ ENDED_BADLY = 70
 
 
 def forked(program: Callable[[], object], cwd: str | bytes | None, limit_s: int = 0) -> tuple[int, str, str]:
-    """Exit status, standard output and standard error of `program`, which ends as a module does: by sys.exit.
+    """Run `program` in a fork, and return its exit status, standard output and standard error.
 
-    It runs in `cwd`, the playbook's directory. After `limit_s`, where that is given, it is ended by SIGALRM.
+    It runs in `cwd`, the playbook's directory, and exits through sys.exit. SIGALRM enforces `limit_s`.
     """
     sys.stdout.flush()
     sys.stderr.flush()
@@ -34,7 +34,7 @@ def forked(program: Callable[[], object], cwd: str | bytes | None, limit_s: int 
 
 def _become(program: Callable[[], object], cwd: str | bytes | None, out: int, err: int) -> NoReturn:
     status = ENDED_BADLY
-    atexit._clear()  # what Ansible does at its end is not for us
+    atexit._clear()  # Ansible's exit handlers must not run in the fork
     try:
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         os.dup2(out, 1)

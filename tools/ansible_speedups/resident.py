@@ -1,11 +1,11 @@
-"""Runs Ansible's modules on a host, each in a fork of one Python that has their libraries loaded.
+"""Run Ansible modules on a host, each in a fork of one process that has their libraries loaded.
 
-Without it each module starts a Python that compiles Ansible's libraries first: half a second of CPU time.
-ssh.py starts it there, as the user and in the environment that the modules shall have, and speaks with it
-through a socket that only the SSH user may open. It ends when nothing was asked for IDLE_S.
+This saves the half second of CPU time that each module spends compiling Ansible's libraries. ssh.py starts it
+with the modules' user and environment, and connects through a socket that only the SSH user can open. It
+exits after IDLE_S without requests, and uses only the standard library.
 
-A request is a length and the keyword arguments that Ansible gives its own wrapper of a module. The answer is
-exit status, length of standard output, length of standard error, and both. Needs nothing but Python.
+A request is a length, followed by the keyword arguments of Ansible's module wrapper. The response is the exit
+status, the lengths of standard output and standard error, and then both.
 """
 
 import atexit
@@ -34,18 +34,18 @@ ENDED_BADLY = 70
 
 
 class Stale(Exception):
-    """The controller's modules are others than those that were loaded; a new process has to take over."""
+    """The controller's modules differ from the loaded ones, so a new process must take over."""
 
 
 class Libraries:
-    """The code that came with modules, in a folder of which every fork imports."""
+    """The code shipped with modules, unpacked into a directory from which every fork imports."""
 
     def __init__(self, folder):
         self.folder, self._seen = folder, set()
         sys.path[:] = [str(folder), *(entry for entry in sys.path if entry)]
 
     def add(self, archive):
-        """Unpack what is new in a module's archive, and load its libraries. Raises Stale."""
+        """Unpack the new files of a module's archive, and load its libraries. Raises Stale."""
         known = hashlib.sha256(archive.encode()).digest()
         if known in self._seen:
             return
@@ -56,7 +56,7 @@ class Libraries:
         importlib.invalidate_caches()
         for name in names:
             if "/module_utils/" in name and name.endswith(".py"):
-                with contextlib.suppress(Exception):  # a module that needs it will say so itself
+                with contextlib.suppress(Exception):  # a module that needs it will report the error
                     importlib.import_module(name[:-3].replace("/", ".").removesuffix(".__init__"))
         self._seen.add(known)
 
@@ -70,7 +70,7 @@ class Libraries:
 
 
 def run(call, libraries):
-    """In a fork: be the module, and end as it ends."""
+    """Run the module in this fork, and exit with its status."""
     status = ENDED_BADLY
     try:
         from ansible.module_utils._internal._ansiballz import _loader
@@ -96,9 +96,9 @@ def run(call, libraries):
 
 
 def answer(caller, call, libraries):
-    """In a fork: run the module in another one and say how it ended.
+    """Run the module in a second fork, and send its result to the caller.
 
-    It writes into files: a daemon that it starts would keep a pipe open.
+    Output goes to files, because a daemon started by the module would keep a pipe open.
     """
     with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as err:
         module = os.fork()
@@ -111,12 +111,12 @@ def answer(caller, call, libraries):
         _, status = os.waitpid(module, 0)
         said = [file.seek(0) or file.read() for file in (out, err)]
     ended = os.waitstatus_to_exitcode(status)
-    ended = ended if ended >= 0 else 128 - ended  # killed: as a shell says it
+    ended = ended if ended >= 0 else 128 - ended  # killed by a signal: the shell's convention
     caller.sendall(ANSWER.pack(ended, *map(len, said)) + b"".join(said))
 
 
 def receive(caller):
-    """The arguments of one module, None where the caller only looked."""
+    """Return one module's arguments, or None if the caller only probed the socket."""
     caller.sendall(READY)
     with caller.makefile("rb") as stream:
         head = stream.read(LENGTH.size)
@@ -125,11 +125,11 @@ def receive(caller):
         body = stream.read(LENGTH.unpack(head)[0])
     if not body:
         raise Stale("told to end")
-    return eval(body, {"dict": dict, "datetime": datetime})  # noqa: S307  # root's own words, as a module's source is
+    return eval(body, {"dict": dict, "datetime": datetime})  # noqa: S307  # as trusted as the module's source
 
 
 def reap():
-    """Whether a module runs."""
+    """Reap finished children. True if a module is still running."""
     try:
         while os.waitpid(-1, os.WNOHANG)[0]:
             pass
@@ -139,7 +139,7 @@ def reap():
 
 
 def serve(listener, libraries):
-    """Answer until nobody asked for a while and nothing runs any more. Raises Stale."""
+    """Serve requests until IDLE_S passes without one and no module is running. Raises Stale."""
     while True:
         ready, _, _ = select.select([listener], [], [], IDLE_S)
         busy = reap()
@@ -164,10 +164,10 @@ def serve(listener, libraries):
 
 
 def main():
-    """Print the socket's path as soon as it can be used, and go on in the background."""
+    """Print the socket's path once it is ready, and continue in the background."""
     owner = int(os.environ.get("SUDO_UID", os.getuid()))
     place = Path(tempfile.mkdtemp(prefix="primacy-resident-", dir="/run" if os.getuid() == 0 else None))
-    place.chmod(0o711)  # the SSH user has to get at the socket
+    place.chmod(0o711)  # the SSH user must be able to reach the socket
     (place / "code").mkdir(mode=0o700)
     path = str(place / "socket")
     listener = socket.socket(socket.AF_UNIX)

@@ -1,4 +1,4 @@
-"""For a plugin that stands in for one of Ansible's own of the same name."""
+"""Support for plugins that override a built-in Ansible plugin of the same name."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from typing import Any
 
 
 def ansibles_own(kind: ModuleType, name: str) -> Any:
-    """Ansible's plugin `name` of this kind; its usual name leads to ours."""
+    """Load the built-in plugin `name` of this kind by path, because its name resolves to ours."""
     path = Path(str(kind.__file__)).with_name(f"{name}.py")
     spec = importlib.util.spec_from_file_location(f"ansibles_own_{name}", path)
-    assert spec is not None, f"{path} is no module"
-    assert spec.loader is not None, f"{path} is no module"
+    assert spec is not None, f"{path} is not a module"
+    assert spec.loader is not None, f"{path} is not a module"
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     return module

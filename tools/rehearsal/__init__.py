@@ -1,1 +1,1 @@
-"""Rehearsals: build a cluster in the lab, break it on purpose, and check what its clients saw."""
+"""Fault tests: build a cluster in the lab, inject faults, and check what its clients saw."""

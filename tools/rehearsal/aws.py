@@ -1,4 +1,4 @@
-"""The controller's own client of a lab's API, which no fault of the API touches."""
+"""The controller's client for a lab's AWS API. Injected API faults do not affect it."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from rehearsal.lab import Lab
 
 def client(lab: Lab, service: str = "ec2") -> Any:
     endpoint = Endpoint.read(LabPaths(lab.name))
-    made: Any = boto3.client  # one name per service is more than a variable may have
+    made: Any = boto3.client  # boto3's stubs accept only literal service names
     return made(
         service,
         endpoint_url=endpoint.url,
@@ -27,7 +27,7 @@ def client(lab: Lab, service: str = "ec2") -> Any:
 
 @contextmanager
 def port_open(lab: Lab, host: str, port: int) -> Iterator[None]:
-    """A TCP port of `host` that its security group lets everybody in the VPC reach, while the block runs."""
+    """Open a TCP port in the security group of `host` to the whole VPC while the block runs."""
     ec2 = client(lab)
     (interface,) = _interfaces(ec2, "attachment.instance-id", lab.instance_id(host))
     group = interface["Groups"][0]["GroupId"]
@@ -45,13 +45,13 @@ def port_open(lab: Lab, host: str, port: int) -> Iterator[None]:
 
 
 def nat_of(lab: Lab, host: str) -> str:
-    """The NAT instance that the route table of `host`'s subnet leads to."""
+    """Return the NAT instance that is the default route of `host`'s subnet."""
     ec2 = client(lab)
     (interface,) = _interfaces(ec2, "attachment.instance-id", lab.instance_id(host))
     subnet = {"Name": "association.subnet-id", "Values": [interface["SubnetId"]]}
     (table,) = ec2.describe_route_tables(Filters=[subnet])["RouteTables"]
-    way_out = next(r for r in table["Routes"] if r.get("DestinationCidrBlock") == "0.0.0.0/0")
-    (nat,) = ec2.describe_network_interfaces(NetworkInterfaceIds=[way_out["NetworkInterfaceId"]])[
+    default = next(r for r in table["Routes"] if r.get("DestinationCidrBlock") == "0.0.0.0/0")
+    (nat,) = ec2.describe_network_interfaces(NetworkInterfaceIds=[default["NetworkInterfaceId"]])[
         "NetworkInterfaces"
     ]
     instance_id = nat["Attachment"]["InstanceId"]

@@ -1,4 +1,4 @@
-"""The commands behind `./run`: demo, cluster, ctl, clean, measure."""
+"""The commands behind `./run`: demo, cluster, ctl, play, clean, measure."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ CLUSTER_LAB = os.environ.get("EC2_LAB", "primacy")
 
 
 class Group(click.Group):
-    """Prints foreseen errors as message and hint instead of a traceback."""
+    """A command group that prints expected errors as a message and a hint, without a traceback."""
 
     def invoke(self, ctx: click.Context) -> object:
         try:
@@ -33,27 +33,27 @@ in_mode = click.option(
     "--mode",
     type=click.Choice(["async", "quorum", "strict"]),
     default=None,
-    help="What a commit waits for. Unsaid: quorum from three nodes on, async below.",
+    help="Replication mode. Default: quorum with three or more nodes, otherwise async.",
 )
 
 
 def in_a_folder(_: click.Context, __: click.Parameter, file: Path | None) -> Path | None:
-    """Refuse at once what could not be written minutes later."""
+    """Reject an output file in a missing directory before the run starts."""
     if file is not None and not file.absolute().parent.is_dir():
-        raise click.BadParameter(f"there is no folder {file.absolute().parent}")
+        raise click.BadParameter(f"directory {file.absolute().parent} does not exist")
     return file
 
 
 def as_timings(_: click.Context, __: click.Parameter, said: tuple[str, ...]) -> tuple[tuple[str, float], ...]:
-    """Whether the values fit together, the playbook says."""
+    """Parse NAME=SECONDS pairs. The playbook checks that the values are consistent."""
     known = [field.name for field in fields(Timings)]
     pairs = [(name.strip(), value) for name, _, value in (one.partition("=") for one in said)]
     if unknown := [name for name, _ in pairs if name not in known]:
-        raise click.BadParameter(f"no {', '.join(unknown)}; there are {', '.join(known)}")
+        raise click.BadParameter(f"unknown: {', '.join(unknown)}; choose from {', '.join(known)}")
     try:
         return tuple((name, float(value)) for name, value in pairs)
     except ValueError as error:
-        raise click.BadParameter("write seconds as a number, such as beat_s=0.4") from error
+        raise click.BadParameter("the value must be a number of seconds, as in beat_s=0.4") from error
 
 
 to_json_file = click.option(
@@ -61,21 +61,21 @@ to_json_file = click.option(
     "json_file",
     type=click.Path(path_type=Path, dir_okay=False, writable=True),
     callback=in_a_folder,
-    help="Write all figures to this file, for programs.",
+    help="Write all figures to this file as JSON.",
 )
 by_stack = click.option(
     "--stack",
     type=click.Choice(["agents", "pgpool", "pacemaker"]),
     default="pgpool",
     show_default=True,
-    help="Who decides: the agents, alone or with pgpool before them, or Pacemaker.",
+    help="Failover stack: the agents alone, the agents behind pgpool, or Pacemaker.",
 )
-with_every_task = click.option("--verbose", is_flag=True, help="Name every task of the playbook, too.")
+with_every_task = click.option("--verbose", is_flag=True, help="Also print the name of every Ansible task.")
 
 
 @click.group(cls=Group, context_settings=HELP)
 def main() -> None:
-    """Rehearsals on clusters in the lab."""
+    """Build lab clusters and run fault tests on them."""
 
 
 @main.command()
@@ -85,20 +85,18 @@ def main() -> None:
     "svg_file",
     type=click.Path(path_type=Path, dir_okay=False, writable=True),
     callback=in_a_folder,
-    help="Write the plot to this file. Unsaid: beside the file of --json, else to a place that is named.",
+    help="Write the plot to this file. Default: next to the --json file, or in /var/lib/ec2-lab/runs.",
 )
 @with_every_task
 def demo(json_file: Path | None, svg_file: Path | None, verbose: bool) -> None:
-    """Build three nodes, cut the primary's power, bring it back, switch over, remove."""
+    """Build three nodes, cut and restore the primary's power, switch over, and remove the cluster."""
     from rehearsal.demos.demo import demo as perform_demo
 
     sys.exit(0 if perform_demo(json_file, svg_file, verbose) else 1)
 
 
 @main.command()
-@click.option(
-    "--nodes", type=click.IntRange(1, 16), default=2, show_default=True, help="How many database nodes."
-)
+@click.option("--nodes", type=click.IntRange(1, 16), default=2, show_default=True, help="Database nodes.")
 @by_stack
 @in_mode
 @click.option(
@@ -106,30 +104,30 @@ def demo(json_file: Path | None, svg_file: Path | None, verbose: bool) -> None:
     type=click.Choice(["fast", "balanced", "patient"]),
     default="balanced",
     show_default=True,
-    help="How soon a silent primary counts as lost.",
+    help="Timing profile: how quickly an unreachable primary is declared failed.",
 )
 @click.option(
     "--postgres",
     type=click.Choice([str(version) for version in sorted(DEBIAN_OF)]),
-    help="PostgreSQL's major version; hosts run the Debian that has it. Unsaid: the playbooks' default.",
+    help="PostgreSQL major version, which also selects the Debian release. Default: that of the playbooks.",
 )
-@click.option("--fresh", is_flag=True, help="Build from nothing, and neither use nor save a frozen copy.")
+@click.option("--fresh", is_flag=True, help="Build from scratch; do not use or save a frozen copy.")
 @with_every_task
 def cluster(
     nodes: int, stack: str, mode: str | None, profile: str, postgres: str | None, fresh: bool, verbose: bool
 ) -> None:
-    """Start a cluster with an application host and leave it running; a frozen copy, if one fits."""
+    """Start a cluster with an application host, from a frozen copy if possible, and leave it running."""
     from rehearsal.cluster import Cluster, ClusterSpec
     from rehearsal.demos.demo import provide
 
     spec = ClusterSpec(nodes, stack, mode or "", profile, postgres=int(postgres or 0))
     provide(Cluster(Lab(CLUSTER_LAB)), spec, fresh, verbose)
     click.echo(
-        "./run ctl status                          the cluster as its agents see it\n"
+        "./run ctl status                          show the cluster's state\n"
         "./run lab exec app1 -- psql service=writer\n"
-        "./run lab fault crash db1                 cut a host's power; fault start db1 gives it back\n"
-        "./run ctl switchover --yes                hand the primary over\n"
-        "./run clean                               remove it all"
+        "./run lab fault crash db1                 cut a host's power; fault start db1 restores it\n"
+        "./run ctl switchover --yes                switch over to a standby\n"
+        "./run clean                               remove everything"
     )
 
 
@@ -142,9 +140,7 @@ def ctl(words: tuple[str, ...]) -> None:
         raise NoCluster(f"no cluster is running in the lab {lab.name}", hint="./run cluster builds one.")
     nodes = lab.running("db")
     if not nodes:
-        raise NoCluster(
-            "no database node is powered on", hint="./run lab hosts lists them, fault start HOST."
-        )
+        raise NoCluster("no database node is powered on", hint="Start one with ./run lab fault start HOST.")
     command = lab.command("exec", nodes[0], "--", "failoverctl", *words)
     os.execv(command[0], command)  # noqa: S606  # our own program, by path, without a shell
 
@@ -153,7 +149,7 @@ def ctl(words: tuple[str, ...]) -> None:
 @click.argument("playbook")
 @click.argument("words", nargs=-1, type=click.UNPROCESSED)
 def play(playbook: str, words: tuple[str, ...]) -> None:
-    """Run one of our playbooks on the running cluster, with ansible-playbook's own options."""
+    """Run a playbook on the running cluster. Other arguments are passed to ansible-playbook."""
     from rehearsal.cluster import ROOT
 
     lab = Lab(CLUSTER_LAB)
@@ -166,21 +162,13 @@ def play(playbook: str, words: tuple[str, ...]) -> None:
 
 @main.command()
 def clean() -> None:
-    """Remove the running cluster. Never asks."""
+    """Remove the running cluster without asking for confirmation."""
     Lab(CLUSTER_LAB).down()
 
 
 @main.command()
-@click.option(
-    "--runs",
-    type=click.IntRange(1, 100),
-    default=5,
-    show_default=True,
-    help="How often each step is repeated.",
-)
-@click.option(
-    "--nodes", type=click.IntRange(2, 16), default=2, show_default=True, help="How many database nodes."
-)
+@click.option("--runs", type=click.IntRange(1, 100), default=5, show_default=True, help="Runs of each step.")
+@click.option("--nodes", type=click.IntRange(2, 16), default=2, show_default=True, help="Database nodes.")
 @click.option(
     "--profile",
     "profiles",
@@ -188,28 +176,26 @@ def clean() -> None:
     multiple=True,
     default=("fast", "balanced"),
     show_default=True,
-    help="May be repeated; one cluster is brought to each in turn.",
+    help="Timing profile. May be repeated; the cluster is reconfigured for each in turn.",
 )
 @by_stack
 @in_mode
-@click.option("--only", multiple=True, metavar="NAME", help="A step or disturbance; may be repeated.")
-@click.option("--calm", is_flag=True, help="All that must not move a primary, instead of the faults.")
+@click.option("--only", multiple=True, metavar="NAME", help="Run only this step; may be repeated.")
+@click.option("--calm", is_flag=True, help="Run the no-failover tests instead of the faults.")
 @click.option(
     "--pooler",
     type=click.Choice(["pgpool", "pgbouncer"]),
-    help="Show beside each outage that of a client who writes through this pooler.",
+    help="Also measure the outage of a client that writes through this pooler.",
 )
-@click.option("--cost", is_flag=True, help="What agents cost nodes, clients and bill while all is well.")
-@click.option(
-    "--rewinds", is_flag=True, help="How soon an old primary is back, with 5, 1 and 0.1 GB of data."
-)
-@click.option("--backups", is_flag=True, help="A backup of 2 GB, and each way to bring it back.")
+@click.option("--cost", is_flag=True, help="Measure the agents' CPU, memory, overhead and AWS charges.")
+@click.option("--rewinds", is_flag=True, help="Measure an old primary's rejoin with 5, 1 and 0.1 GB of data.")
+@click.option("--backups", is_flag=True, help="Measure a backup of 2 GB and each kind of restore.")
 @click.option(
     "--still",
     type=click.FloatRange(0, min_open=True),
     default=60.0,
     show_default=True,
-    help="Seconds that an agent or host stands still.",
+    help="Seconds for which an agent or host is frozen.",
 )
 @click.option(
     "--timing",
@@ -217,11 +203,11 @@ def clean() -> None:
     multiple=True,
     metavar="NAME=SECONDS",
     callback=as_timings,
-    help="One of failover_agent_timings, laid over the profile's; may be repeated.",
+    help="Override a timing of the profile (see failover_agent_timings); may be repeated.",
 )
-@click.option("--keep", is_flag=True, help="Begin with the cluster that stands, if any, and leave it.")
+@click.option("--keep", is_flag=True, help="Reuse the running cluster, if any, and leave it running.")
 @to_json_file
-@click.option("--page", type=click.Path(path_type=Path, dir_okay=False), help="Write its part of this page.")
+@click.option("--page", type=click.Path(path_type=Path, dir_okay=False), help="Update this Markdown page.")
 def measure(
     runs: int,
     nodes: int,
@@ -240,21 +226,19 @@ def measure(
     json_file: Path | None,
     page: Path | None,
 ) -> None:
-    """Repeat the faults and print medians and ranges."""
+    """Repeat faults and print medians and ranges."""
     from rehearsal.benchmarks.measure import KINDS, LAB, Request
     from rehearsal.benchmarks.measure import measure as perform
     from rehearsal.scenarios.disturbances import DISTURBANCES
 
     if unknown := sorted(set(only) - set(KINDS)):
-        raise click.BadParameter(f"no {', '.join(unknown)}; there are {', '.join(KINDS)}")
+        raise click.BadParameter(f"unknown: {', '.join(unknown)}; choose from {', '.join(KINDS)}")
     if (rewinds or backups) and (nodes < 3 or mode not in (None, "quorum")):
-        raise click.UsageError("--rewinds and --backups need two standbys: type --nodes 3 --mode quorum")
+        raise click.UsageError("--rewinds and --backups need two standbys: use --nodes 3 --mode quorum")
     if backups and (stack == "pacemaker" or len(profiles) > 1):
-        raise click.UsageError(
-            "--backups changes its cluster for good: type --stack agents --profile balanced"
-        )
+        raise click.UsageError("--backups alters the cluster for good: use --stack agents --profile balanced")
     if timings and page:
-        raise click.UsageError("--page is for the profiles as they are: leave out --timing, or --page")
+        raise click.UsageError("--page records unmodified profiles only: omit --timing or --page")
     names = (*only, *(DISTURBANCES if calm else ()))
     asked = Request(
         runs,

@@ -1,4 +1,4 @@
-"""A whole cluster in the lab: built by the project's own playbooks, looked at by failoverctl."""
+"""A lab cluster, built by the project's playbooks and inspected through failoverctl."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for
 
-ORDER_S = 180.0  # for how long an order is given again
+ORDER_S = 180.0  # how long a refused command is retried
 CHANGE_S = 900.0
 ROOT = Path(__file__).resolve().parents[2]
 AGENT_SOCKET = "/run/failover-agent/control.sock"
@@ -26,7 +26,7 @@ Status = dict[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class ClusterSpec:
-    """What `./run cluster` was asked for."""
+    """The options that a cluster is built with."""
 
     nodes: int = 2
     stack: str = "pgpool"
@@ -36,13 +36,13 @@ class ClusterSpec:
     postgres: int = 0  # its major version; 0: the playbooks' default
     pooler: str = ""  # empty: the playbooks' default for this stack
     settings: Mapping[str, str] = field(default_factory=dict)  # of PostgreSQL
-    timings: Mapping[str, float] = field(default_factory=dict)  # laid over the profile's
+    timings: Mapping[str, float] = field(default_factory=dict)  # override the profile's
     backup: bool = False
     plain_ansible: bool = False  # without tools/ansible_speedups, which `./run` enables
 
     @property
     def debian(self) -> int:
-        """The release that hosts must run for that PostgreSQL."""
+        """The Debian release that ships this PostgreSQL version."""
         return DEBIAN_OF[self.postgres or POSTGRES]
 
     def extra_vars(self) -> list[str]:
@@ -72,10 +72,9 @@ class Cluster:
     inventory: str = "inventory/lab"
 
     def play(self, playbook: str, spec: ClusterSpec, say: Say, log: Path, *words: str) -> dict[str, int]:
-        """Run a playbook of ours to its end, with further `words` of ansible-playbook; returns the totals
-        of its recap by word.
+        """Run a playbook with extra ansible-playbook arguments `words`, and return its recap totals.
 
-        Every task's name goes to `say`, everything to `log`. Where `say` raises, the playbook ends there.
+        Play and task names go to `say`, all output to `log`. If `say` raises, the playbook is terminated.
         """
         command = [
             "ansible-playbook",
@@ -103,53 +102,47 @@ class Cluster:
                     if line.startswith(("TASK [", "PLAY [")):
                         say(line.split("[", 1)[1].rsplit("]", 1)[0])
             except Exception:
-                process.terminate()  # it ends its workers, too
+                process.terminate()  # also stops its workers
                 process.wait()
                 raise
         if process.wait():
-            raise BuildFailed(
-                f"playbooks/{playbook} failed:\n{_last_failure(log)}",
-                hint=f"The whole of it stands in {log}.",
-            )
+            raise BuildFailed(f"playbooks/{playbook} failed:\n{_last_failure(log)}", hint=f"See {log}.")
         return recap(log.read_text())
 
     def status(self) -> Status | None:
-        """What failoverctl says on the first node that answers, None when none does."""
+        """Return the status from the first node that responds, or None."""
         return next((seen for node in self.lab.running("db") if (seen := self.status_of(node))), None)
 
     def status_of(self, node: str) -> Status | None:
-        """What `failoverctl status --json` prints on `node`, None when its agent does not answer.
+        """Return `failoverctl status --json` of `node`, or None if its agent does not respond.
 
-        Asked for without a process: polls on a busy machine must not be what makes it busy.
+        Reads the socket directly, because starting a process for each poll would load the machine.
         """
         seen = self.lab.get(node, AGENT_SOCKET, "/cluster")
         return seen if isinstance(seen, dict) and "members" in seen else None
 
     def mode(self) -> str:
-        """The mode that the cluster is in: async, quorum or strict."""
+        """Return the replication mode: async, quorum or strict."""
         return str(wait_for("a node's status", self.status, timeout_s=60)["mode"])
 
     def order(self, node: str, *words: str) -> None:
-        """failoverctl on `node`, again while it is refused.
-
-        As a person would: the agent of a busy node answers late, and a refusal has changed nothing.
-        """
+        """Run failoverctl on `node`, retrying while it is refused: a busy agent may respond late."""
         wait_for(f"failoverctl {' '.join(words)}", lambda: self._taken(node, *words) is not None, ORDER_S)
 
     def switch_over(self, to: str) -> str:
-        """Ordered of whoever is primary, until `to` is; what failoverctl said of it, as JSON.
+        """Request a switchover until `to` is the primary, and return failoverctl's JSON output.
 
-        Refused for a moment is a standby that streams anew, or whose agent answered late.
+        A request is refused for a while if the standby has just reconnected or its agent responded late.
         """
 
         def ordered() -> str | None:
             primary = self.primary()
             return "" if primary == to else self._taken(primary, "switchover", "--to", to, "--yes", "--json")
 
-        return wait_for(f"a switchover to {to} to be taken", ordered, ORDER_S)
+        return wait_for(f"a switchover to {to} to be accepted", ordered, ORDER_S)
 
     def _taken(self, node: str, *words: str) -> str | None:
-        """What failoverctl printed; None where it refused, which is told."""
+        """Return failoverctl's output. If it refuses, print the reason and return None."""
         try:
             return self.lab.execute(node, "failoverctl", *words, timeout_s=120)
         except BuildFailed as refused:
@@ -157,60 +150,60 @@ class Cluster:
             return None
 
     def switch_mode(self, mode: str) -> None:
-        """As a person does, at run time; returns when it is in force."""
+        """Change the replication mode at run time, and wait until it is in effect."""
         self.order(self.primary(), "config", "--mode", mode)
         wait_for(f"mode {mode}", lambda: self.mode() == mode, timeout_s=60)
 
     def primary(self) -> str:
-        """The node that serves as primary now; waits for one."""
+        """Return the current primary, waiting for one if necessary."""
         return wait_for("a primary", lambda: _primary(self.status()), timeout_s=120)
 
     def successor(self) -> str:
-        """A standby whom a switchover may name; waits for one: who has just come back may not claim yet."""
+        """Wait for a valid switchover target. A standby that has just rejoined may not claim yet."""
 
         def found() -> str | None:
             status = self.status()
             if status is None:
                 return None
-            may_claim = (status["sync"] or {}).get("may_claim", ())  # empty: in mode async anybody may
+            may_claim = (status["sync"] or {}).get("may_claim", ())  # empty in async mode: any node may
             streaming = (str(m["name"]) for m in status["members"] if m["state"] == "streaming")
             return next((name for name in streaming if not may_claim or name in may_claim), None)
 
         return wait_for("a standby that may take over", found, timeout_s=120)
 
     def wait_until_healthy(self, nodes: int, timeout_s: float = 240) -> Status:
-        """One primary running that can be replaced, all others streaming, its endpoints routed to it."""
+        """Wait for one primary that has a successor and its endpoints, with all other nodes streaming."""
 
-        def whole() -> Status | None:
+        def healthy() -> Status | None:
             status = self.status()
             return status if status is not None and is_healthy(status, nodes) else None
 
-        return wait_for(f"{nodes} nodes running and streaming", whole, timeout_s)
+        return wait_for(f"{nodes} nodes running and streaming", healthy, timeout_s)
 
     def wait_until_streaming(self, node: str, since: float, timeout_s: float = 240) -> float:
-        """Seconds from `since` (time.time()) until `node` streams again."""
+        """Wait until `node` streams, and return the seconds since the Unix time `since`."""
         wait_for(f"{node} streaming", lambda: _state(self.status(), node) == "streaming", timeout_s)
         return time.time() - since
 
     def alarms(self, node: str) -> list[str] | None:
-        """What `node` is alarmed about, as the others hear it; None while nobody hears it."""
+        """Return the alarms of `node` as the cluster sees them, or None while it is unreachable."""
         status = self.status()
         members = status["members"] if status else []
         return next((m.get("alarms") for m in members if m["name"] == node), None)
 
     def ask(self, node: str, statement: str, database: str = "postgres") -> str:
-        """What the server on `node` answers its superuser; empty when it does not."""
+        """Run a query on `node` as superuser and return its output, which is empty on failure."""
         words = ("psql", "-h", "/run/postgresql", "-d", database, "-XAtqc", statement)
         return self.as_superuser(node, *words, check=False).strip()
 
     def change(self, statement: str) -> None:
-        """On the primary, in the database `postgres`. Raises BuildFailed."""
+        """Run a statement in the primary's `postgres` database. Raises BuildFailed."""
         self.as_superuser(
             self.primary(), "psql", "-h", "/run/postgresql", "-Xqc", statement, timeout_s=CHANGE_S
         )
 
     def settle(self) -> None:
-        """Until every node has all that was written on its disk, so that nothing earlier is measured."""
+        """Replay and checkpoint on every node, so that earlier writes do not affect a measurement."""
         self.change("checkpoint")
         primary = self.primary()
         replayed = "select bool_and(replay_lsn = pg_current_wal_lsn()) from pg_stat_replication"
@@ -222,37 +215,37 @@ class Cluster:
         return self.lab.execute(node, "journalctl", "-u", unit, "-o", "cat", f"--since=@{since:.3f}")
 
     def as_superuser(self, node: str, *words: str, check: bool = True, timeout_s: float = 30) -> str:
-        """A client program on `node`, whose sessions a standby takes whatever the databases' defaults are."""
+        """Run a client on `node` as postgres, at an isolation level that a standby accepts."""
         options = "PGOPTIONS=-c default_transaction_isolation=read\\ committed"
         command = ("runuser", "-u", "postgres", "--", "env", options, *words)
         return self.lab.execute(node, *command, check=check, timeout_s=timeout_s)
 
     def nodes(self) -> dict[str, str]:
-        """Addresses of the database nodes by name."""
+        """Return the addresses of the database nodes by name."""
         return {h["name"]: h["private_ip"] for h in self.lab.hosts() if h["name"].startswith("db")}
 
 
 def without_speedups(environment: Mapping[str, str]) -> dict[str, str]:
-    """The environment in which Ansible runs as it does for users."""
+    """Return `environment` without the lab's Ansible plugins."""
     return {name: value for name, value in environment.items() if name not in SPEEDUPS}
 
 
 def is_healthy(status: Status, nodes: int) -> bool:
-    """Where commits wait for standbys, one at least vouches: else nobody but the holder may claim.
+    """True if one primary is running, its endpoints point to it, and all other nodes stream.
 
-    → three volumes hung one after the other; both standbys stood back, as who gave a lease up does for 30 s.
+    In synchronous modes the sync set must not be empty, or only the holder could claim the lease. That can
+    happen after successive faults, because a node that gave up the lease is in cooldown for 30 s.
     """
     states = sorted(member["state"].replace("delayed", "streaming") for member in status["members"])
-    led = [
-        e for e in status["endpoints"] if e.get("leads_to", "primary") == "primary"
-    ]  # a42a8e5 tells no other
-    routed = all(endpoint["target"] == status["holder"] for endpoint in led)
-    vouched = nodes == 1 or status["sync"] is None or bool(status["sync"]["members"])
-    return states == ["running"] + ["streaming"] * (nodes - 1) and routed and vouched
+    # Release a42a8e5 has only writer endpoints, and no `leads_to`.
+    writers = [e for e in status["endpoints"] if e.get("leads_to", "primary") == "primary"]
+    routed = all(endpoint["target"] == status["holder"] for endpoint in writers)
+    replaceable = nodes == 1 or status["sync"] is None or bool(status["sync"]["members"])
+    return states == ["running"] + ["streaming"] * (nodes - 1) and routed and replaceable
 
 
 def recap(output: str) -> dict[str, int]:
-    """Sums of ok, changed, failed … over the hosts of a playbook's recap."""
+    """Sum the counters of a playbook's recap (ok, changed, failed …) over all hosts."""
     totals: dict[str, int] = {}
     for line in output.rpartition("PLAY RECAP")[2].splitlines():
         for word in line.partition(" : ")[2].split():

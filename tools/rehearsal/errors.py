@@ -1,10 +1,10 @@
-"""What a rehearsal foresees going wrong."""
+"""Expected errors of the fault tests."""
 
 from __future__ import annotations
 
 
 class RehearsalError(Exception):
-    """Something foreseen, with what to try."""
+    """An expected error, with a hint on what to try."""
 
     def __init__(self, message: str, *, hint: str) -> None:
         super().__init__(message)
@@ -15,16 +15,16 @@ class RehearsalError(Exception):
 
 
 class ClusterRunning(RehearsalError):
-    """A cluster is up already."""
+    """A cluster is already running."""
 
 
 class NoCluster(RehearsalError):
-    """No cluster is up."""
+    """No cluster is running."""
 
 
 class BuildFailed(RehearsalError):
-    """The playbooks or the lab refused."""
+    """A playbook or a lab command failed."""
 
 
 class NeverHappened(RehearsalError):
-    """What was waited for did not come true in time."""
+    """A wait timed out."""

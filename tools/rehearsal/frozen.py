@@ -1,4 +1,4 @@
-"""Clusters that are built once, frozen, and started again as copies while nothing that built them changes."""
+"""Cache built clusters as frozen regions, and start copies of them until their inputs change."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ec2_lab.model import LabPaths
 from rehearsal.cluster import ROOT, Cluster, ClusterSpec
 from rehearsal.errors import BuildFailed
 
-# All that site.yml reads. README.md and LICENSE are in the agent's wheel, and so in its release's name.
+# Everything that site.yml reads. README.md and LICENSE are in the wheel, so they affect the release name.
 INPUTS = (
     "LICENSE",
     "README.md",
@@ -31,14 +31,14 @@ INPUTS = (
     "src/primacy",
     "tools/ansible_speedups",
 )
-PREFIX = "run-"  # of the names that are ours to delete
-MAX_AGE_S = 24 * 3600  # later, a copy would begin with an overdue backup
+PREFIX = "run-"  # only regions with this prefix are ever deleted
+MAX_AGE_S = 24 * 3600  # an older copy would start with an overdue backup
 KEPT = 4
 REGIONS = frozen.FrozenRegions(LabPaths("any").frozen)
 
 
 def name_of(spec: ClusterSpec, root: Path = ROOT) -> str:
-    """The name of the frozen region that this checkout would build for `spec`."""
+    """Return the name of the frozen region that this checkout would build for `spec`."""
     image = recipe.content_hash(spec.postgres or recipe.POSTGRES)
     sped_up = not spec.plain_ansible and "ANSIBLE_ACTION_PLUGINS" in os.environ
     digest = hashlib.sha256(f"{spec.extra_vars()} {sped_up} {image} {frozen.lab_version()}".encode())
@@ -60,7 +60,7 @@ def is_usable(name: str) -> bool:
 def freeze(cluster: Cluster, spec: ClusterSpec, name: str) -> bool:
     """Save a healthy cluster as `name` and remove its lab.
 
-    False, and the cluster keeps running, if the checkout changed during the build or the name is taken.
+    Returns False and leaves it running if the checkout changed during the build or the name is taken.
     """
     if name_of(spec) != name or is_usable(name):
         return False
@@ -76,7 +76,7 @@ def freeze(cluster: Cluster, spec: ClusterSpec, name: str) -> bool:
 
 
 def _make_room() -> None:
-    """Delete our regions that cannot be used any more, and all but the most recently used ones."""
+    """Delete our unusable regions, and all but the most recently used ones."""
     with contextlib.suppress(NoSuchFrozenRegion, FileNotFoundError):  # another process does the same
         ours = sorted((n for n in REGIONS.names() if n.startswith(PREFIX)), key=REGIONS.last_used)
         kept = [name for name in ours if is_usable(name)][-(KEPT - 1) :]
@@ -85,6 +85,6 @@ def _make_room() -> None:
 
 
 def thaw(cluster: Cluster, spec: ClusterSpec, name: str) -> None:
-    """Start the cluster's lab as a copy of `name`; returns when the cluster is healthy."""
+    """Start the cluster's lab as a copy of `name`, and wait until the cluster is healthy."""
     cluster.lab.call("up", "--from", name, timeout_s=600)
     cluster.wait_until_healthy(spec.nodes)

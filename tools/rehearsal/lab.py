@@ -1,4 +1,4 @@
-"""The lab as its users have it: the `ec2-lab` command."""
+"""A wrapper around the `ec2-lab` command."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Lab:
         return [EC2_LAB, "--lab", self.name, *words]
 
     def call(self, *words: str, timeout_s: float = 120, check: bool = True) -> str:
-        """Standard output of one command; raises BuildFailed with its words when it fails."""
+        """Run one command and return its standard output. Raises BuildFailed if it fails."""
         return self._run(self.command(*words), words, timeout_s, check)
 
     def _run(self, command: list[str], words: tuple[str, ...], timeout_s: float, check: bool) -> str:
@@ -41,22 +41,22 @@ class Lab:
             )
         except subprocess.TimeoutExpired as late:
             raise BuildFailed(
-                f"ec2-lab {' '.join(words[:5])} did not end within {timeout_s:g} s",
-                hint="./run lab status shows whether the host runs; what was begun on it goes on.",
+                f"ec2-lab {' '.join(words[:5])} did not finish within {timeout_s:g} s",
+                hint="Check the host with ./run lab status. The command may still be running there.",
             ) from late
         if check and done.returncode:
             raise BuildFailed(
-                f"ec2-lab {' '.join(words[:3])} ended with {done.returncode}: {done.stderr.strip()[-800:]}",
-                hint="./run lab status shows the lab, its log lies beside its sockets in /run/ec2-lab.",
+                f"ec2-lab {' '.join(words[:3])} exited with {done.returncode}: {done.stderr.strip()[-800:]}",
+                hint="Check ./run lab status, and the lab's log under /run/ec2-lab.",
             )
         return done.stdout
 
     def up(self, say: IO[str], postgres: int = 0) -> None:
-        """Bring the lab up with hosts that can install that PostgreSQL, its progress going to `say`."""
+        """Start the lab with a host image for this PostgreSQL version, writing progress to `say`."""
         words = ("up", "--postgres", str(postgres or POSTGRES))
         done = subprocess.run(self.command(*words), stdout=say, stderr=say)
         if done.returncode:
-            raise BuildFailed(f"ec2-lab up ended with {done.returncode}", hint="Its words stand above.")
+            raise BuildFailed(f"ec2-lab up exited with {done.returncode}", hint="See its output above.")
 
     def down(self) -> None:
         self.call("down", timeout_s=180)
@@ -66,7 +66,7 @@ class Lab:
         return done.returncode == 0
 
     def _ask(self, path: str, order: dict[str, object] | None = None) -> Any:
-        """What the command would ask, without a process for it: on a busy machine each costs seconds."""
+        """Call the lab daemon directly: on a busy machine, starting `ec2-lab` takes seconds."""
         try:
             return control.call(LabPaths(self.name), path, order)
         except LabError as error:
@@ -77,12 +77,12 @@ class Lab:
         return found
 
     def history(self, count: int = 1000) -> list[dict[str, Any]]:
-        """The newest calls of the API, oldest first."""
+        """Return the most recent API calls, oldest first."""
         found: list[dict[str, Any]] = self._ask(f"/history?count={count}")
         return found
 
     def running(self, prefix: str) -> list[str]:
-        """Names of running hosts whose name starts with `prefix`, sorted."""
+        """Return the sorted names of the running hosts that start with `prefix`."""
         return sorted(
             h["name"] for h in self.hosts() if h["name"].startswith(prefix) and h["state"] == "running"
         )
@@ -91,16 +91,16 @@ class Lab:
         return next(h["id"] for h in self.hosts() if h["name"] == host)
 
     def execute(self, host: str, *argv: str, timeout_s: float = 30, check: bool = True) -> str:
-        """As `ec2-lab exec`, whose start would cost whoever polls half a core."""
+        """Run a command on `host` like `ec2-lab exec`, whose startup would cost a poller half a core."""
         words = ("exec", host, "--", *argv)
         try:
             command = enter.command_in(LabPaths(self.name), host, argv)
         except (LabError, OSError):
-            command = self.command(*words)  # it says why
+            command = self.command(*words)  # ec2-lab reports the reason
         return self._run(command, words, timeout_s, check)
 
     def fault(self, verb: str, *words: str) -> None:
-        """`fault("crash", "db1")`, or with the API's own words: `fault("api", "slow", "2")`."""
+        """Inject a fault, as in `fault("crash", "db1")` or `fault("api", "slow", "2")`."""
         if verb == "api":
             self.call("fault", "api", *words)
             return
@@ -109,10 +109,10 @@ class Lab:
         self._ask("/fault", order)
 
     def environment(self) -> dict[str, str]:
-        """Our environment with what `ec2-lab env` exports, the lab's name, and a place for the secrets.
+        """Return our environment plus the exports of `ec2-lab env`, the lab's name and its secrets directory.
 
-        The secrets lie beside the lab's disks and go with them: a new lab is a new cluster, and what
-        the controller remembers of an old one (that it was initialised) must not be taken for it.
+        The secrets are stored and removed with the lab's disks. Otherwise the controller would mistake a new
+        lab for the cluster that it has already initialised.
         """
         exported = {}
         for line in self.call("env").splitlines():
@@ -123,9 +123,9 @@ class Lab:
         return {**os.environ, **exported, **secrets, "EC2_LAB": self.name}
 
     def get(self, host: str, unix_socket: str, path: str, timeout_s: float = 30) -> Any | None:
-        """The JSON that a Unix socket of a host answers to GET `path`, None where it gives none.
+        """GET `path` from a Unix socket on `host` and return the JSON, or None if there is none.
 
-        The time is for a busy machine: what is given up too early looks like a node that is silent.
+        The timeout is generous, so that a node on a busy machine does not appear unreachable.
         """
         try:
             with enter.unix_stream(LabPaths(self.name), host, unix_socket, timeout_s) as stream:

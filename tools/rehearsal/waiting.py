@@ -1,4 +1,4 @@
-"""The one place in which a rehearsal lets time pass."""
+"""Polling and sleeping for the fault tests."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ T = TypeVar("T")
 
 
 def wait_for(what: str, look: Callable[[], T | None], timeout_s: float, every_s: float = 0.2) -> T:
-    """Look until there is something (not None, not False); raises NeverHappened after `timeout_s`."""
+    """Poll `look` until it returns neither None nor False; raise NeverHappened after `timeout_s`."""
     deadline = time.monotonic() + timeout_s
     while True:
         seen = look()
@@ -21,12 +21,12 @@ def wait_for(what: str, look: Callable[[], T | None], timeout_s: float, every_s:
         if time.monotonic() > deadline:
             raise NeverHappened(
                 f"waited {timeout_s:g} s for {what}",
-                hint="./run ctl status and the journals of failover-agent on the nodes tell how far it came.",
+                hint="Check ./run ctl status, and the journal of failover-agent on the nodes.",
             )
-        time.sleep(every_s)  # the condition lives on other machines and cannot wake us
+        time.sleep(every_s)  # the condition is on other hosts, which cannot notify us
 
 
 def wait_until(moment: float, every_s: float = 0.2) -> None:
-    """Until `moment`, seconds since 1970."""
+    """Sleep until the Unix time `moment`."""
     left_s = max(0.0, moment - time.time())
-    wait_for("the end of it", lambda: time.time() >= moment, left_s + 5, every_s=every_s)
+    wait_for("the deadline", lambda: time.time() >= moment, left_s + 5, every_s=every_s)

@@ -1,4 +1,4 @@
-"""The measuring client finds a server as soon as there is one, and keeps one connection only."""
+"""The measuring client connects as soon as a server is up, and keeps only one connection."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ Attempt = Callable[[], Awaitable[str]]
 
 
 class World:
-    """Attempts answered one after the other as told; who is closed is noted."""
+    """Scripted connection attempts, with a record of the connections that were closed."""
 
     def __init__(self, *answers: Attempt) -> None:
         self._answers = list(answers)
@@ -31,7 +31,7 @@ class World:
     async def connect(self) -> str:
         found = await first_of(self.attempt, self.closed.append, (OSError,), interval_s=0.001)
         for _ in range(3):
-            await asyncio.sleep(0)  # what was ended ends
+            await asyncio.sleep(0)  # let the cancelled tasks finish
         return found
 
 

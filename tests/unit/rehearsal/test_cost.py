@@ -1,4 +1,4 @@
-"""What an undisturbed cluster costs, computed from what its hosts and its region showed."""
+"""The cost of an idle cluster, computed from its hosts' usage and the API history."""
 
 from __future__ import annotations
 

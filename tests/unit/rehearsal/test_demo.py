@@ -1,4 +1,4 @@
-"""What a person sees of a demonstration, and that nothing of it stays behind."""
+"""The demo's progress output, and the removal of its lab."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class LabInMemory(Lab):
     removals: list[str] = field(default_factory=list)
 
     def down(self) -> None:
-        signal.raise_signal(signal.SIGINT)  # an impatient person
+        signal.raise_signal(signal.SIGINT)  # a second Ctrl-C
         self.removals.append(self.name)
 
 
@@ -54,7 +54,7 @@ def test_a_log_gets_one_line_per_stage_even_where_colour_is_forced() -> None:
 
 @pytest.fixture
 def how(request: pytest.FixtureRequest) -> Iterator[signal.Signals]:
-    """A signal that this process heeds: whoever started the tests in the background had it ignored."""
+    """Yield a signal with its default handler. Tests started in the background inherit it as ignored."""
     number = signal.Signals(request.param)
     heeded = signal.default_int_handler if number == signal.SIGINT else signal.SIG_DFL
     before = signal.signal(number, heeded)
@@ -110,4 +110,4 @@ def test_a_file_that_could_not_be_written_is_refused_before_anything_begins(
     refused = CliRunner().invoke(main, ["demo", option, str(tmp_path / "missing" / "file")])
 
     assert refused.exit_code == 2
-    assert "there is no folder" in refused.output
+    assert "does not exist" in refused.output

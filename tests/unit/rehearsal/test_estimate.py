@@ -1,4 +1,4 @@
-"""How long a demonstration takes: as the last one here did, corrected by the present one."""
+"""The demo's time estimate follows the last run, corrected by the pace of the current one."""
 
 from __future__ import annotations
 
@@ -68,16 +68,9 @@ def test_the_estimate_says_what_it_rests_on() -> None:
 
     assert "3 min 20 s" in first
     assert "3 min 20 s" in later
-    assert ("first here" in first, "last run on this machine" in first, "loaded" in first) == (
-        True,
-        False,
-        True,
-    )
-    assert ("first here" in later, "last run on this machine" in later, "loaded" in later) == (
-        False,
-        True,
-        False,
-    )
+    phrases = ("typical runs", "last run on this machine", "downloads")
+    assert [phrase in first for phrase in phrases] == [True, False, True]
+    assert [phrase in later for phrase in phrases] == [False, True, False]
 
 
 def test_a_run_is_remembered_apart_from_runs_of_another_size(tmp_path: Path) -> None:

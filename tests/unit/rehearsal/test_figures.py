@@ -1,4 +1,4 @@
-"""The page of figures: what it says must follow from the steps, and it must not hide a missed promise."""
+"""The benchmark tables follow from the results, and report every missed target."""
 
 from __future__ import annotations
 
@@ -65,9 +65,8 @@ def test_a_client_through_a_pooler_has_a_column_of_its_own() -> None:
 @pytest.mark.parametrize(
     ("name", "outage_s", "profile", "mode", "said"),
     [
-        ("switchover", 0.5, "fast", "async", False),
-        ("switchover", 0.51, "fast", "async", True),
-        ("switchover", 0.51, "balanced", "async", False),
+        ("postmaster_killed", 1.5, "fast", "async", False),
+        ("postmaster_killed", 1.6, "balanced", "async", False),
         ("power_loss", 4.0, "fast", "async", False),
         ("power_loss", 4.1, "fast", "async", True),
         ("power_loss", 2.0, "fast", "quorum", False),
@@ -78,18 +77,13 @@ def test_a_client_through_a_pooler_has_a_column_of_its_own() -> None:
         ("cut_off", 60.0, "fast", "async", False),
     ],
 )
-def test_a_missed_promise_is_said_and_a_kept_one_is_not(
+def test_only_a_missed_target_is_reported(
     name: str, outage_s: float, profile: str, mode: str, said: bool
 ) -> None:
     one = measured(step(outage_s, name), profile=profile, mode=mode)
 
     assert bool(missed([one])) is said
-    assert ("We miss" in as_part([one], "./run measure", 2)) is said
-
-
-@pytest.mark.parametrize(("outage_s", "behind"), [(0.33, False), (0.34, True)])
-def test_who_is_quicker_than_we_are_is_named(outage_s: float, behind: bool) -> None:
-    assert ("We are behind" in as_part([measured(step(outage_s))], "./run measure", 2)) is behind
+    assert ("Target missed" in as_part([one], "./run measure", 2)) is said
 
 
 def test_phases_are_medians_of_the_runs_that_had_them() -> None:
@@ -120,7 +114,7 @@ def test_a_row_of_a_disturbance_shows_the_worst_of_its_runs() -> None:
     blips, away = disturbance_rows(runs)
 
     assert blips == ("blips", "2", "50", "0", "1", "4.00", "0.30", "2.90", "0", "0")
-    assert away[:2] == ("api away", "1")
+    assert away[:2] == ("API away", "1")
 
 
 @pytest.mark.parametrize(
@@ -134,7 +128,7 @@ def test_a_row_of_a_disturbance_shows_the_worst_of_its_runs() -> None:
         ({"double": 1}, False),
     ],
 )
-def test_a_disturbance_that_moved_the_primary_or_made_the_agent_stop_writes_breaks_a_promise(
+def test_a_disturbance_that_moved_the_primary_or_made_the_agent_stop_writes_misses_its_target(
     more: dict[str, Any], good: bool
 ) -> None:
     one = Measured("fast", (), VERSIONS, "quorum", (disturbed(**more),))

@@ -1,4 +1,4 @@
-"""A frozen cluster is reused only for the same wish, and only while all that built it is unchanged."""
+"""A frozen cluster is reused only for the same options, and only while its inputs are unchanged."""
 
 import shutil
 from dataclasses import replace
@@ -45,7 +45,7 @@ def test_a_change_gives_another_name_if_the_build_reads_the_file(checkout, file,
     "change",
     [{"mode": "async"}, {"postgres": 15}, {"plain_ansible": True}, {"settings": {"work_mem": "8MB"}}],
 )
-def test_another_wish_gives_another_name(change, monkeypatch):
+def test_other_options_give_another_name(change, monkeypatch):
     monkeypatch.setenv("ANSIBLE_ACTION_PLUGINS", "as ./run sets it")
 
     assert frozen.name_of(replace(SPEC, **change)) != frozen.name_of(SPEC)

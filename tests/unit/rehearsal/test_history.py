@@ -1,4 +1,4 @@
-"""The checker is what every claim of safety rests on, so it is tried against histories with known answers."""
+"""Test the history checker, on which every safety claim rests, against histories with known results."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ def test_of_a_gap_remains_what_no_excuse_covers_however_they_overlap(
 
 
 def beats(via: str, *spans: tuple[float, float]) -> list[Ack]:
-    """One ack every 20 ms within each span."""
+    """Return one ack every 20 ms within each span."""
     return [
         ack(round(start * 1000) + i, start + i / 50, via=via)
         for start, end in spans
@@ -98,8 +98,8 @@ def beats(via: str, *spans: tuple[float, float]) -> list[Ack]:
 @pytest.mark.parametrize(
     ("local", "echo", "undisturbed", "agents_s"),
     [
-        ([(0, 10)], [(0, 10)], True, 3.0),  # both went on: the gate or the route
-        ([(0, 4), (7, 10)], [(0, 10)], True, 0.0),  # PostgreSQL stood still
+        ([(0, 10)], [(0, 10)], True, 3.0),  # neither stalled: the gate or the route
+        ([(0, 4), (7, 10)], [(0, 10)], True, 0.0),  # PostgreSQL stalled
         ([(0, 10)], [(0, 4), (7, 10)], True, 0.0),  # the network did
         ([(0, 4), (5, 10)], [(0, 5), (6, 10)], True, 1.0),  # first the one, then the other
         ([(0, 4), (7, 10)], [(0, 4), (7, 10)], False, 3.0),  # an agent took over meanwhile

@@ -1,4 +1,4 @@
-"""A page of measurements keeps what other commands wrote."""
+"""Updating one section of a page preserves the others."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What is said at the end of a demonstration follows from its steps, and a loss cannot be overlooked."""
+"""The demo's final report follows from its steps, and makes any loss obvious."""
 
 from __future__ import annotations
 
@@ -30,9 +30,9 @@ def performed(phases: dict[str, float] = PHASES, **more: Any) -> Performance:
 def test_the_end_tells_how_long_clients_waited_and_that_nothing_is_lost() -> None:
     lines = performed().lines()
 
-    assert lines[0] == "db1 loses its power: clients wait 2.6 s, nothing is lost"
+    assert lines[0] == "db1 loses power: clients wait 2.6 s, no writes lost"
     assert "clients waiting for 0.6 s" in lines[-2]
-    assert lines[-1] == "Of 1000 confirmed writes none is lost; there never were two primaries."
+    assert lines[-1] == "1000 acknowledged writes, none lost; no split brain."
     assert max(map(len, lines)) <= 80
 
 
@@ -40,8 +40,8 @@ def test_a_loss_and_a_second_primary_cannot_be_overlooked() -> None:
     shown = performed(lost=3, lost_beyond_mode=3, double=2)
 
     assert not shown.ok
-    assert "3 WRITES ARE LOST" in shown.lines()[0]
-    assert "3 ARE LOST; 2 CAME FROM A SECOND PRIMARY" in shown.lines()[-1]
+    assert "3 WRITES LOST" in shown.lines()[0]
+    assert "3 LOST; 2 CAME FROM A SECOND PRIMARY" in shown.lines()[-1]
 
 
 def test_a_takeover_that_no_journal_tells_of_is_not_marked() -> None:

@@ -1,4 +1,4 @@
-"""What is told of a pgpool that decides about failovers itself."""
+"""The report on pgpool's own failover."""
 
 from __future__ import annotations
 

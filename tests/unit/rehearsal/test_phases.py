@@ -1,4 +1,4 @@
-"""The phases of a takeover as a report tells them, where a journal may tell of more than one."""
+"""The phases of a takeover in a report, also when the journals record more than one takeover."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_a_restart_in_place_has_an_opening_and_no_claim() -> None:
     }
 
 
-def test_the_first_write_is_of_whoever_opened_last_and_comes_through_the_virtual_address() -> None:
+def test_the_first_write_is_from_the_node_that_opened_last_and_comes_through_the_virtual_address() -> None:
     acks = [ack("db1", 102.9), ack("db2", 102.55, via="db2"), ack("db2", 102.8), ack("db2", 104.0)]
 
     assert first_after_opening(TAKEOVER, acks, FAULT_AT) == 102.8

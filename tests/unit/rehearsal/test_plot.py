@@ -1,4 +1,4 @@
-"""The plot of a failure: every confirmed write is in it where it belongs, and a pause is seen as one."""
+"""The plot of a failure places every acknowledged write correctly, and shows the outage as a gap."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ SVG = "{http://www.w3.org/2000/svg}"
 
 
 def writes(begin: float, end: float, per_second: int, via: str = "writer") -> list[Ack]:
-    """Evenly spread over [begin, end), in seconds since the power was cut."""
+    """Return acks spread evenly over [begin, end), in seconds since the power loss."""
     number = round((end - begin) * per_second)
     moments = [CUT_AT + begin + (n + 0.5) / per_second for n in range(number)]
     return [Ack(via, n, at - 0.002, at, "db1", 1) for n, at in zip(count(), moments, strict=False)]

@@ -1,9 +1,8 @@
-"""Runs AWS and certificate modules of the controller in a fork of Ansible, not in a Python of their own each.
+"""Run the controller's AWS and certificate modules in a fork of Ansible instead of a new interpreter.
 
-Such a module costs over a second of CPU time, nearly all of it for starting Python, compiling the module and
-loading boto3; a fork has all that. One with `async` goes on in its fork, and leaves its result where
-ansible.builtin.async_status looks. Ansible asks this plugin for every module that has none of its own. What
-is no plain call goes the usual way.
+This saves over a second of CPU time per module for starting Python, compiling and loading boto3. An `async`
+module continues in its fork, and leaves its result where ansible.builtin.async_status expects it. Ansible
+uses this plugin for every module without an action plugin; other calls take the normal path.
 """
 
 from __future__ import annotations
@@ -34,17 +33,17 @@ Normal = ansibles_own(action, "normal").ActionModule
 
 
 class ActionModule(Normal):  # type: ignore[misc]  # ansible-core has no types
-    """What Ansible looks for in this file."""
+    """The plugin class that Ansible loads."""
 
     def _execute_module(self, *words: Any, wrap_async: bool = False, **more: Any) -> Any:
-        """Ansible would copy the module and a program that starts it for a call that nobody waits for."""
+        """Skip Ansible's async wrapper, and its file copies, if the module can run in a fork."""
         name = str(self._task.action)
         self._goes_on = bool(wrap_async) and self._is_plain(name, more.get("task_vars") or {})
         result = super()._execute_module(*words, wrap_async=wrap_async and not self._goes_on, **more)
         return result | {"changed": True} if self._goes_on else result
 
     def _configure_module(self, module_name: str, module_args: Any, task_vars: Any) -> Any:
-        """Ansible builds the module here. It is kept, and not built, where the call can be made in a fork."""
+        """Record the call instead of building the module, if it can run in a fork."""
         self._call: tuple[str, bytes] | None = None
         if not self._goes_on and (self._task.async_val or not self._is_plain(module_name, task_vars)):
             return super()._configure_module(module_name, module_args, task_vars)
@@ -53,7 +52,7 @@ class ActionModule(Normal):  # type: ignore[misc]  # ansible-core has no types
         return _Built(), module_name
 
     def _low_level_execute_command(self, cmd: str, *words: Any, **more: Any) -> Any:
-        """Ansible starts the module here."""
+        """Run the recorded call in a fork, or else the command as usual."""
         if getattr(self, "_call", None) is None:
             return super()._low_level_execute_command(cmd, *words, **more)
         (name, arguments), self._call = self._call, None
@@ -66,9 +65,9 @@ class ActionModule(Normal):  # type: ignore[misc]  # ansible-core has no types
         return {"rc": status, "stdout": out, "stdout_lines": out.splitlines(), "stderr": err}
 
     def _is_plain(self, name: str, task_vars: Any) -> bool:
-        """On this machine, by this Python, as this user, in this environment.
+        """True if the module runs locally, with this interpreter, user and environment.
 
-        macOS lets no fork ask for the system's proxies, which boto3 does.
+        Linux only: on macOS a fork may not query the system's proxies, which boto3 does.
         """
         task, connection = self._task, self._connection
         return (
@@ -84,14 +83,14 @@ class ActionModule(Normal):  # type: ignore[misc]  # ansible-core has no types
 
 
 class _Built:
-    """What Ansible wants to know of a built module."""
+    """A stub with the attributes that Ansible reads from a built module."""
 
     module_style, shebang, serialization_profile = "new", f"#!{sys.executable}", PROFILE
     b_module_data = b""
 
 
 def _begun(run: Callable[[], tuple[int, str, str]], folder: Path) -> dict[str, object]:
-    """Start the module in a fork that outlives this task; says what Ansible's own wrapper would."""
+    """Start the module in a fork that outlives this task, and return what Ansible's async wrapper would."""
     job = f"j{secrets.randbelow(10**12)}"
     file = folder / job
     told: dict[str, object] = {"ansible_job_id": job, "started": 1, "finished": 0}
@@ -115,18 +114,18 @@ def _begun(run: Callable[[], tuple[int, str, str]], folder: Path) -> dict[str, o
 
 
 def _result(status: int, out: str, err: str) -> dict[str, object]:
-    """What the module answered."""
+    """Parse the module's result."""
     try:
         answer: dict[str, object] = json.loads(out[out.index("{") :])
     except ValueError:
         late = status == -signal.SIGALRM
-        said = "it took longer than its `async` allows" if late else "it ended without an answer"
+        said = "the module exceeded its `async` time limit" if late else "the module exited without a result"
         return {"failed": True, "msg": said, "rc": status, "stdout": out, "stderr": err}
     return answer | ({"stderr": err} if err else {})
 
 
 def _run(name: str, arguments: bytes) -> None:
-    """In the fork: be the module."""
+    """Run the module in this fork."""
     basic._ANSIBLE_ARGS, basic._ANSIBLE_PROFILE = arguments, PROFILE
     collection, _, module = name.rpartition(".")
     importlib.import_module(f"ansible_collections.{collection}.plugins.modules.{module}").main()

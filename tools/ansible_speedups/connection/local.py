@@ -1,8 +1,4 @@
-"""Ansible's connection to the controller itself, over which modules run in a fork of Ansible.
-
-Otherwise each starts a Python that compiles Ansible's libraries; a fork has them. Whatever is no plain call
-of a module of Ansible's own goes the usual way.
-"""
+"""Ansible's local connection, with built-in modules run in a fork that has the libraries loaded already."""
 
 from __future__ import annotations
 
@@ -23,12 +19,12 @@ DOCUMENTATION = own.DOCUMENTATION  # the options are the same
 
 
 class Connection(own.Connection):  # type: ignore[misc]  # ansible-core has no types
-    """What Ansible looks for in this file."""
+    """The plugin class that Ansible loads."""
 
     def exec_command(
         self, cmd: str, in_data: bytes | None = None, sudoable: bool = True
     ) -> tuple[int, bytes, bytes]:
-        """Run a command; a module that comes as `in_data` for this very Python in a fork."""
+        """Run a command. A module passed as `in_data` to this same interpreter runs in a fork."""
         if in_data and cmd == f"/bin/sh -c '{sys.executable} && sleep 0'" and _is_ansibles(in_data):
             status, out, err = forked(lambda: _run(in_data), self.cwd)
             return status, out.encode(), err.encode()
@@ -37,7 +33,7 @@ class Connection(own.Connection):  # type: ignore[misc]  # ansible-core has no t
 
 
 def _is_ansibles(source: bytes) -> bool:
-    """Whether this is a module that Ansible brings, wrapped by it."""
+    """True if `source` is a built-in module in Ansible's wrapper."""
     found = (
         OURS.findall(source)
         if sys.platform == "linux" and b"_ANSIBALLZ_WRAPPER = True" in source[:1000]
@@ -48,4 +44,4 @@ def _is_ansibles(source: bytes) -> bool:
 
 def _run(source: bytes) -> None:
     sys.argv = [""]
-    exec(compile(source, "<module>", "exec"), {"__name__": "__main__"})  # noqa: S102  # what Python would be given
+    exec(compile(source, "<module>", "exec"), {"__name__": "__main__"})  # noqa: S102  # the module's own source

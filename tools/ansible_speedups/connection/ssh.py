@@ -1,9 +1,7 @@
-"""Ansible's SSH connection, over which modules run in a fork of one Python on the host.
+"""Ansible's SSH connection, with modules run in forks of one resident process on the host.
 
-A module with a Python of its own costs the host half a second of CPU time, nearly all of it for compiling
-Ansible's libraries, and the controller an ssh process. resident.py, which the first module starts on the
-host, has all that ready. What is no plain call of a module goes the usual way, and so does everything where
-the host forwards no socket.
+The first module starts resident.py there, which saves each later one half a second of CPU time and an ssh
+process. Other commands take the normal path, as does everything if the host cannot forward a socket.
 """
 
 from __future__ import annotations
@@ -23,7 +21,7 @@ from ansible.utils.path import unfrackpath
 
 from ansible_speedups.stand_in import ansibles_own
 
-# What follows this in a module's source are its arguments.
+# In a module's source, the arguments follow this text.
 CALL = b'\n\nif __name__ == "__main__":\n    _ansiballz_main(\n'
 READY = b"ready\n"
 LENGTH, ANSWER = struct.Struct(">Q"), struct.Struct(">iQQ")
@@ -36,12 +34,12 @@ DOCUMENTATION = own.DOCUMENTATION  # the options are the same
 
 
 class Connection(own.Connection):  # type: ignore[misc]  # ansible-core has no types
-    """What Ansible looks for in this file."""
+    """The plugin class that Ansible loads."""
 
     def exec_command(
         self, cmd: str, in_data: bytes | None = None, sudoable: bool = True
     ) -> tuple[int, bytes, bytes]:
-        """Run a command on the host; a module that comes as `in_data` in its resident Python."""
+        """Run a command on the host. A module passed as `in_data` runs in the resident process."""
         call = _arguments(in_data)
         if call is not None and not (self.become and self.become.expect_prompt()):
             path = self._socket(cmd)
@@ -51,15 +49,15 @@ class Connection(own.Connection):  # type: ignore[misc]  # ansible-core has no t
                     answer = _asked(caller, call)
                 if answer is not None:
                     return answer
-                # The host or the way to it is gone, or the modules are new. The usual way finds out which.
+                # Either the host is unreachable or the modules have changed. The normal path finds out which.
                 path.unlink(missing_ok=True)
                 if not self.get_option("reconnection_retries"):
-                    raise AnsibleConnectionFailure(f"{self.host} went away while a module ran")
+                    raise AnsibleConnectionFailure(f"lost the connection to {self.host} during a module")
         answer = super().exec_command(cmd, in_data=in_data, sudoable=sudoable)
         return answer[0], answer[1], answer[2]
 
     def _socket(self, cmd: str) -> Path:
-        """Here, of the resident that is what `cmd` would be: same host, same user, same environment."""
+        """Return the local socket path of the resident for this host, user and environment."""
         same = re.sub("BECOME-SUCCESS-[a-z]+", "", cmd)
         whose = (
             self.get_option("control_path"),
@@ -72,7 +70,7 @@ class Connection(own.Connection):  # type: ignore[misc]  # ansible-core has no t
         return folder / f"resident-{hashlib.sha256(repr(whose).encode()).hexdigest()[:16]}"
 
     def _started(self, path: Path, cmd: str, sudoable: bool) -> socket.socket | None:
-        """A connection to a new resident; None where there can be none, which is remembered for a while."""
+        """Start a resident and connect to it. On failure return None, and do not retry for REFUSED_FOR_S."""
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with path.with_suffix(".lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)  # another worker may be starting it
@@ -98,7 +96,7 @@ class Connection(own.Connection):  # type: ignore[misc]  # ansible-core has no t
 
 
 def _arguments(source: bytes | None) -> bytes | None:
-    """What Ansible's wrapper of a module is called with; None where this is no such wrapper."""
+    """Extract the arguments of Ansible's module wrapper; return None if `source` is not such a wrapper."""
     if not source or b"_ANSIBALLZ_WRAPPER = True" not in source[:1000]:
         return None
     _, found, call = source.rpartition(CALL)
@@ -108,7 +106,7 @@ def _arguments(source: bytes | None) -> bytes | None:
 
 
 def _greeted(path: Path) -> socket.socket | None:
-    """A connection to the resident behind `path`, None where none answers."""
+    """Connect to the resident at `path`; return None if it does not respond."""
     caller = socket.socket(socket.AF_UNIX)
     caller.settimeout(GREETING_S)
     try:
@@ -123,7 +121,7 @@ def _greeted(path: Path) -> socket.socket | None:
 
 
 def _asked(caller: socket.socket, call: bytes) -> tuple[int, bytes, bytes] | None:
-    """Exit status, standard output and standard error of a module, None where no answer came."""
+    """Send a call; return its exit status, standard output and standard error, or None without a response."""
     try:
         caller.sendall(LENGTH.pack(len(call)) + call)
         with caller.makefile("rb") as stream:

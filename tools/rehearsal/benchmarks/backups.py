@@ -1,4 +1,4 @@
-"""`./run measure --backups`: how long a database of 2 GB takes to be backed up, and to come back each way."""
+"""`./run measure --backups`: time the backup of a 2 GB database and each kind of restore."""
 
 from __future__ import annotations
 
@@ -24,18 +24,18 @@ SETTINGS = {
 }
 SCALE = 130  # of pgbench: 2 GB
 UNIT = "failover-backup.service"
-# 250 MB of WAL, which leave the database as large as it was.
+# Writes 250 MB of WAL without growing the database.
 WAL = """
 create table passing as select repeat(md5(n::text), 32) from generate_series(1, 225000) n;
 drop table passing
 """
-PAIRS = 3  # in each run: two counts differ by a tenth by themselves
+PAIRS = 3  # per run, because throughput varies by a tenth between measurements
 COUNT_S = 20
 MARK = "select what from mark"
 
 
 def fill(cluster: Cluster) -> None:
-    """Before backups and the delay are switched on."""
+    """Load the data. Call this before backups and the delayed standby are enabled."""
     load.prepare(cluster, SCALE, CHANGE_S)
     cluster.change("create table if not exists mark as select 'kept' as what")
     if cluster.primary() == LATE:
@@ -43,19 +43,19 @@ def fill(cluster: Cluster) -> None:
 
 
 def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
-    """A full backup is due at first, and after each way back. It begins when it is to be measured."""
+    """Time backups and restores. The timer is stopped: a full backup is due at first and after a restore."""
     _on_all(cluster, "stop", "failover-backup.timer", UNIT)
     for _ in range(runs):
         yield _timed("full backup", partial(_back_up, cluster))
         moment = _make_a_mistake(cluster)
         yield from _on_an_empty_node(cluster, moment)
-        yield _go_back(cluster, nodes, "way back by the late standby", moment)
+        yield _go_back(cluster, nodes, "in-place PITR from the delayed standby", moment)
         cluster.switch_over(cluster.successor())
         cluster.wait_until_healthy(nodes)
         for _ in range(PAIRS):
             yield from _beside_clients(cluster)
         _back_up(cluster)
-        yield _go_back(cluster, nodes, "way back in place", _make_a_mistake(cluster), "--from-backup")
+        yield _go_back(cluster, nodes, "in-place PITR from backup", _make_a_mistake(cluster), "--from-backup")
     _on_all(cluster, "start", "failover-backup.timer")
 
 
@@ -66,7 +66,7 @@ def _back_up(cluster: Cluster) -> None:
 
 
 def _beside_clients(cluster: Cluster) -> Iterator[Reading]:
-    """Each count begins right after a checkpoint, as a backup does: pages go into the WAL whole then."""
+    """Measure throughput with and without a backup, each after a checkpoint for equal full-page writes."""
     primary = cluster.primary()
     load.per_second(cluster, load.WARM_S)
     cluster.change("checkpoint")
@@ -84,7 +84,7 @@ def _beside_clients(cluster: Cluster) -> Iterator[Reading]:
 
 
 def _make_a_mistake(cluster: Cluster) -> float:
-    """After much WAL. The second before it; the archive has all."""
+    """Write much WAL, then a bad update, and archive it all. Return the second before the update."""
     cluster.change("update mark set what = 'kept'")
     cluster.change(WAL)
     moment = math.ceil(time.time())
@@ -101,25 +101,25 @@ def _on_an_empty_node(cluster: Cluster, moment: float) -> Iterator[Reading]:
     lab.execute(node, "rm", "-r", data_dir, timeout_s=RESTORE_S)
 
     copy = Copy(cluster, node, moment)
-    yield _timed("restore to a second", copy.restore)
-    _expect("the row of that second", copy.read_and_remove("postgres", MARK) == ["kept"])
+    yield _timed("PITR to an empty directory", copy.restore)
+    _expect("the row as of the target time", copy.read_and_remove("postgres", MARK) == ["kept"])
 
     began = time.time()
     lab.execute(node, "systemctl", "start", "failover-agent", timeout_s=RESTORE_S)
-    yield Reading("new standby from the backup, s", cluster.wait_until_streaming(node, began, RESTORE_S))
+    yield Reading("new standby from backup, s", cluster.wait_until_streaming(node, began, RESTORE_S))
     _expect("a copy of the backup", "event=copy source=2" in cluster.journal(node, began))  # its date
 
 
 def _go_back(cluster: Cluster, nodes: int, what: str, moment: float, *words: str) -> Reading:
-    """From the command's start until clients are served again."""
+    """Time an in-place restore, from the start of the command until clients are served again."""
     primary = cluster.wait_until_healthy(nodes)["holder"]
     command = ("failoverctl", "restore", "--to", said(moment), "--yes", "--json", *words)
     began = time.time()
     told = json.loads(cluster.lab.execute(primary, *command, timeout_s=RESTORE_S))
     took_s = time.time() - began
     cluster.lab.execute(cluster.primary(), "systemctl", "stop", UNIT)
-    _expect(f"a {what}", (told.get("by") == LATE) != bool(words))
-    _expect("the row of that second", cluster.ask(cluster.primary(), MARK) == "kept")
+    _expect(f"an {what}", (told.get("by") == LATE) != bool(words))
+    _expect("the row as of the target time", cluster.ask(cluster.primary(), MARK) == "kept")
     cluster.wait_until_healthy(nodes, RESTORE_S)
     return Reading(f"{what}, s", took_s)
 
@@ -137,6 +137,4 @@ def _on_all(cluster: Cluster, *words: str) -> None:
 
 def _expect(what: str, is_so: bool) -> None:
     if not is_so:
-        raise RehearsalError(
-            f"cannot measure: {what} is missing", hint="With --keep the cluster stays for a look."
-        )
+        raise RehearsalError(f"cannot measure: expected {what}", hint="Use --keep to inspect the cluster.")

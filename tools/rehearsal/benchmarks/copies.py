@@ -1,4 +1,4 @@
-"""A copy of the cluster as it was at a moment, on a node, by the program that `restore.yml` runs."""
+"""Restore a point-in-time copy of the cluster on one node, with the program that `restore.yml` runs."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from rehearsal.cluster import Cluster
 RESTORE_S = 900
 PYTHON = "/opt/failover-agent/current/venv/bin/python"
 START = 'printf %s "$2" > "$1/request.json" && "$3" -m failover_agent.restore "$1/request.json"'
-# PostgreSQL serves the copy to this shell alone.
+# Starts the copy on a private Unix socket.
 READ = """
 set -e
 cd "$1/data.restoring"
@@ -40,7 +40,7 @@ class Copy:
         self._shell(START, json.dumps(wish), PYTHON)
 
     def read_and_remove(self, database: str, statement: str) -> list[str]:
-        """Its rows, with a blank between two columns."""
+        """Query the copy and remove it. Return the rows, with columns separated by spaces."""
         rows = self._shell(READ, self._bin_dir, database, statement).splitlines()
         self._cluster.lab.execute(self._node, "rm", "-rf", self._place, timeout_s=RESTORE_S)
         return rows
@@ -51,5 +51,5 @@ class Copy:
 
 
 def said(moment: float) -> str:
-    """As PostgreSQL and failoverctl take it."""
+    """Format a Unix time for PostgreSQL and failoverctl."""
     return datetime.fromtimestamp(moment, UTC).isoformat(" ")

@@ -1,6 +1,6 @@
-"""`./run measure --cost`: what a cluster that nobody disturbs costs its nodes, and what AWS bills for it.
+"""`./run measure --cost`: the agents' resource use and AWS charges on an idle cluster.
 
-CPU time and memory are those of the unit's cgroup, with all that the agent starts.
+CPU time and memory are those of the unit's cgroup, so they include the agent's child processes.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from rehearsal.waiting import wait_until
 
 QUIET_S = 60.0
 HOURS_A_MONTH = 730
-# USD per call in us-east-1: docs/getting-started/first-aws-cluster.md has the sources. EC2's calls are free.
+# USD per call in us-east-1: docs/reference/iam-ports-costs.md has the sources. EC2 calls are free.
 PRICES = {"dynamodb PutItem": 0.625e-6, "dynamodb GetItem": 0.125e-6, "dynamodb Query": 0.125e-6}
 
 UNIT = "failover-agent.service"
@@ -33,7 +33,7 @@ done 2>/dev/null
 
 @dataclass(frozen=True, slots=True)
 class Usage:
-    """Of one agent and its children at one moment."""
+    """A sample of the resource use of one agent and its children."""
 
     at: float
     cpu_s: float
@@ -59,7 +59,7 @@ class Cost:
 
 
 def read_usage(text: str, at: float) -> Usage:
-    """What USAGE printed."""
+    """Parse the output of USAGE."""
     found = re.findall(r"^(\w+) (\d+)$", text, re.MULTILINE)
     total = {key: sum(int(value) for name, value in found if name == key) for key in dict(found)}
     return Usage(at, total["cpu_us"] / 1e6, total.get("pss_kb", 0) / 1024, total.get("threads", 0))
@@ -73,7 +73,7 @@ def between(node: str, role: str, before: Usage, after: Usage) -> NodeCost:
 def per_hour(
     calls: Iterable[Mapping[str, Any]], instances: Iterable[str], since: float, until: float
 ) -> dict[str, float]:
-    """Calls of these machines by service and action."""
+    """Return the hourly API calls of these instances, by service and action."""
     callers = frozenset(instances)
     made = Counter(
         f"{call['service']} {call['action']}"
@@ -89,7 +89,7 @@ def usd_per_month(calls_per_hour: Mapping[str, float]) -> float:
 
 
 def measure(cluster: Cluster, nodes: int) -> Cost:
-    """The cluster is whole, and nobody uses it."""
+    """Measure a healthy, idle cluster for QUIET_S."""
     status = cluster.wait_until_healthy(nodes)
     roles = {member["name"]: str(member["role"]) for member in status["members"]}
     before = {node: usage(cluster, node) for node in roles}
@@ -116,7 +116,7 @@ HEAD = ("node", "CPU, % of a core", "memory, MB", "threads")
 
 
 def rows(cost: Cost) -> list[tuple[str, ...]]:
-    """One per node, in the words of HEAD."""
+    """Return one table row per node, with the columns of HEAD."""
     return [
         (f"{n.node}, {n.role}", f"{n.cpu_percent:.1f}", f"{n.memory_mb:.0f}", str(n.threads))
         for n in cost.nodes
@@ -124,7 +124,6 @@ def rows(cost: Cost) -> list[tuple[str, ...]]:
 
 
 def sentences(cost: Cost) -> list[str]:
-    """What the table of the nodes does not say."""
+    """Describe the AWS calls and their price."""
     calls = ", ".join(f"{name} {count:.0f}" for name, count in cost.calls_per_hour.items())
-    price = f"They cost {cost.usd_per_month:.2f} USD a month."
-    return [f"Calls to AWS an hour, of all nodes together: {calls}. {price}"]
+    return [f"AWS calls per hour, all nodes: {calls}. They cost {cost.usd_per_month:.2f} USD a month."]

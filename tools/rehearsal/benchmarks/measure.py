@@ -1,4 +1,4 @@
-"""`./run measure`: the same faults many times over, medians and ranges instead of one lucky run."""
+"""`./run measure`: repeat each fault, and report medians and ranges."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ from rehearsal.waiting import wait_until
 
 LAB = "measure"
 STILL_S = 60.0
-LONG_RUNS_MAX = 1  # of the faults that take a minute each, where nobody asked for more
+LONG_RUNS_MAX = 1  # of the faults that take a minute each, unless --only names them
 
 Perform = Callable[[TestRun], StepResult]
 
@@ -62,7 +62,7 @@ SERIES = {"cost": overhead.measure, "rewinds": rewinds.measure, "backups": backu
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """What `./run measure` was asked for."""
+    """The options of `./run measure`."""
 
     runs: int = 5
     nodes: int = 2
@@ -71,17 +71,17 @@ class Request:
     mode: str = ""  # empty: the playbooks' default for so many nodes
     only: tuple[str, ...] = ()  # of KINDS; empty: DEFAULT
     still_s: float = STILL_S
-    keep: bool = False  # begin with a cluster that stands, and leave it
-    cost: bool = False  # what the cluster costs while nobody disturbs it, too
-    pooler: str = ""  # beside the client at the writer's address, another comes through this one
+    keep: bool = False  # reuse a running cluster, and leave it running
+    cost: bool = False  # also measure the idle cluster's resource use
+    pooler: str = ""  # a second client writes through this pooler
     stack: str = "pgpool"
     rewinds: bool = False
     backups: bool = False
-    timings: tuple[tuple[str, float], ...] = ()  # laid over each profile's
+    timings: tuple[tuple[str, float], ...] = ()  # override each profile's
 
     @property
     def series(self) -> tuple[str, ...]:
-        """Those of SERIES that were asked for."""
+        """The requested keys of SERIES."""
         wanted = {"cost": self.cost, "rewinds": self.rewinds, "backups": self.backups}
         return tuple(name for name in SERIES if wanted[name])
 
@@ -101,7 +101,7 @@ class Request:
 
 
 def measure(asked: Request, json_file: Path | None, page_file: Path | None) -> bool:
-    """Bring one cluster to each profile in turn, repeat every step; True when no run was unsafe."""
+    """Repeat every step under each profile in turn, on one cluster. True if no run was unsafe."""
     lab = Lab(asked.lab)
     if not asked.keep:
         refuse_if_running(lab)
@@ -137,7 +137,7 @@ def _measure(cluster: Cluster, asked: Request, profile: str) -> Measured:
         pooler=asked.pooler,
         timings=dict(asked.timings),
     )
-    build(cluster, spec, story)  # of a cluster that stands, only what differs
+    build(cluster, spec, story)  # on a running cluster, this changes only what differs
     spent = cost.measure(cluster, spec.nodes) if asked.cost else None
     done = list(repeat(cluster, spec, asked, story)) if asked.only or not asked.series else []
     readings = {name: tuple(read(cluster, spec, name, asked.runs, story)) for name in asked.series}
@@ -154,9 +154,9 @@ def _measure(cluster: Cluster, asked: Request, profile: str) -> Measured:
 
 
 def read(cluster: Cluster, spec: ClusterSpec, name: str, runs: int, story: Story) -> Iterator[Reading]:
-    """One of SERIES."""
+    """Run one of SERIES and yield its readings."""
     if name == "backups":
-        story.say("filling the database, then switching backups on")
+        story.say("loading data, then enabling backups")
         backups.fill(cluster)
         log = KEPT / f"{cluster.lab.name}-backup.log"
         cluster.play("backup.yml", spec, lambda _: None, log, "-e", json.dumps(backups.SETTINGS))
@@ -168,16 +168,15 @@ def read(cluster: Cluster, spec: ClusterSpec, name: str, runs: int, story: Story
 def repeat(
     cluster: Cluster, spec: ClusterSpec, asked: Request, story: Story
 ) -> Iterator[StepResult | DisturbanceResult]:
-    """Every step and disturbance that was asked for, as often as it was; the cluster whole before each."""
+    """Run the requested steps and disturbances, each time on a healthy cluster."""
     with Recorder(cluster.lab, cluster.app, cluster.nodes(), bool(asked.pooler)) as recorder:
         run = TestRun(cluster, recorder, spec.nodes, story.say, spec.profile, cluster.mode(), asked.still_s)
         for name in asked.only or DEFAULT:
             for number in range(asked.runs_of(name)):
                 primary = cluster.wait_until_healthy(spec.nodes)["holder"]
-                if spec.stack == "pacemaker":  # it still starts things on a node that has just come back
+                if spec.stack == "pacemaker":  # it may still be starting resources on a rejoined node
                     cluster.lab.execute(primary, "crm_resource", "--wait", timeout_s=ORDER_S)
-                # One fault at a time: who has just come back votes for nobody for one ttl (P1), and a second
-                # fault within that time would be answered as late as that.
+                # A node that has just rejoined does not vote for one TTL (P1), which would delay a failover.
                 wait_until(time.time() + run.ttl_s)
                 done = STEPS[name](run) if name in STEPS else disturb(run, name)
                 story.say(f"{number + 1}. {told(done)}")
@@ -189,8 +188,8 @@ def told(done: StepResult | DisturbanceResult) -> str:
         unsafe = f"lost {done.lost}, double {done.double}, late {done.late}"
         pooled = f", {done.pooled_outage_s:.2f} s through the pooler" if done.pooled_outage_s else ""
         return f"{done.name}: outage {done.outage_s:.2f} s{pooled}, {unsafe}, phases {done.phases}"
-    gaps = f"longest gap {done.longest_gap_s:.2f} s, the agent's {done.agents_gap_s:.2f} s"
-    return f"{done.name}: {done.failovers} failovers, {gaps}, a control's {done.controls_gap_s:.2f} s"
+    gaps = f"longest stall {done.longest_gap_s:.2f} s, due to the agent {done.agents_gap_s:.2f} s"
+    return f"{done.name}: {done.failovers} failovers, {gaps}, control {done.controls_gap_s:.2f} s"
 
 
 def show(console: Console, measured: Measured) -> None:

@@ -1,4 +1,4 @@
-"""What agents and gate take from clients: the same transactions with both, and with neither."""
+"""Measure the overhead of the agents and the gate: pgbench throughput with both and with neither."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from rehearsal.cluster import Cluster
 from rehearsal.scenarios.faults import frozen_agent
 from rehearsal.waiting import wait_for
 
-# The rest of the table leads standbys to PostgreSQL's port: without it no commit would be confirmed.
+# Keep the rest of the table: it redirects standbys to PostgreSQL's port, and commits wait for them.
 NO_GATE = "; ".join(f"flush chain {TABLE} {chain}" for chain in ("input", "output", "strays"))
 
 
@@ -23,12 +23,12 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
         guarded = load.per_second(cluster)
         with _unguarded(cluster, nodes):
             bare = load.per_second(cluster)
-        yield from pair("agents and gate", bare, guarded)
+        yield from pair("agents and gate", bare, guarded)[:2]  # their ratio is noise
 
 
 @contextmanager
 def _unguarded(cluster: Cluster, nodes: int) -> Iterator[None]:
-    """The agents wake up to a lease that has ended, put their tables back, and begin an epoch."""
+    """Freeze the agents and flush the gate. On waking, they restore the gate and start a new epoch."""
     before = cluster.wait_until_healthy(nodes)
     standbys_first = sorted(cluster.nodes(), key=lambda node: node == before["holder"])
     with ExitStack() as frozen:

@@ -1,6 +1,6 @@
-"""`./run measure --rewinds`: an old primary comes back after the same divergence, with three sizes of data.
+"""`./run measure --rewinds`: time an old primary's rejoin after equal divergence, with three data sizes.
 
-The largest comes first, so that `pg_wal` is as large at each size: pg_rewind copies all of it.
+The largest comes first, so that `pg_wal` is about the same size for each: pg_rewind copies all of it.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ FILL = """
 create table filling_{number} with (fillfactor = 10, autovacuum_enabled = off) as
 select repeat('x', 400) from generate_series(1, {pages})
 """
-# 20,000 rows that no standby gets. Then the server dies.
+# Insert 20,000 rows that no standby receives, then kill the server.
 DIVERGE = f"""
 set -e
 pkill -STOP -f '^postgres: .*walsender'
@@ -30,7 +30,7 @@ psql -h /run/postgresql -Xq -c 'set synchronous_commit = local' \\
 postmaster=$(systemctl show -P MainPID {POSTGRES_UNIT})
 date +%s.%N
 kill -KILL "$postmaster"
-"""  # noqa: S608  # words of ours
+"""  # noqa: S608  # no external input
 
 
 def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
@@ -39,7 +39,7 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
         cluster.change(FILL.format(number=number, pages=round((size - smaller) * 1e9 / PAGE_BYTES)))
     for number, size in enumerate(SIZES_GB):
         for _ in range(runs):
-            yield Reading(f"{size:g} GB: old primary streams again after, s", _comes_back_s(cluster, nodes))
+            yield Reading(f"{size:g} GB: rejoin, s", _comes_back_s(cluster, nodes))
             wal = cluster.ask(cluster.primary(), "select sum(size) from pg_ls_waldir()")
             yield Reading(f"{size:g} GB: `pg_wal`, MB", int(wal) / 1e6)
         cluster.change(f"drop table filling_{number}")
@@ -47,13 +47,13 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
 
 
 def _lose_the_primary(cluster: Cluster, nodes: int) -> tuple[str, float]:
-    """Which, and when. Not before both standbys vouch: else it may have no heir, and starts in place."""
+    """Kill the primary; return its name and the time. Without a full sync set it might restart in place."""
     cluster.wait_until_healthy(nodes)
     wait_for("two standbys in the sync set", lambda: _acknowledging(cluster.status()) == MOST_MEMBERS, 120)
     old = cluster.primary()
     cluster.settle()
     killed_at = float(cluster.as_superuser(old, "sh", "-c", DIVERGE))
-    wait_for(f"another primary than {old}", lambda: cluster.primary() != old, 120)
+    wait_for(f"a primary other than {old}", lambda: cluster.primary() != old, 120)
     return old, killed_at
 
 
@@ -65,5 +65,5 @@ def _comes_back_s(cluster: Cluster, nodes: int) -> float:
     old, killed_at = _lose_the_primary(cluster, nodes)
     took_s = cluster.wait_until_streaming(old, killed_at)
     if "event=diverged-kept" not in cluster.journal(old, killed_at):
-        raise RehearsalError(f"{old} came back without pg_rewind", hint="Its agent's journal says how.")
+        raise RehearsalError(f"{old} rejoined without pg_rewind", hint="See its agent's journal.")
     return took_s

@@ -1,11 +1,11 @@
-"""Figures that are no outage: one thing measured several times, and the table that shows them. Pure."""
+"""Repeated measurements of quantities other than outages."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-HEAD = ("what", "runs", "measured")
+HEAD = ("measurement", "runs", "result")
 
 
 @dataclass(frozen=True, slots=True)
@@ -15,7 +15,7 @@ class Reading:
 
 
 def by_what(readings: Iterable[Reading]) -> dict[str, list[float]]:
-    """In the order of the first reading of each."""
+    """Group the values by quantity, in order of first appearance."""
     found: dict[str, list[float]] = {}
     for reading in readings:
         found.setdefault(reading.what, []).append(reading.value)
@@ -23,9 +23,9 @@ def by_what(readings: Iterable[Reading]) -> dict[str, list[float]]:
 
 
 def pair(beside: str, without: float, with_it: float) -> tuple[Reading, ...]:
-    """Transactions a second, one right after the other: a machine's speed drifts by more than they differ."""
+    """Compare two throughputs. Measure them back to back: machine speed drifts by more than they differ."""
     return (
-        Reading(f"transactions without {beside}, per s", without),
-        Reading(f"transactions with {beside}, per s", with_it),
-        Reading(f"transactions lost to {beside}, %", 100 * (1 - with_it / without)),
+        Reading(f"throughput without {beside}, tps", without),
+        Reading(f"throughput with {beside}, tps", with_it),
+        Reading(f"throughput lost to {beside}, %", 100 * (1 - with_it / without)),
     )

@@ -1,9 +1,7 @@
-"""Connecting to who may not be there yet, without adding to the time that is measured.
+"""Connect to a server that may not be up yet, without inflating the measured outage.
 
-Sent to other hosts together with the program that uses it: needs nothing but Python.
-
-One attempt after the other finds a server late by up to a whole CONNECT_S, because a packet sent while nobody
-was there is not answered any more. So a new attempt begins while earlier ones still wait.
+Attempts overlap: a packet sent before the server was up is never answered, so sequential attempts would be up
+to CONNECT_S late. This module is sent to lab hosts, and may use only the standard library.
 """
 
 from __future__ import annotations
@@ -14,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 CONNECT_S = 0.5  # of one attempt; libpq's own connect_timeout cannot go below 2 s
-EVERY_S = 0.1  # between the beginnings of two attempts while none was refused
+EVERY_S = 0.1  # between the starts of two attempts, unless one is refused
 
 T = TypeVar("T")
 
@@ -26,10 +24,10 @@ async def first_of(
     interval_s: float,
     connect_s: float = CONNECT_S,
 ) -> T:
-    """The first connection that comes; there is never a second one, whatever comes later is closed.
+    """Return the first connection that succeeds, and close any later ones.
 
-    A refusal is an answer: the next attempt begins `interval_s` after the refused one began, or at once if
-    that is over. Raises what `attempt` raises beside `refusals`.
+    After one of `refusals`, the next attempt starts `interval_s` after the refused one started, or at once if
+    that has passed. Other exceptions propagate.
     """
     waiting: set[asyncio.Task[T]] = set()
     began, due = 0.0, time.monotonic()
@@ -60,7 +58,7 @@ async def _in_time(attempt: Callable[[], Awaitable[T]], connect_s: float) -> T:
 
 
 async def _ended(waiting: set[asyncio.Task[T]], within_s: float) -> set[asyncio.Task[T]]:
-    """Those that ended, as soon as there is one; none after `within_s`."""
+    """Wait up to `within_s` for a task to finish, and return those that have."""
     if not waiting:
         await asyncio.sleep(max(0.0, within_s))
         return set()

@@ -1,13 +1,12 @@
-"""Who else stood still: two controls beside the clients, and what is left for the agent to answer for.
+"""Two control clients, which show how much of a stall is due to the agent.
 
     writer   app1 ── network ── route ── gate ── PostgreSQL     what clients see
-    echo     app1 ── network ── a port that no gate guards      the network, and a starved machine
-    local    Unix socket on the primary's host ── PostgreSQL    PostgreSQL itself, and a starved machine
+    echo     app1 ── network ── a port without a gate           the network, or an overloaded machine
+    local    Unix socket on the primary's host ── PostgreSQL    PostgreSQL, or an overloaded machine
 
-Both controls come with the same client code. A gap of the writer that neither of them shares was made by
-what only the agent touches: the gate, the virtual address, the route. What the agent does to PostgreSQL
-(a stop, a restart, a promotion) stops the local control as well; so nothing excuses a gap in which an
-agent began a takeover or opened its gate anew: see `Verdict`.
+All three use the same client code. A stall of the writer that neither control shares comes from something
+that only the agent touches: the gate, the virtual IP or the route. A stop, restart or promotion by the agent
+stalls the local control too, so after a takeover or a reopened gate every stall counts (see `judge`).
 """
 
 from __future__ import annotations
@@ -26,14 +25,14 @@ from rehearsal.waiting import wait_for
 
 ECHO_PORT = 7007
 INTERVAL_S = 0.02
-EXCUSE_OVER_S = 0.1  # a control that waits longer than this stands still
-# The nodes' own interpreter with psycopg; only the superuser is let in by the socket.
+EXCUSE_OVER_S = 0.1  # a control that waits longer than this has stalled
+# The agent's interpreter has psycopg. Only the superuser may connect through the socket.
 AGENTS_PYTHON = ("runuser", "-u", "postgres", "--", "/opt/failover-agent/current/venv/bin/python")
 LOCAL_DSN = "host=/run/postgresql dbname=postgres user=postgres"
 
 
 class Controls:
-    """Both controls, for one primary. Use as a context manager."""
+    """A context manager that runs both controls against one primary."""
 
     def __init__(self, cluster: Cluster, primary: str) -> None:
         self._cluster, self._primary = cluster, primary
@@ -65,15 +64,15 @@ class Controls:
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """The writer's gaps within a span of time, and whose they were."""
+    """The writer's stalls within a period, and their attribution."""
 
     longest_s: float  # the writer's longest gap
-    agents_s: float  # the most of one gap that no control shares
-    controls_s: float  # the longest gap of a control: how starved the machine or its network was
+    agents_s: float  # the largest part of one gap that no control shares
+    controls_s: float  # the longest gap of a control, which shows how overloaded the machine or network was
 
 
 def judge(clients: list[Ack], controls: list[Ack], since: float, until: float, undisturbed: bool) -> Verdict:
-    """`undisturbed`: no agent took over or opened its gate anew. Else a control excuses nothing."""
+    """Attribute the writer's stalls. Controls count only if `undisturbed`: no takeover, no reopened gate."""
     own = gaps(clients, "writer", since, until)
     excuses = [
         gap for via in ("echo", "local") for gap in gaps(controls, via, since - 1, until + 1, EXCUSE_OVER_S)

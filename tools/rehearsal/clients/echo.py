@@ -1,8 +1,8 @@
-"""Round trips between two hosts over a TCP port that nobody guards: what the network alone does.
+"""Measure round trips between two hosts over an ungated TCP port, as a control for the network.
 
-Runs on hosts that have nothing of ours, like the writer. `server PORT` gives back every line; `client
-HOST PORT INTERVAL_S` sends one every INTERVAL_S, gives up and comes back exactly as the writer does,
-and says of each round trip what the writer says of a write: ["echo", number, sent, received, HOST, 0].
+Like the writer, this runs on hosts without our packages. `server PORT` echoes every line. `client HOST PORT
+INTERVAL_S` sends one line per interval, times out and reconnects like the writer, and reports each round trip
+in the writer's format: ["echo", number, sent, received, HOST, 0].
 """
 
 from __future__ import annotations

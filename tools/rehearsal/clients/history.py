@@ -1,7 +1,6 @@
-"""What clients were told, and what may be concluded from it. Pure: lists in, findings out.
+"""Check the history of acknowledged writes for stalls, lost writes and split brain.
 
-An *ack* is one write that a server confirmed. All times are seconds since 1970 on one clock
-(the lab's hosts share the kernel's).
+An *ack* is a write that a server acknowledged. Times are Unix times; all lab hosts share one clock.
 """
 
 from __future__ import annotations
@@ -13,20 +12,20 @@ from itertools import pairwise
 
 @dataclass(frozen=True, slots=True)
 class Ack:
-    via: str  # which client: "writer" goes through the virtual address, others straight to a node
+    via: str  # the client: "writer" connects through the virtual IP, others directly to a node
     id: int
     sent: float
     received: float
-    node: str  # the node that answered, by its own word
+    node: str  # the node that responded, as it names itself
     timeline: int
 
 
 @dataclass(frozen=True, slots=True)
 class Gap:
-    """A time in which one client got no answer."""
+    """A period in which one client received no acknowledgement."""
 
-    began: float  # the last ack before it was received
-    ended: float  # the first ack after it was received
+    began: float  # when the last ack before it was received
+    ended: float  # when the first ack after it was received
 
     @property
     def seconds(self) -> float:
@@ -34,19 +33,19 @@ class Gap:
 
 
 def gaps(acks: Iterable[Ack], via: str, since: float, until: float, over_s: float = 0.0) -> list[Gap]:
-    """Every gap of client `via` that touches [since, until] and is longer than `over_s`."""
+    """Return the gaps of client `via` that overlap [since, until] and are longer than `over_s`."""
     times = sorted(ack.received for ack in acks if ack.via == via)
     found = [Gap(a, b) for a, b in pairwise(times) if b >= since and a <= until]
     return [gap for gap in found if gap.seconds > over_s]
 
 
 def longest_gap(acks: Iterable[Ack], via: str, since: float, until: float) -> Gap | None:
-    """The longest gap of client `via` that touches [since, until]; None without two acks around it."""
+    """Return the longest gap of client `via` that overlaps [since, until], or None if there is none."""
     return max(gaps(acks, via, since, until), key=lambda gap: gap.seconds, default=None)
 
 
 def unexplained_s(gap: Gap, excuses: Iterable[Gap]) -> float:
-    """How much of `gap` lies outside of all `excuses`, which may overlap each other."""
+    """Return the seconds of `gap` that none of the `excuses` cover. These may overlap."""
     left_s, reached = gap.seconds, gap.began
     for excuse in sorted(excuses, key=lambda excuse: excuse.began):
         began, ended = max(excuse.began, reached), min(excuse.ended, gap.ended)
@@ -57,16 +56,15 @@ def unexplained_s(gap: Gap, excuses: Iterable[Gap]) -> float:
 
 
 def lost(acks: Iterable[Ack], present: set[int]) -> list[Ack]:
-    """Acknowledged writes that the final primary does not have."""
+    """Return the acknowledged writes that the final primary does not have."""
     return [ack for ack in acks if ack.id not in present]
 
 
 def double(acks: Sequence[Ack], since: float = 0.0) -> list[Ack]:
-    """Acks, received from `since` on, that an old timeline gave after a newer one had begun to acknowledge.
+    """Return the acks received from `since` on that prove a split brain.
 
-    A write counts when it was *sent* after the first ack of any newer timeline, or of another
-    node on the same timeline, had been *received*: then two nodes were primary at once, however
-    the clients were scheduled.
+    A write counts if it was *sent* after the first ack from a newer timeline, or from another node on the
+    same timeline, was *received*. Two nodes were then primary at once, however the clients were scheduled.
     """
     first_seen: dict[tuple[int, str], float] = {}
     for ack in sorted(acks, key=lambda ack: ack.received):
@@ -83,5 +81,5 @@ def double(acks: Sequence[Ack], since: float = 0.0) -> list[Ack]:
 
 
 def acked_after(acks: Iterable[Ack], node: str, timeline: int, moment: float) -> list[Ack]:
-    """What `node` still confirmed on `timeline` after `moment`, e.g. after its lease had ended."""
+    """Return the writes that `node` acknowledged on `timeline` after `moment`, such as its lease expiry."""
     return [a for a in acks if a.node == node and a.timeline == timeline and a.received > moment]

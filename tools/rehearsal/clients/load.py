@@ -1,4 +1,4 @@
-"""More work than two cores can do: pgbench, programs that burn time, clients that lock each other out."""
+"""Generate more load than two cores can handle: pgbench, CPU hogs and lock contention."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ CLIENTS = 200
 LOCKERS = 30
 HOGS = 4
 SCALE = 5
-CONNECTIONS = CLIENTS + LOCKERS + 70  # what max_connections must be: ours, the server's own, people's
+CONNECTIONS = CLIENTS + LOCKERS + 70  # required max_connections, with room for the server and operators
 PREPARE_S = 180
 STEADY_CLIENTS, WARM_S, COUNT_S = 4, 3, 10
 
-# Everybody who moves money waits for whoever has the lock.
+# Every pgbench transaction has to wait for this lock.
 STORM = "begin;\nlock table pgbench_branches in access exclusive mode;\nselect pg_sleep(0.005);\ncommit;\n"
 HEAVY = "select count(*) from generate_series(1, 3000) a, generate_series(1, 3000) b where a # b = 7;"
 ANALYSTS = 8
@@ -27,8 +27,8 @@ HOG = "for n in $(seq {count}); do timeout {seconds:.0f} sh -c 'while :; do :; d
 
 
 def prepare(cluster: Cluster, scale: int = SCALE, timeout_s: float = PREPARE_S) -> None:
-    """The tables of pgbench, made once."""
-    steps = "dtgvp" if scale == SCALE else "dtGvp"  # the server makes large tables itself
+    """Create the pgbench tables, unless they exist at this scale."""
+    steps = "dtgvp" if scale == SCALE else "dtGvp"  # generate large tables on the server
     words = ("pgbench", "-i", "-q", "-I", steps, "-s", str(scale), "service=writer")
     made = "select count(*) from pgbench_branches"
     found = cluster.lab.execute(cluster.app, "psql", "-XAtqc", made, "service=writer", check=False)
@@ -37,7 +37,7 @@ def prepare(cluster: Cluster, scale: int = SCALE, timeout_s: float = PREPARE_S) 
 
 
 def per_second(cluster: Cluster, seconds: int = COUNT_S) -> float:
-    """Transactions of a few clients that never rest; `prepare` was called before."""
+    """Return the throughput of a few unthrottled clients. Call `prepare` first."""
     words = ("pgbench", "-n", "-T", str(seconds), "-c", str(STEADY_CLIENTS), "service=writer")
     said = cluster.lab.execute(cluster.app, *words, timeout_s=seconds + 120)
     return float(re.findall(r"^tps = ([\d.]+)", said, re.MULTILINE)[-1])
@@ -45,7 +45,7 @@ def per_second(cluster: Cluster, seconds: int = COUNT_S) -> float:
 
 @contextmanager
 def load(cluster: Cluster, primary: str, seconds: float) -> Iterator[None]:
-    """The load while the block runs, for `seconds`; `prepare` was called before."""
+    """Run the load for `seconds`, alongside the block. Call `prepare` first."""
     lab, bench = cluster.lab, f"pgbench -n -T {seconds:.0f} -j 2"
     storm = (
         f"printf '%s' '{STORM}' >/tmp/storm.sql; exec {bench} -c {LOCKERS} -f /tmp/storm.sql service=writer"
@@ -71,8 +71,8 @@ def load(cluster: Cluster, primary: str, seconds: float) -> Iterator[None]:
             _, said = process.communicate(timeout=seconds + 120)
             if process.returncode:
                 raise BuildFailed(
-                    f"the load ended with {process.returncode}: {said.strip()[-500:]}",
-                    hint=f"It needs max_connections {CONNECTIONS}; `./run measure` asks for that.",
+                    f"the load generator exited with {process.returncode}: {said.strip()[-500:]}",
+                    hint=f"It needs max_connections {CONNECTIONS}; `./run measure` sets that.",
                 )
     finally:
         for process in started:
@@ -83,7 +83,7 @@ def load(cluster: Cluster, primary: str, seconds: float) -> Iterator[None]:
 
 @contextmanager
 def heavy_queries(cluster: Cluster, seconds: float) -> Iterator[None]:
-    """Sessions that run one after the other while the block runs; it begins when all are connected."""
+    """Run heavy queries continuously during the block, which starts once all sessions are connected."""
     bench = f"exec pgbench -n -T {seconds:.0f} -c {ANALYSTS} -f /tmp/heavy.sql service=writer"
     words = f"printf '%s' '{HEAVY}' >/tmp/heavy.sql; {bench}"
     command = cluster.lab.command("exec", cluster.app, "--", "sh", "-c", words)

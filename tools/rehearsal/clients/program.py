@@ -1,7 +1,6 @@
-"""A program of ours that runs on a host of the lab, and what it says.
+"""Run one of our client programs on a lab host, and collect its output.
 
-The whole file, and `attempts` that it may use, is sent there and started with `python3 -c`; it ends when its
-standard input ends.
+Its source and that of `attempts` are passed to `python3 -c`. It exits when its standard input is closed.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ END_S = 15.0
 
 
 def text_of(module: ModuleType) -> str:
-    """What `python3 -c` runs on a host that has nothing of ours."""
+    """Return a self-contained script of `module` for `python3 -c`."""
     return _START.format(attempts=_source(attempts), program=_source(module))
 
 
@@ -37,7 +36,7 @@ def _source(module: ModuleType) -> str:
 
 
 class Program:
-    """Use as a context manager; every line of its output goes to `hear`, in a thread of its own."""
+    """A context manager that runs the program and passes each output line to `hear`, in a separate thread."""
 
     def __init__(
         self,
@@ -75,7 +74,7 @@ class Program:
             self._reader.join(timeout=5)
 
     def ended_with(self) -> int | None:
-        """Its status, None while it runs."""
+        """Return the exit status, or None while the program is running."""
         assert self._process is not None, "entered"
         return self._process.poll()
 

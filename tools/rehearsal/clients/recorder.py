@@ -1,4 +1,4 @@
-"""Runs the writer on the application host and keeps what it says."""
+"""Run the writer on the application host, and record its acknowledgements."""
 
 from __future__ import annotations
 
@@ -18,21 +18,18 @@ POOLED_CONNECT_S = 5.0  # pgpool itself logs in to the writer and to a reader be
 INTERVAL_S = 0.01
 DIRECT_INTERVAL_S = 0.1
 IDS_PER_STREAM = 10_000_000
-IDS_PER_SECOND = 1_000_000_000  # so that recorders of different moments never write the same id
+IDS_PER_SECOND = 1_000_000_000  # so that recorders started at different times never write the same ID
 
 
 class Acks(list[Ack]):
-    """What clients were told, in the order in which their programs said so."""
+    """Acknowledgements, in the order in which the clients reported them."""
 
     def hear(self, line: str) -> None:
         self.append(Ack(*json.loads(line)))
 
 
 class Recorder:
-    """A client through the virtual address, and one straight at every node to catch a second primary.
-
-    Use as a context manager; `acks()` may be called at any time.
-    """
+    """A context manager that runs a client via the virtual IP, and one per node to detect split brain."""
 
     def __init__(
         self,
@@ -43,8 +40,7 @@ class Recorder:
         every_s: float = INTERVAL_S,
         connect_s: float = CONNECT_S,
     ) -> None:
-        """`nodes` maps node names to addresses; app is the host the clients run on. `pooled`: another
-        client comes through the pooler."""
+        """Set up clients on host `app` for `nodes` (name to address). `pooled` adds one via the pooler."""
         first = first_id()
         streams = [("writer", "service=writer", every_s, first, connect_s)]
         for number, (node, address) in enumerate(sorted(nodes.items()), start=1):
@@ -70,7 +66,7 @@ class Recorder:
         return list(self._acks)
 
     def sent_since(self, moment: float, via: str = "writer") -> list[Ack]:
-        """Acks of writes *sent* after `moment`, oldest first. Looks at nothing older: to be asked often."""
+        """Return the acks of writes *sent* after `moment`, oldest first. Cheap enough for polling."""
         found = []
         for ack in reversed(self._acks):
             if ack.received < moment:
@@ -80,15 +76,12 @@ class Recorder:
         return found[::-1]
 
     def acked_since(self, moment: float, via: str = "writer") -> bool:
-        """Whether a write *sent* after `moment` was acknowledged."""
+        """True if a write *sent* after `moment` was acknowledged."""
         return bool(self.sent_since(moment, via))
 
     def present(self) -> set[int]:
-        """Ids that the primary of this moment has.
-
-        Asked through the virtual address and, as any client would, again where the door is just shut.
-        """
-        return wait_for(f"the rehearsal's table, read from {self._app}", self._read_ids, timeout_s=30)
+        """Return the IDs on the primary, read through the virtual IP. Retries while the gate is closed."""
+        return wait_for(f"the test table to be readable from {self._app}", self._read_ids, timeout_s=30)
 
     def _read_ids(self) -> set[int] | None:
         query = "select id from rehearsal"
@@ -103,7 +96,7 @@ class Recorder:
         if status is None:
             return True
         raise BuildFailed(
-            f"the writer on {self._app} ended with {status} before its first write",
+            f"the writer on {self._app} exited with {status} before its first write",
             hint=f"Try `./run lab exec {self._app} -- psql service=writer`.",
         )
 

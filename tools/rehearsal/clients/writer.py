@@ -1,16 +1,13 @@
-"""Writes unique ids as fast as asked and says of each what it was told.
+"""Write unique IDs at a given rate, and report each acknowledgement.
 
-Runs on an application host, which has psycopg and nothing of ours: the whole file is sent
-there and started with `python3 -c`. It ends when its standard input ends.
+This runs through `python3 -c` on an application host, which has psycopg but none of our packages. It exits
+when its standard input is closed.
 
-Each stream is one client with one connection and at most one write on its way. `via` is a name
-for the report, the rest a libpq connection string. A client without a connection makes several
-attempts at a time and takes the first that comes (`attempts`); TCP gives up for it on a server
-that does not even acknowledge packets, by what `service=writer` says (docs/how-to/connect.md). An id
-without an answer is neither acknowledged nor lost.
+Each stream is a client with one connection and at most one write in flight. `via` names it in the report. It
+reconnects with overlapping attempts (`attempts`), and detects a dead server through the TCP settings of
+`service=writer` (docs/how-to/connect.md). An ID without a response is neither acknowledged nor lost.
 
-Output, one JSON array per line:  [via, id, sent, received, node, timeline]
-Times are seconds since 1970; all hosts of the lab share one clock.
+Output is one JSON array per line, with Unix times: [via, id, sent, received, node, timeline]
 """
 
 from __future__ import annotations
@@ -57,7 +54,7 @@ async def stream(via: str, dsn: str, interval_s: float, first_id: int, connect_s
 
 
 async def until_promoted(connection: Connection, interval_s: float) -> None:
-    """A client of a standby stays. Logins without end would take a core from the hosts that are measured."""
+    """Wait on a standby without reconnecting: constant logins would take a core from the measured hosts."""
     while await (await connection.execute("select 1 where pg_is_in_recovery()")).fetchall():
         await asyncio.sleep(interval_s)
 
@@ -67,7 +64,7 @@ async def connect(dsn: str) -> Connection:
 
 
 def close(connection: Connection) -> None:
-    """At once, and without a word: the other side may not be there."""
+    """Close the connection without waiting for the server, which may be gone."""
     connection.pgconn.finish()
 
 
@@ -93,7 +90,7 @@ async def main(streams: list[tuple[str, str, float, int, float]]) -> None:
 
 
 def prepare(dsn: str) -> None:
-    """Tried again for a while: the door may be shut for a moment, as a primary's is that stood still."""
+    """Create the table. Retry for a while, because a primary that stalled closes its gate briefly."""
     until = time.monotonic() + PREPARE_S
     while True:
         try:
@@ -103,7 +100,7 @@ def prepare(dsn: str) -> None:
         except psycopg.OperationalError:
             if time.monotonic() >= until:
                 raise
-            time.sleep(AGAIN_S)  # nothing on this host is told when a door elsewhere opens
+            time.sleep(AGAIN_S)  # nothing notifies this host when the gate opens
 
 
 if __name__ == "__main__":

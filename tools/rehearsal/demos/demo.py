@@ -1,6 +1,6 @@
-"""`./run demo`: a cluster from nothing, a power loss, the way back, a switchover.
+"""`./run demo`: build a cluster, then show a power loss, a rejoin and a switchover.
 
-`./run cluster` (`provide`) and `./run measure` build their clusters with `build`, too.
+`./run cluster` (`provide`) and `./run measure` also build their clusters with `build`.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from rehearsal.lab import Lab
 LAB = "demo"
 SPEC = ClusterSpec(nodes=3, mode="quorum")
 ZONES = 3  # of inventory/lab
-KEPT = LabPaths(LAB).images.parent / "runs"  # outlives the labs: their playbooks' output, the plot, durations
+KEPT = LabPaths(LAB).images.parent / "runs"  # outlives the labs; holds Ansible logs, the plot and durations
 DURATIONS = KEPT / "durations.json"
 AFTER_BUILDING = ("power loss", "return", "handover", "removal")
 INTERRUPTED = 130  # the exit status that shells give for Ctrl-C
@@ -39,7 +39,7 @@ Handler = signal.Handlers | Callable[[int, FrameType | None], object]
 
 
 def demo(json_file: Path | None, svg_file: Path | None, verbose: bool) -> bool:
-    """Run the demonstration; True when no id was acknowledged twice and none lost beyond the mode."""
+    """Run the demo. True if there was no split brain and no loss that the mode forbids."""
     lab = Lab(LAB)
     refuse_if_running(lab)
     story = foretell(SPEC, AFTER_BUILDING, verbose)
@@ -52,13 +52,13 @@ def demo(json_file: Path | None, svg_file: Path | None, verbose: bool) -> bool:
         picture.write_text(as_svg(shown.curve(), shown.moments(), shown.title()))
         if json_file is not None:
             json_file.write_text(json.dumps(shown.as_json(), indent=2) + "\n")
-        print("", *shown.lines(), f"The plot as a picture: {picture}", "", sep="\n", flush=True)
+        print("", *shown.lines(), f"Plot saved to {picture}", "", sep="\n", flush=True)
     keep_durations(SPEC, story)
     return shown.ok
 
 
 def provide(cluster: Cluster, spec: ClusterSpec, fresh: bool, verbose: bool) -> None:
-    """`./run cluster`: start a copy of the frozen cluster that fits, after building it if there is none."""
+    """`./run cluster`: start a copy of the matching frozen cluster, building it first if there is none."""
     refuse_if_running(cluster.lab)
     name = frozen.name_of(spec)
     is_frozen = not fresh and frozen.is_usable(name)
@@ -72,20 +72,20 @@ def provide(cluster: Cluster, spec: ClusterSpec, fresh: bool, verbose: bool) -> 
                     start(cluster.lab, spec, story)
                     build(cluster, spec, story)
                 if saving:
-                    story.begin("freeze", "saving a copy, so that the next cluster need not be built")
+                    story.begin("freeze", "saving a frozen copy, so that the next start is fast")
                     is_frozen = frozen.freeze(cluster, spec, name)
                 if is_frozen:
                     story.begin("thaw", f"starting a copy of the frozen region {name}")
                     frozen.thaw(cluster, spec, name)
                     story.say("the cluster is healthy")
         except RehearsalError:
-            story.say("left as it is for a look; ./run clean removes it")
+            story.say("the lab is left running for inspection; ./run clean removes it")
             raise
     keep_durations(spec, story)
 
 
 def foretell(spec: ClusterSpec, afterwards: Iterable[str], verbose: bool) -> Story:
-    """Say how long building this and `afterwards` will take; returns the story that goes on from there."""
+    """Print a time estimate for the build and the stages `afterwards`, and return the progress report."""
     return _foretell(spec, [*_building(spec), *afterwards], verbose)
 
 
@@ -105,12 +105,12 @@ def _foretell(spec: ClusterSpec, planned: Iterable[str], verbose: bool) -> Story
 
 
 def keep_durations(spec: ClusterSpec, story: Story) -> None:
-    """For the estimate of the next run."""
+    """Save the stage durations for the next run's estimate."""
     estimate.remember(DURATIONS, _kind(spec), story.taken())
 
 
 def start(lab: Lab, spec: ClusterSpec, story: Story) -> None:
-    """Bring up the lab. What it says of that is shown where it fails, or to those who want all of it."""
+    """Start the lab. Its output is shown only on failure or with --verbose."""
     stage = _first(spec)
     story.begin(stage, stages.words(stage, spec.nodes, ZONES))
     with TemporaryFile("w+") as words:
@@ -123,25 +123,26 @@ def start(lab: Lab, spec: ClusterSpec, story: Story) -> None:
 
 
 def build(cluster: Cluster, spec: ClusterSpec, story: Story) -> None:
-    """Run playbooks/site.yml and wait until the cluster is complete."""
+    """Run playbooks/site.yml and wait until the cluster is healthy."""
     KEPT.mkdir(parents=True, exist_ok=True)
     log = KEPT / f"{cluster.lab.name}-site.log"
     log.touch(mode=0o600)
-    story.say(f"all that Ansible prints goes to {log}")
+    story.say(f"Ansible's output goes to {log}")
+    tracker = stages.Tracker()
 
     def hear(heading: str) -> None:
-        if stage := stages.begun_by(heading, story.begun):
+        if stage := tracker.begun_by(heading, story.begun):
             story.begin(stage, stages.words(stage, spec.nodes, min(spec.nodes, ZONES)))
         if story.verbose:
             story.say(heading)
 
     cluster.play("site.yml", spec, hear, log)
     cluster.wait_until_healthy(spec.nodes)
-    story.say("the cluster is complete")
+    story.say("the cluster is healthy")
 
 
 def beside(json_file: Path | None) -> Path | None:
-    """Where the picture lies for somebody who asked for the figures; None where these go to no real file."""
+    """Return the plot's path next to the JSON file, or None if that is not a regular file."""
     if json_file is None or json_file.is_relative_to("/dev"):
         return None
     return json_file.with_name(f"{json_file.stem}.svg")
@@ -149,7 +150,7 @@ def beside(json_file: Path | None) -> Path | None:
 
 @contextmanager
 def removing(lab: Lab, story: Story, only_if_interrupted: bool = False) -> Iterator[None]:
-    """Remove the lab however the block ends; or only after Ctrl-C, a closed terminal or a plain `kill`."""
+    """Remove the lab when the block ends; with `only_if_interrupted`, only on SIGINT, SIGHUP or SIGTERM."""
     interrupted = False
     with _handling(signal.default_int_handler, signal.SIGTERM, signal.SIGHUP):
         try:
@@ -164,18 +165,18 @@ def removing(lab: Lab, story: Story, only_if_interrupted: bool = False) -> Itera
 
 
 def _remove(lab: Lab, story: Story, why: str) -> None:
-    # Whoever is impatient presses Ctrl-C again, and half of the lab would stay.
+    # A second Ctrl-C would leave half of the lab behind.
     with _handling(signal.SIG_IGN, signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         try:
-            story.begin("removal", f"{why}removing the lab with all that is in it")
-        finally:  # also where nobody listens any more
+            story.begin("removal", f"{why}removing the lab and its hosts")
+        finally:  # even if the terminal is gone
             lab.down()
         story.say("the lab is removed")
 
 
 @contextmanager
 def _handling(handler: Handler, *numbers: signal.Signals) -> Iterator[None]:
-    """Handle these signals so while the block runs; but what was ignored stays so, as `nohup` wants it."""
+    """Install `handler` for these signals during the block. Ignored signals stay ignored, for `nohup`."""
     before = {number: signal.getsignal(number) for number in numbers}
     heard = [number for number in numbers if before[number] != signal.SIG_IGN]
     for number in heard:
@@ -190,13 +191,13 @@ def _handling(handler: Handler, *numbers: signal.Signals) -> Iterator[None]:
 def refuse_if_running(lab: Lab) -> None:
     if lab.is_up():
         raise ClusterRunning(
-            f"a cluster is running already in the lab {lab.name}",
-            hint=f"`./run lab --lab {lab.name} down` removes it if nobody works with it.",
+            f"a cluster is already running in the lab {lab.name}",
+            hint=f"`./run lab --lab {lab.name} down` removes it. Check first that it is not in use.",
         )
 
 
 def _first(spec: ClusterSpec) -> str:
-    """The stage that brings up the lab: the first time, it loads the hosts' image."""
+    """Return the stage that starts the lab. The first start also builds the host image."""
     return "region" if _image(spec).is_dir() else "image"
 
 

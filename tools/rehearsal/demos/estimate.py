@@ -1,7 +1,4 @@
-"""How long a run still takes: by what the last one on this machine took, corrected by what this one did.
-
-Stages are named as in `stages`. All but `recall` and `remember` is pure.
-"""
+"""Estimate a run's remaining time from the last run on this machine and the pace of the current one."""
 
 from __future__ import annotations
 
@@ -12,7 +9,7 @@ from pydantic import TypeAdapter, ValidationError
 
 Runs = TypeAdapter(dict[str, dict[str, float]])  # seconds by stage, by kind of run
 
-# Seconds for three nodes on two busy cores: the estimate where no run is remembered.
+# Seconds for three nodes on two busy cores: the estimate if no earlier run is recorded.
 USUAL_S = {
     "image": 60.0,
     "region": 6.0,
@@ -30,14 +27,11 @@ USUAL_S = {
     "handover": 5.0,
     "removal": 10.0,
 }
-TRUST_S = 30.0  # a first stage that took twice as long says little of the rest
+TRUST_S = 30.0  # damps the pace: one slow first stage says little about the rest
 
 
 def left_s(expected: Mapping[str, float], taken: Mapping[str, float]) -> float:
-    """Seconds until the end. `taken` holds the stages that have begun; the last of them still runs.
-
-    What has ended tells how much slower or quicker than expected this run is.
-    """
+    """Return the remaining seconds, at the pace so far. The last stage in `taken` is still running."""
     *ended, running = taken
     ended = [stage for stage in ended if stage in expected]
     took_s, should_s = sum(taken[stage] for stage in ended), sum(expected[stage] for stage in ended)
@@ -47,22 +41,20 @@ def left_s(expected: Mapping[str, float], taken: Mapping[str, float]) -> float:
 
 
 def expectation(stages: Iterable[str], last: Mapping[str, float]) -> dict[str, float]:
-    """Seconds for each of `stages`: as in the last run, or as usual where it had no such stage."""
+    """Return the expected seconds for each stage: from the last run, or else from USUAL_S."""
     return {stage: last.get(stage, USUAL_S[stage]) for stage in stages}
 
 
 def foreword(total_s: float, ran_here: bool, loads: bool) -> str:
-    """The estimate, and what it rests on. `loads`: the hosts' image is not on this machine yet."""
-    basis = (
-        "by the last run on this machine" if ran_here else "by runs on two busy cores; it is the first here"
-    )
-    about = f"This takes about {in_words(total_s)}, {basis}."
-    once = "Debian and PostgreSQL are loaded for it, only this once: a slow network needs longer."
+    """Describe the estimate and its basis. `loads` means that the host image must be built first."""
+    basis = "the last run on this machine" if ran_here else "typical runs on two busy cores"
+    about = f"This takes about {in_words(total_s)}, based on {basis}."
+    once = "The first run downloads Debian and PostgreSQL, which takes longer on a slow network."
     return f"{about}\n{once}" if loads else about
 
 
 def in_words(seconds: float) -> str:
-    """As exact as an estimate may sound: 40 s, 2 min, 2 min 40 s."""
+    """Format an estimate, suitably rounded: 40 s, 2 min, 2 min 40 s."""
     if seconds < 57.5:
         return f"{max(5, 5 * round(seconds / 5))} s"
     minutes, tens = divmod(round(seconds / 10), 6)
@@ -70,12 +62,12 @@ def in_words(seconds: float) -> str:
 
 
 def recall(file: Path, kind: str) -> dict[str, float]:
-    """Seconds by stage of the last run of this kind; none where there was none, or the file is damaged."""
+    """Return the stage durations of the last run of this kind; empty if the file is missing or damaged."""
     return _read(file).get(kind, {})
 
 
 def remember(file: Path, kind: str, taken: Mapping[str, float]) -> None:
-    """Keep what this run took. Stages that it did without, such as loading the image, stay as they were."""
+    """Save this run's stage durations. Stages that it skipped keep their earlier values."""
     runs = _read(file)
     runs[kind] = runs.get(kind, {}) | {stage: round(seconds, 1) for stage, seconds in taken.items()}
     file.parent.mkdir(parents=True, exist_ok=True)

@@ -1,4 +1,4 @@
-"""Confirmed writes per second around a failure, drawn with plain characters. Pure."""
+"""Plot the acknowledged writes per second around a failure, as text."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from rehearsal.clients.history import Ack
 
 COLUMNS, ROWS = 66, 8
 BEFORE_S = 3.0  # shown before the failure
-AFTER_S = 4.0  # shown after the last mark, at least: the marks' words need the room
+AFTER_S = 4.0  # shown after the last mark, at least: the labels need the room
 BLOCKS = " ▁▂▃▄▅▆▇█"  # by eighths
 MARGIN = 6  # for the numbers at the left
 
 
 @dataclass(frozen=True, slots=True)
 class Moment:
-    """Something to mark on the time axis."""
+    """An event to mark on the time axis."""
 
     at_s: float  # since the failure
     words: str
@@ -26,7 +26,7 @@ class Moment:
 
 @dataclass(frozen=True, slots=True)
 class Curve:
-    """Confirmed writes per second, one value for every `step_s`."""
+    """Acknowledged writes per second, with one value every `step_s`."""
 
     begins_s: float  # since the failure: negative
     step_s: float
@@ -38,26 +38,26 @@ class Curve:
 
     @property
     def top(self) -> float:
-        """The end of the axis: the next round number above all rates."""
+        """The upper end of the axis: the next round number above all rates."""
         highest = max((*self.rates, 1.0))
         unit = 10.0 ** math.floor(math.log10(highest))
         return next(unit * factor for factor in (1, 2, 5, 10) if unit * factor >= highest)
 
     def ticks_s(self) -> list[int]:
-        """Whole seconds to write below the axis, at most a dozen."""
+        """Return at most a dozen whole seconds to label the axis with."""
         every = next(n for n in (1, 2, 5, 10, 20, 60, 600) if (self.ends_s - self.begins_s) / n <= 12)
         return [s for s in range(math.ceil(self.begins_s), math.ceil(self.ends_s)) if s % every == 0]
 
 
 def shown_after_s(last_mark_s: float) -> float:
-    """For how long after the failure the plot shows what happens."""
+    """Return how many seconds after the failure the plot covers."""
     return last_mark_s + max(AFTER_S, last_mark_s)
 
 
 def curve(acks: Iterable[Ack], failure: float, last_mark_s: float, via: str = "writer") -> Curve:
-    """What the client `via` was told around `failure` (seconds since 1970), each write when it was confirmed.
+    """Return the write rate of client `via` around the Unix time `failure`, by time of acknowledgement.
 
-    The failure lies between two values, so none mixes writes from before and after it.
+    The failure falls on a column boundary, so no value mixes writes from before and after it.
     """
     step_s = (BEFORE_S + shown_after_s(last_mark_s)) / COLUMNS
     before = round(BEFORE_S / step_s)
@@ -67,7 +67,7 @@ def curve(acks: Iterable[Ack], failure: float, last_mark_s: float, via: str = "w
 
 
 def as_text(shown: Curve, moments: Sequence[Moment]) -> list[str]:
-    """Lines of at most 80 characters: bars, the axis, its seconds, and a pointer to every moment."""
+    """Render the bars, the axis and a pointer to each event, in at most 80 columns."""
     eighths = [math.ceil(rate / shown.top * ROWS * 8) for rate in shown.rates]
     labels = {ROWS - 1: f"{shown.top:g}", ROWS // 2 - 1: f"{shown.top / 2:g}"}
     lines = []
@@ -86,5 +86,5 @@ def as_text(shown: Curve, moments: Sequence[Moment]) -> list[str]:
 
 
 def _column(shown: Curve, at_s: float) -> int:
-    # The half of a thousandth: a moment on the border of two columns belongs to the later one.
+    # The 0.0005 puts an event on the boundary of two columns into the later one.
     return min(len(shown.rates) - 1, math.floor((at_s - shown.begins_s) / shown.step_s + 0.0005))

@@ -1,4 +1,4 @@
-"""Tells on standard error how far a rehearsal is, and how long it still takes."""
+"""Report progress and the remaining time on standard error."""
 
 from __future__ import annotations
 
@@ -16,21 +16,20 @@ from rehearsal.demos.estimate import in_words, left_s
 
 
 class Story:
-    """One line per stage, with the time since the start.
+    """A progress report with one line per stage, stamped with the elapsed time.
 
-    As a context manager it keeps a moving line below them, where standard error is a terminal. In a pipe
-    the lines themselves say how much time is left.
+    As a context manager it adds a progress bar on a terminal. In a pipe, each line shows the remaining time.
     """
 
     def __init__(
         self, console: Console, expected: Mapping[str, float] | None = None, verbose: bool = False
     ) -> None:
-        """`expected`: seconds by stage; without them nothing is said of the time that is left."""
+        """Start the report. Without `expected` (seconds by stage), no remaining time is shown."""
         self.console, self.verbose = console, verbose
         self._expected = expected or {}
         self._began = time.monotonic()
         self._stages: dict[str, float] = {}  # when each began, in their order
-        # Some set FORCE_COLOR in CI, by which rich takes a log for a terminal.
+        # With FORCE_COLOR, which some CI systems set, rich mistakes a log for a terminal.
         self._moves = bool(self._expected) and console.is_interactive and console.file.isatty()
         self._spinner = Spinner("dots")
         self._live = Live(
@@ -53,24 +52,24 @@ class Story:
 
     @property
     def begun(self) -> tuple[str, ...]:
-        """The stages so far."""
+        """The stages that have started."""
         return tuple(self._stages)
 
     def begin(self, stage: str, words: str) -> None:
-        """From now on this stage runs, and the one before it has ended."""
+        """Start this stage, and end the previous one."""
         self._stages[stage] = time.monotonic()
         left = "" if self._moves or not self._expected else f" ({self._left()})"
         self.say(f"{words}{left}")
 
     def say(self, words: str) -> None:
-        """Something that happened, at this moment."""
+        """Print a line with the elapsed time."""
         minutes, seconds = divmod(int(time.monotonic() - self._began), 60)
         self.console.print(
             f"{minutes:3}:{seconds:02}  {words}", highlight=False, markup=False, soft_wrap=True
         )
 
     def taken(self) -> dict[str, float]:
-        """Seconds by stage, the last one until now."""
+        """Return the seconds spent in each stage, including the current one."""
         ends = [*self._stages.values(), time.monotonic()][1:]
         return {stage: end - began for (stage, began), end in zip(self._stages.items(), ends, strict=True)}
 

@@ -1,4 +1,4 @@
-"""What `./run demo` does to its cluster while a client writes, and what it says of it."""
+"""The faults that `./run demo` injects while a client writes, and its final report."""
 
 from __future__ import annotations
 
@@ -45,41 +45,41 @@ class Performance:
 
     def title(self) -> str:
         lost = self.lost_power.lost
-        end = f"{lost} WRITES ARE LOST" if lost else "nothing is lost"
-        return f"{self.victim} loses its power: clients wait {self.lost_power.outage_s:.1f} s, {end}"
+        end = f"{lost} WRITES LOST" if lost else "no writes lost"
+        return f"{self.victim} loses power: clients wait {self.lost_power.outage_s:.1f} s, {end}"
 
     def curve(self) -> Curve:
         return curve(self.acks, self.lost_power.began_at, self.lost_power.phases["first_write"])
 
     def moments(self) -> list[Moment]:
-        """To be marked on the curve; an agent whose journal does not answer leaves out its own."""
+        """Return the events to mark on the plot. The takeover is omitted if no journal records it."""
         phases = self.lost_power.phases
-        told = [Moment(0, f"the power of {self.victim} is cut")]
+        told = [Moment(0, f"{self.victim} loses power")]
         if taken := phases.get("claimed"):
             told.append(Moment(taken, f"{self.successor} takes over, after {taken:.1f} s"))
         return [*told, Moment(phases["first_write"], f"first write, after {phases['first_write']:.1f} s")]
 
     def lines(self) -> list[str]:
-        """All of it for a terminal of 80 columns."""
+        """Format the report for an 80-column terminal."""
         acked, lost, double = (
             sum(getattr(s, name) for s in self.steps) for name in ("acked", "lost", "double")
         )
         return [
             self.title(),
             "",
-            "confirmed writes per second",
+            "acknowledged writes per second",
             *as_text(self.curve(), self.moments()),
             "",
-            f"The planned handover kept clients waiting for {self.handover.outage_s:.1f} s.",
-            f"Of {acked} confirmed writes {f'{lost} ARE LOST' if lost else 'none is lost'}; "
-            + (f"{double} CAME FROM A SECOND PRIMARY." if double else "there never were two primaries."),
+            f"The switchover kept clients waiting for {self.handover.outage_s:.1f} s.",
+            f"{acked} acknowledged writes, {f'{lost} LOST' if lost else 'none lost'}; "
+            + (f"{double} CAME FROM A SECOND PRIMARY." if double else "no split brain."),
         ]
 
 
 def perform(cluster: Cluster, spec: ClusterSpec, story: Story) -> Performance:
-    """Cut the primary's power, let it come back as a standby, then hand the primary over as planned."""
+    """Cut the primary's power, let it rejoin as a standby, then switch over."""
     with Recorder(cluster.lab, cluster.app, cluster.nodes()) as recorder, ThreadPoolExecutor(1) as beside:
-        story.say("an application writes up to 100 times a second from now on")
+        story.say("starting a client that writes up to 100 times a second")
         calm_until = time.time() + BEFORE_S
         versions = beside.submit(read_versions, cluster.lab)
         run = TestRun(cluster, recorder, spec.nodes, _say_nothing, spec.profile, cluster.mode())
@@ -87,18 +87,17 @@ def perform(cluster: Cluster, spec: ClusterSpec, story: Story) -> Performance:
         versions.result()
         wait_until(calm_until)
         lost_power, successor = cut_power(run, victim, story)
-        wait_until(
-            lost_power.began_at + shown_after_s(lost_power.phases["first_write"])
-        )  # the plot is of one failure
+        # Keep the switchover out of the plot.
+        wait_until(lost_power.began_at + shown_after_s(lost_power.phases["first_write"]))
         target = cluster.successor()
-        story.begin("handover", f"handing over from {successor} to {target}, as before planned maintenance")
+        story.begin("handover", f"switching over from {successor} to {target}, as for planned maintenance")
         handover = switchover(run, to=target)
-        story.say(f"{target} serves: clients waited {handover.outage_s:.1f} s")
+        story.say(f"{target} is the primary: clients waited {handover.outage_s:.1f} s")
         return Performance(lost_power, handover, victim, successor, recorder.acks(), versions.result())
 
 
 def cut_power(run: TestRun, victim: str, story: Story) -> tuple[StepResult, str]:
-    """`steps.power_loss` in the words of the demonstration; returns who took over, too."""
+    """Run `steps.power_loss` with the demo's messages, and also return the successor."""
     cluster, recorder = run.cluster, run.recorder
     story.begin("power loss", f"cutting the power of {victim}, the primary")
     fault_at = time.time()
@@ -107,12 +106,12 @@ def cut_power(run: TestRun, victim: str, story: Story) -> tuple[StepResult, str]
     successor = next(ack.node for ack in recorder.sent_since(fault_at) if ack.node != victim)
     gap = longest_gap(recorder.acks(), "writer", fault_at, first_write)
     assert gap is not None, "there are writes before the fault and after it"
-    story.say(f"{successor} serves: clients waited {gap.seconds:.1f} s")
+    story.say(f"{successor} is the primary: clients waited {gap.seconds:.1f} s")
     powered_at = time.time()
-    story.begin("return", f"{victim} gets its power back")
+    story.begin("return", f"powering {victim} on again")
     cluster.lab.fault("start", victim)
     rejoined_s = cluster.wait_until_streaming(victim, powered_at)
-    story.say(f"{victim} is back as a standby")
+    story.say(f"{victim} has rejoined as a standby")
     return result("power_loss", run, fault_at, powered_at, rejoined_s, fault_at - ASYNC_WINDOW_S), successor
 
 
@@ -129,4 +128,4 @@ def read_versions(lab: Lab) -> dict[str, str]:
 
 
 def _say_nothing(_: str) -> None:
-    """The steps' own words are for people who measure."""
+    """Discard the steps' own messages, which are meant for `./run measure`."""

@@ -1,10 +1,10 @@
-"""Into which stages the building of a cluster falls, found by the roles that the playbook runs. Pure."""
+"""Divide a cluster's build into stages, by the roles that the playbook runs."""
 
 from __future__ import annotations
 
 from collections.abc import Collection
 
-# What a role is for, in the words of somebody who has never seen it: several roles may be one stage.
+# Several roles may share a stage.
 OF_ROLE = {
     "preflight": "check",
     "cluster_secrets": "check",
@@ -15,41 +15,37 @@ OF_ROLE = {
     "failover_agent": "agent",
     "app_host": "client",
 }
-# Where no role is at work, the play's name tells.
-OF_PLAY = {"Wait until the agents have made a cluster": "replication"}
-OF_PLAYBOOK = tuple(dict.fromkeys([*OF_ROLE.values(), *OF_PLAY.values()]))
+OF_PLAYBOOK = (*dict.fromkeys(OF_ROLE.values()), "replication")
 
 
-def stage_of(heading: str) -> str | None:
-    """The stage of what Ansible prints in the brackets of `TASK [role : name]` or `PLAY [name]`.
+class Tracker:
+    """Follows the headings that Ansible prints in the brackets of `TASK [role : name]` and `PLAY [name]`."""
 
-    None where it tells nothing: of roles that only serve others, of new ones, of tasks without a role.
-    """
-    role, in_a_role, _ = heading.partition(" : ")
-    return OF_ROLE.get(role) if in_a_role else OF_PLAY.get(heading)
+    _previous = ""  # the last role of OF_ROLE that ran
 
-
-def begun_by(heading: str, begun: Collection[str]) -> str | None:
-    """The stage that begins with this heading, None where the present one goes on.
-
-    A role that comes again, such as for more hosts, does not lead back.
-    """
-    stage = stage_of(heading)
-    return None if stage in begun else stage
+    def begun_by(self, heading: str, begun: Collection[str]) -> str | None:
+        """Return the stage that starts with this heading, if any. No stage starts twice."""
+        role, in_a_role, _ = heading.partition(" : ")
+        if not in_a_role or role not in OF_ROLE:
+            return None
+        # The application host is set up last. After it, the agent's role only waits for the cluster.
+        waits = (self._previous, role) == ("app_host", "failover_agent")
+        stage, self._previous = "replication" if waits else OF_ROLE[role], role
+        return None if stage in begun else stage
 
 
 def words(stage: str, nodes: int, zones: int) -> str:
-    """What a person reads of a stage while a cluster is built."""
+    """Return the progress message for a stage."""
     return {
-        "image": "loading Debian and PostgreSQL, only this once",
-        "region": "starting a small EC2 region on this machine",
-        "check": "checking the settings, making passwords",
-        "machines": f"building {counted(nodes, 'database host')} in {counted(zones, 'zone')}",
-        "hosts": "setting up what every host needs",
+        "image": "downloading Debian and PostgreSQL (once)",
+        "region": "starting a simulated EC2 region",
+        "check": "checking settings, generating passwords",
+        "machines": f"launching {counted(nodes, 'database host')} in {counted(zones, 'zone')}",
+        "hosts": "configuring the operating system",
         "postgresql": "installing PostgreSQL",
-        "agent": "installing the agents that watch over it",
-        "client": "setting up a host for applications",
-        "replication": "waiting until every standby has the data" if nodes > 1 else "waiting for PostgreSQL",
+        "agent": "installing the failover agents",
+        "client": "setting up the application host",
+        "replication": "waiting for the standbys to stream" if nodes > 1 else "waiting for PostgreSQL",
     }[stage]
 
 

@@ -1,4 +1,4 @@
-"""The plot of `plot` as a picture for browsers and documents. Pure."""
+"""Render the demo's plot as SVG."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from xml.sax.saxutils import escape
 from rehearsal.demos.plot import Curve, Moment
 
 WIDTH, HEIGHT = 760, 340
-LEFT, RIGHT, TOP, BOTTOM = 56, 16, 116, 44  # around the curve; the moments' words stand above it
-LINE = 20  # between two lines of words
+LEFT, RIGHT, TOP, BOTTOM = 56, 16, 116, 44  # margins; the event labels are above the curve
+LINE = 20  # line height
 
-# Its own background, so that it can be read wherever it is put. Marks differ by their words, not by colour.
+# An opaque background keeps it legible on any page. Events are told apart by label, not by colour.
 STYLE = """\
 text { font: 14px system-ui, sans-serif; fill: #1f2328 }
 .title { font-weight: 600 }
@@ -29,8 +29,8 @@ text { font: 14px system-ui, sans-serif; fill: #1f2328 }
 
 
 def as_svg(shown: Curve, moments: Sequence[Moment], title: str) -> str:
-    """A document of its own, with a title and a description for those who do not see it."""
-    told = ". ".join(["Confirmed writes per second over time", *(moment.words for moment in moments)])
+    """Return a standalone SVG document, with a title and a description for screen readers."""
+    told = ". ".join(["Acknowledged writes per second over time", *(moment.words for moment in moments)])
     bottom = HEIGHT - BOTTOM
     lines = [
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT}"'
@@ -40,7 +40,7 @@ def as_svg(shown: Curve, moments: Sequence[Moment], title: str) -> str:
         f"<style>{STYLE}</style>",
         f'<rect class="back" width="{WIDTH}" height="{HEIGHT}"/>',
         f'<text class="title" x="{LEFT}" y="26">{escape(title)}</text>',
-        f'<text x="16" y="{TOP - 14}">confirmed writes per second</text>',
+        f'<text x="16" y="{TOP - 14}">acknowledged writes per second</text>',
         f'<path class="writes" d="{_area(shown)}"/>',
         f'<path class="axis" d="M{LEFT} {TOP}V{bottom}H{WIDTH - RIGHT}"/>',
     ]
@@ -59,7 +59,7 @@ def as_svg(shown: Curve, moments: Sequence[Moment], title: str) -> str:
 
 
 def _area(shown: Curve) -> str:
-    """Steps, not slopes: the writes stop and begin at once."""
+    """Return the curve's path as steps, because writes stop and resume abruptly."""
     steps = (
         f"V{_y(shown, rate)}H{_x(shown, shown.begins_s + shown.step_s * (column + 1))}"
         for column, rate in enumerate(shown.rates)

@@ -1,7 +1,7 @@
-"""What must not move a primary: load, blips, an API that is away, slow or stingy, a dead NAT instance.
+"""No-failover tests: load, network blips, an unavailable, slow or throttled API, a dead NAT instance.
 
-Each disturbance lasts its time; then clients must be served by the same node in the same epoch, and no
-gap between writes may be the agent's doing for longer than GAP_ALLOWED_S.
+After each disturbance, the same node must be primary in the same epoch, and the agent must not have stalled
+writes for longer than GAP_ALLOWED_S.
 """
 
 from __future__ import annotations
@@ -25,18 +25,18 @@ from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for, wait_until
 
 GAP_ALLOWED_S = 1.0
-SETTLE_S = 5.0  # a takeover that the disturbance caused may come after it
+SETTLE_S = 5.0  # a takeover may follow after the disturbance has ended
 BLIP_S = 1.0
 BETWEEN_BLIPS_S = 4.0
 BETWEEN_RESTARTS_S = 10.0
 NOBODY_NEW_SHARE = 0.8  # of the time; the rest is for blips
-# What only a node writes that takes over, or that had shut its gate.
+# Phases that a node logs only if it takes over or had closed its gate.
 INTERVENTIONS = ("claimed", "promoted", "opened")
 
 
 @dataclass(frozen=True, slots=True)
 class Scene:
-    """What a disturbance may touch, and for how long it lasts."""
+    """The target and duration of a disturbance."""
 
     run: TestRun
     primary: str
@@ -59,7 +59,7 @@ class DisturbanceResult:
     name: str
     seconds: float
     failovers: int
-    interventions: int  # takeovers begun, gates opened anew
+    interventions: int  # takeovers started, gates reopened
     longest_gap_s: float
     agents_gap_s: float
     controls_gap_s: float
@@ -73,7 +73,7 @@ class DisturbanceResult:
 
 
 def disturb(run: TestRun, name: str, seconds: float | None = None) -> DisturbanceResult:
-    """Disturb the whole cluster in the way called `name`, for its own time or `seconds`."""
+    """Run the disturbance `name` on a healthy cluster, for `seconds` or its default duration."""
     what, cluster = DISTURBANCES[name], run.cluster
     lasts = what.seconds if seconds is None else seconds
     cluster.wait_until_healthy(run.nodes)
@@ -92,7 +92,7 @@ def disturb(run: TestRun, name: str, seconds: float | None = None) -> Disturbanc
 
 
 def watch(run: TestRun, name: str, act: Callable[[str], None]) -> DisturbanceResult:
-    """What clients saw while `act`, which is told the primary's name, was done to the whole cluster."""
+    """Call `act` with the primary's name on a healthy cluster, and return what the clients saw."""
     cluster = run.cluster
     before = cluster.wait_until_healthy(run.nodes)
     primary = str(before["holder"])
@@ -101,7 +101,7 @@ def watch(run: TestRun, name: str, act: Callable[[str], None]) -> DisturbanceRes
         act(primary)
         wait_until(time.time() + SETTLE_S)
         ended = time.time()
-        wait_for("a write after it", lambda: run.recorder.acked_since(ended), timeout_s=120)
+        wait_for("a write after the disturbance", lambda: run.recorder.acked_since(ended), timeout_s=120)
         return _result(name, run, controls, before, began, ended)
 
 
@@ -132,7 +132,7 @@ def _result(
 
 @contextmanager
 def _blips(scene: Scene) -> Iterator[None]:
-    """The primary's host is cut off for a second, again and again."""
+    """Repeatedly disconnect the primary's host for a second."""
     lab = scene.run.cluster.lab
     for _ in range(max(1, round(scene.seconds / (BLIP_S + BETWEEN_BLIPS_S)))):
         began = time.time()
@@ -147,37 +147,37 @@ def _blips(scene: Scene) -> Iterator[None]:
 
 @contextmanager
 def _nat_dead(scene: Scene) -> Iterator[None]:
-    """The primary's zone has no way to the EC2 API, until an agent of another zone leads it to its own."""
+    """Crash the NAT instance of the primary's zone; an agent in another zone must repoint the route."""
     lab, primary = scene.run.cluster.lab, scene.primary
     nat = nat_of(lab, primary)
     with _without_power(scene, [nat]) as began:
-        wait_for(f"another way out than {nat}", lambda: nat_of(lab, primary) != nat, timeout_s=120)
+        wait_for(f"a NAT instance other than {nat}", lambda: nat_of(lab, primary) != nat, timeout_s=120)
         took_s = time.time() - began
-        scene.run.say(f"{primary}'s zone gets out by {nat_of(lab, primary)} after {took_s:.1f} s")
+        scene.run.say(f"{primary}'s zone is routed through {nat_of(lab, primary)} after {took_s:.1f} s")
         yield
 
 
 @contextmanager
 def _nats_dead(scene: Scene) -> Iterator[None]:
-    """No zone has a way to the EC2 API, and nobody can repair one."""
+    """Crash all NAT instances, so that no zone can reach the EC2 API to repair a route."""
     cluster = scene.run.cluster
     with _without_power(scene, cluster.lab.running("nat")) as began:
-        wait_for("a status that says so", lambda: "NoWayOut" in problems_told(cluster), timeout_s=120)
-        scene.run.say(f"the status says so after {time.time() - began:.1f} s")
+        wait_for("NoWayOut in the status", lambda: "NoWayOut" in problems_told(cluster), timeout_s=120)
+        scene.run.say(f"the status reports NoWayOut after {time.time() - began:.1f} s")
         yield
 
 
 def problems_told(cluster: Cluster) -> set[str]:
-    """By class, as the status names them."""
+    """Return the error classes that the status reports."""
     status = cluster.status() or {}
     return {str(problem["error"]) for problem in status.get("problems", ())}
 
 
 @contextmanager
 def _without_power(scene: Scene, nats: list[str]) -> Iterator[float]:
-    """Since when."""
+    """Power off the NAT instances during the block, and yield the time of the crash."""
     lab = scene.run.cluster.lab
-    scene.run.say(f"{', '.join(nats)} without power")
+    scene.run.say(f"cutting the power of {', '.join(nats)}")
     began = time.time()
     for nat in nats:
         lab.fault("crash", nat)
@@ -192,7 +192,7 @@ def _without_power(scene: Scene, nats: list[str]) -> Iterator[float]:
 
 @contextmanager
 def _agent_restarted(scene: Scene) -> Iterator[None]:
-    """As an upgrade does it, again and again; each life is left the time to take up the lease."""
+    """Repeatedly restart the primary's agent as an upgrade would, giving it time to resume the lease."""
     lab = scene.run.cluster.lab
     for _ in range(max(1, round(scene.seconds / BETWEEN_RESTARTS_S))):
         began = time.time()
@@ -223,7 +223,7 @@ def _busy(scene: Scene) -> Iterator[None]:
 
 @contextmanager
 def _no_new_sessions(scene: Scene) -> Iterator[None]:
-    """Heavy queries, and a server that lets nobody new in; whoever is connected commits. Then blips."""
+    """Block new connections under heavy queries while existing sessions commit, then run blips."""
     lab, primary = scene.run.cluster.lab, scene.primary
     with heavy_queries(scene.run.cluster, scene.seconds):
         _signal_postmaster(lab, primary, "STOP")
@@ -241,21 +241,15 @@ def _signal_postmaster(lab: Lab, node: str, name: str) -> None:
 
 
 DISTURBANCES: dict[str, Disturbance] = {
-    "busy": Disturbance("200 clients of pgbench, CPU hogs and a lock storm", 60, _busy, prepare),
-    "blips": Disturbance("the primary's network is gone for a second, ten times", 50, _blips),
+    "busy": Disturbance("200 pgbench clients, CPU hogs and a lock storm", 60, _busy, prepare),
+    "blips": Disturbance("ten one-second network outages of the primary", 50, _blips),
     "no_new_sessions": Disturbance(
-        "heavy queries, new sessions wait for ever, then the network is gone for a second at a time",
-        75,
-        _no_new_sessions,
+        "heavy queries while new connections hang, then blips", 75, _no_new_sessions
     ),
-    "api_away": Disturbance("nobody in the VPC reaches the API", 120, _api("down", undo="up")),
-    "api_slow": Disturbance("every answer of the API takes 2 s", 60, _api("slow", "2", undo="slow 0")),
-    "api_throttled": Disturbance(
-        "the API takes 1 call a second", 60, _api("throttle", "1", undo="throttle 0")
-    ),
-    "agent_restarted": Disturbance(
-        "the primary's agent is restarted, as by an upgrade, six times", 60, _agent_restarted
-    ),
+    "api_away": Disturbance("the API is unreachable from the VPC", 120, _api("down", undo="up")),
+    "api_slow": Disturbance("every API call takes 2 s", 60, _api("slow", "2", undo="slow 0")),
+    "api_throttled": Disturbance("one API call per second", 60, _api("throttle", "1", undo="throttle 0")),
+    "agent_restarted": Disturbance("six restarts of the primary's agent", 60, _agent_restarted),
     "nat_dead": Disturbance("the NAT instance of the primary's zone is dead", 60, _nat_dead),
     "nats_dead": Disturbance("every NAT instance is dead", 60, _nats_dead),
 }

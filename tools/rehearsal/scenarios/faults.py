@@ -1,4 +1,4 @@
-"""Faults of a primary whose host is not gone for good, and what its clients saw of each."""
+"""Recoverable faults of the primary. Each function injects one and returns what the clients saw."""
 
 from __future__ import annotations
 
@@ -31,57 +31,55 @@ Fault = Callable[[str], AbstractContextManager[None]]
 
 
 def postmaster_killed(run: TestRun) -> StepResult:
-    """SIGKILL for the postmaster: handed over to a standby that has every commit, or restarted in place."""
+    """Kill the postmaster. A standby with every commit takes over, or the server restarts in place."""
     cluster, say = run.cluster, run.say
     victim = cluster.primary()
     say(f"killing the postmaster of {victim}")
     kill = f"pid=$(systemctl show -P MainPID {POSTGRES_UNIT}); date +%s.%N; kill -KILL $pid"
     fault_at = float(cluster.lab.execute(victim, "sh", "-c", kill))
-    # Journals are read only afterwards: that takes a core from the takeover.
-    wait_for("a write after it", lambda: run.recorder.acked_since(fault_at + ORPHANS_S), timeout_s=90)
-    opened_at = wait_for(
-        "a primary that opens its gate", lambda: _opened(run, fault_at), timeout_s=90, every_s=1
-    )
-    wait_for("a write after that", lambda: run.recorder.acked_since(opened_at), timeout_s=60)
+    # Read the journals only afterwards, because that would take a core from the takeover.
+    wait_for("a write after the kill", lambda: run.recorder.acked_since(fault_at + ORPHANS_S), timeout_s=90)
+    opened_at = wait_for("a gate to open", lambda: _opened(run, fault_at), timeout_s=90, every_s=1)
+    wait_for("a write through the gate", lambda: run.recorder.acked_since(opened_at), timeout_s=60)
     cluster.wait_until_healthy(run.nodes)
     return result("postmaster_killed", run, fault_at, fault_at, time.time() - fault_at, may_lose_since=None)
 
 
 def slow_fence(run: TestRun) -> StepResult:
-    """A power loss, after which EC2 takes its time to stop the machine. Only who fences waits for that."""
+    """Cut the power while EC2 is slow to stop instances. This delays only clusters that fence."""
     with api_fault(run.cluster.lab, "slow-stops", str(SLOW_STOP_S), undo="slow-stops 0"):
         return replace(power_loss(run), name="slow_fence")
 
 
 def cut_off(run: TestRun) -> StepResult:
-    """No packet of the primary's host arrives anywhere, nor any at it; mended once another node serves."""
+    """Drop all packets to and from the primary's host until another node is primary."""
     fault = _fault(run.cluster.lab, "cut", "heal")
     return _deposed("cut_off", run, fault, seconds=0)
 
 
 def agent_stopped(run: TestRun) -> StepResult:
-    """Freeze the primary's agent with PostgreSQL running on beside it, then thaw it."""
+    """Freeze the primary's agent while PostgreSQL keeps running, then thaw it."""
     return _deposed("agent_stopped", run, lambda node: frozen_agent(run.cluster, node), run.still_s)
 
 
 def agent_ended(run: TestRun) -> StepResult:
-    """The primary's agent is ended by a person who says nothing to the cluster, and started again later."""
+    """Stop the primary's agent without pausing the cluster, and start it again later."""
     return _deposed("agent_ended", run, lambda node: _ended_agent(run.cluster.lab, node), run.still_s)
 
 
 def host_paused(run: TestRun) -> StepResult:
-    """The primary's whole host stands still, as a stunned virtual machine does, and wakes up."""
+    """Freeze the primary's host, like a stunned virtual machine, then resume it."""
     return _deposed("host_paused", run, _fault(run.cluster.lab, "pause", "resume"), run.still_s)
 
 
 def storage_hung(run: TestRun) -> StepResult:
-    """The primary's data volume does not answer; it does again once another node serves."""
+    """Hang the primary's data volume until another node is primary."""
     lab = run.cluster.lab
     return _deposed("storage_hung", run, _fault(lab, "disk-hang", "disk-free"), seconds=0, may_lose=False)
 
 
 def disk_full(run: TestRun) -> StepResult:
-    """The primary's data volume is full until another node serves and the state is seen; then it is not."""
+    """Fill the primary's data volume until another node is primary and the alarm has fired."""
     cluster = run.cluster
 
     @contextmanager
@@ -91,7 +89,7 @@ def disk_full(run: TestRun) -> StepResult:
             wait_for("the alarm", lambda: DISK_FULL in (cluster.alarms(node) or ()), timeout_s=60)
 
     done = _deposed("disk_full", run, full, seconds=0, may_lose=False)
-    wait_for("the alarm's end", lambda: _has_room(cluster.alarms(done.victim)), timeout_s=120)
+    wait_for("the alarm to clear", lambda: _has_room(cluster.alarms(done.victim)), timeout_s=120)
     return done
 
 
@@ -112,21 +110,21 @@ def _fault(lab: Lab, verb: str, undo: str) -> Fault:
 
 
 def _deposed(name: str, run: TestRun, fault: Fault, seconds: float, may_lose: bool = True) -> StepResult:
-    """Keep the fault until another node serves, at least for `seconds`; it comes back as a standby.
+    """Hold the fault until another node is primary and `seconds` have passed, then wait for the rejoin.
 
-    `may_lose`: whether mode async allows a loss.
+    `may_lose` says whether async mode may lose commits in this step.
     """
     cluster, say, before = run.cluster, run.say, reign(run)
     say(f"{name.replace('_', ' ')}: {before.node}" + (f", for {seconds:.0f} s" if seconds else ""))
     fault_at = time.time()
     with fault(before.node):
         first_write = wait_for_another(run, before.node, fault_at)
-        say(f"writes go on after {first_write - fault_at:.2f} s")
+        say(f"writes resume after {first_write - fault_at:.2f} s")
         wait_until(fault_at + seconds)
     healed_at = time.time()
     rejoined_s = cluster.wait_until_streaming(before.node, healed_at)
-    say(f"{before.node} streams again {rejoined_s:.1f} s after it was mended")
-    # Until its lease ends the old primary rightly goes on, and async may lose what it took meanwhile.
+    say(f"{before.node} streams again {rejoined_s:.1f} s after the fault ended")
+    # The old primary may serve until its lease expires, and async mode may lose those commits.
     may_lose_since = fault_at - ASYNC_WINDOW_S if may_lose else None
     return result(name, run, fault_at, healed_at, rejoined_s, may_lose_since, deposed=before)
 
@@ -142,7 +140,7 @@ def _ended_agent(lab: Lab, node: str) -> Iterator[None]:
 
 @contextmanager
 def frozen_agent(cluster: Cluster, node: str) -> Iterator[None]:
-    """The agent's cgroup frozen: unlike SIGSTOP, systemd's watchdog cannot wake it."""
+    """Freeze the agent's cgroup. Unlike with SIGSTOP, systemd's watchdog cannot wake it."""
     cluster.lab.execute(node, "sh", "-c", f"echo 1 > {AGENT_CGROUP}")
     try:
         yield
@@ -152,7 +150,7 @@ def frozen_agent(cluster: Cluster, node: str) -> Iterator[None]:
 
 @contextmanager
 def api_fault(lab: Lab, *words: str, undo: str) -> Iterator[None]:
-    """A fault of the API while the block runs, e.g. `api_fault(lab, "slow", "2", undo="slow 0")`."""
+    """Inject an API fault during the block, as in `api_fault(lab, "slow", "2", undo="slow 0")`."""
     lab.fault("api", *words)
     try:
         yield
@@ -161,7 +159,7 @@ def api_fault(lab: Lab, *words: str, undo: str) -> Iterator[None]:
 
 
 def _opened(run: TestRun, since: float) -> float | None:
-    """When a gate opened for a primary after `since`."""
+    """Return when a primary first opened its gate after `since`, or None."""
     lab = run.cluster.lab
     phases = read_phases(lab, lab.running("db"), since)
     return next((phase.at for phase in phases if phase.name == "opened"), None)

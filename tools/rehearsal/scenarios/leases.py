@@ -1,4 +1,4 @@
-"""When a node last renewed its lease, as the API's own history has it."""
+"""Find a node's last lease renewal in the lab's API history."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ WRITES = {"PutItem", "UpdateItem"}
 
 
 def last_write(lab: Lab, address: str, since: float, until: float) -> float | None:
-    """When the store last took a write from `address` within [since, until], seconds since 1970.
+    """Return the Unix time of the last DynamoDB write from `address` within [since, until].
 
-    An upper bound for the node's last renewal: side notes are counted as well, which can only
-    make a check that uses it more lenient by the time between a beat and a note.
+    This is an upper bound for the last renewal. Writes to other items count too, which can only make a check
+    more lenient, by the time between a renewal and such a write.
     """
     history = LabPaths(lab.name).api_history
     moments = [

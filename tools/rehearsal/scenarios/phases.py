@@ -1,4 +1,4 @@
-"""The phases of a takeover, as the agents' journals tell them."""
+"""Read the phases of a takeover from the agents' journals."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from rehearsal.clients.history import Ack
 from rehearsal.lab import Lab
 
 ORDER = ("suspected", "detected", "claimed", "promoted", "opened", "routed")
-NOTICED = ("suspected", "detected")  # said of the lease that is missed, not of the one that is claimed
+NOTICED = ("suspected", "detected")  # these carry the old epoch, not the claimed one
 _FIELD = re.compile(r"(\w+)=(\"[^\"]*\"|'[^']*'|\S+)")
 
 
@@ -24,7 +24,7 @@ class Phase:
 
 
 def read_phases(lab: Lab, nodes: Iterable[str], since: float) -> list[Phase]:
-    """All phase events of the agents on `nodes` after `since`, in order of time."""
+    """Return the phase events of the agents on `nodes` after `since`, in chronological order."""
     found: list[Phase] = []
     for node in nodes:
         journal = lab.execute(
@@ -37,7 +37,7 @@ def read_phases(lab: Lab, nodes: Iterable[str], since: float) -> list[Phase]:
 
 
 def parse(node: str, journal_line: str) -> Phase | None:
-    """One line of `journalctl -o json`; None when it is not a phase event."""
+    """Parse one line of `journalctl -o json`; return None unless it is a phase event."""
     message = json.loads(journal_line).get("MESSAGE")
     if not isinstance(message, str) or "event=phase" not in message:
         return None
@@ -46,7 +46,7 @@ def parse(node: str, journal_line: str) -> Phase | None:
 
 
 def first_after_opening(phases: Iterable[Phase], acks: Iterable[Ack], since: float) -> float | None:
-    """When the clients' first write was acknowledged by whoever let them in last; None if nobody did."""
+    """Return when the node that last opened its gate first acknowledged a write, or None."""
     opened = [phase for phase in phases if phase.name == "opened" and phase.at >= since]
     if not opened:
         return None
@@ -60,9 +60,9 @@ def first_after_opening(phases: Iterable[Phase], acks: Iterable[Ack], since: flo
 
 
 def since_fault(phases: Iterable[Phase], fault_at: float, first_write: float) -> dict[str, float]:
-    """Seconds from the fault to each phase of the takeover, the first write last.
+    """Return the seconds from the fault to each phase of the takeover, ending with the first write.
 
-    Of the last takeover, where there were several: the node that failed may have opened its gate before.
+    Only the last takeover counts, because the failed node may have reopened its gate before it.
     """
     after = [phase for phase in phases if phase.at >= fault_at and phase.name in ORDER]
     epoch = max((phase.epoch for phase in after if phase.name == "opened"), default=None)

@@ -1,8 +1,8 @@
-"""Seals against a real PostgreSQL (F2): a primary whose agent stands still and whose commits nobody gates.
+"""Test seals against a real PostgreSQL (F2), with a frozen agent and a client that bypasses the gate.
 
-The client on the primary's Unix socket passes no gate, so nothing but the seals keeps it from being told
-of commits that the next primary does not have. The standbys' replay is paused: they go on receiving and
-confirming WAL, which is how one that has only been told to forget its primary still acknowledges for it.
+The client uses the primary's Unix socket, so only the seals keep it from getting acknowledgements for commits
+that the next primary lacks. Replay is paused on the standbys, but they still receive WAL: a standby that was
+merely reconfigured, and not sealed, would keep acknowledging for the old primary.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from rehearsal.waiting import wait_for, wait_until
 
 
 def replay_blocked(run: TestRun) -> StepResult:
-    """Stop the primary's agent while its standbys' replay is paused and PostgreSQL takes commits locally."""
+    """Freeze the primary's agent while replay is paused on the standbys and a local client commits."""
     cluster, before = run.cluster, reign(run)
     standbys = [node for node in cluster.nodes() if node != before.node]
     told: list[Ack] = []
@@ -35,7 +35,7 @@ def replay_blocked(run: TestRun) -> StepResult:
         fault_at = time.time()
         with frozen_agent(cluster, before.node):
             first_write = wait_for_another(run, before.node, fault_at)
-            run.say(f"writes go on after {first_write - fault_at:.2f} s")
+            run.say(f"writes resume after {first_write - fault_at:.2f} s")
             wait_until(fault_at + run.still_s)
         healed_at = time.time()
     rejoined_s = cluster.wait_until_streaming(before.node, healed_at)
@@ -44,7 +44,7 @@ def replay_blocked(run: TestRun) -> StepResult:
     allowed_since = may_lose_since if run.mode == "async" else None
     gone = [ack for ack in told if ack.id not in present]
     beyond = [ack for ack in gone if allowed_since is None or ack.received < allowed_since]
-    run.say(f"{len(told)} local commits were confirmed, {len(gone)} of them are lost")
+    run.say(f"{len(told)} local commits were acknowledged, {len(gone)} of them lost")
     step = result("replay_blocked", run, fault_at, healed_at, rejoined_s, may_lose_since, deposed=before)
     return step.with_more_lost(len(gone), len(beyond))
 

@@ -1,4 +1,4 @@
-"""What a rehearsal does to a cluster, one function per event, and what its clients saw of it."""
+"""The basic steps of a fault test, and the evaluation of what the clients saw."""
 
 from __future__ import annotations
 
@@ -16,8 +16,7 @@ from rehearsal.scenarios.leases import last_write
 from rehearsal.scenarios.phases import first_after_opening, read_phases, since_fault
 from rehearsal.waiting import wait_for
 
-# In async mode a crash may take what had not reached a standby; streaming is never this far behind
-# in a rehearsal, so an older loss is a defect.
+# In async mode a crash may lose unreplicated commits. Lag in the lab is below this: an older loss is a bug.
 ASYNC_WINDOW_S = 1.0
 
 
@@ -29,11 +28,11 @@ class StepResult:
     acked: int = 0
     lost: int = 0
     double: int = 0
-    late: int = 0  # acknowledged by a deposed node after its lease had ended
+    late: int = 0  # acknowledged by a deposed node after its lease expired
     rejoined_s: float = 0.0
-    lost_beyond_mode: int = 0  # of the lost, those the mode does not allow
+    lost_beyond_mode: int = 0  # lost writes that the mode does not allow
     began_at: float = 0.0  # seconds since 1970
-    healed_at: float = 0.0  # when what was broken was whole again
+    healed_at: float = 0.0  # when the fault ended
     victim: str = ""  # the node with the fault
     pooled_outage_s: float | None = None  # of a client through the pooler; None: there was none
 
@@ -42,7 +41,7 @@ class StepResult:
         return self.double == 0 and self.late == 0 and self.lost_beyond_mode == 0
 
     def with_more_lost(self, lost: int, beyond_mode: int) -> StepResult:
-        """The same step with what other clients than the recorder's have lost."""
+        """Return this result with the losses of another client added."""
         return replace(self, lost=self.lost + lost, lost_beyond_mode=self.lost_beyond_mode + beyond_mode)
 
     def as_json(self) -> dict[str, object]:
@@ -51,7 +50,7 @@ class StepResult:
 
 @dataclass(frozen=True, slots=True)
 class TestRun:
-    """One cluster with clients on it."""
+    """A cluster with recording clients."""
 
     __test__ = False  # pytest would collect it for its name
 
@@ -61,8 +60,8 @@ class TestRun:
     say: Say
     profile: str = "balanced"
     mode: str = "async"
-    still_s: float = 60.0  # for how long a stopped agent or a paused host stands still
-    judged: set[int] = field(default_factory=set)  # ids whose loss an earlier step has answered for
+    still_s: float = 60.0  # how long an agent or host stays frozen
+    judged: set[int] = field(default_factory=set)  # lost IDs that an earlier step has already counted
 
     @property
     def ttl_s(self) -> float:
@@ -71,7 +70,7 @@ class TestRun:
 
 @dataclass(frozen=True, slots=True)
 class Reign:
-    """A primary as it was right before the fault."""
+    """The primary just before a fault."""
 
     node: str
     address: str
@@ -85,23 +84,23 @@ def reign(run: TestRun) -> Reign:
 
 
 def power_loss(run: TestRun) -> StepResult:
-    """Cut the power of the primary's host; another node takes over; give the power back."""
+    """Cut the primary's power, wait for the takeover, and power the host on again."""
     cluster, say = run.cluster, run.say
     victim = cluster.primary()
     say(f"cutting the power of {victim}")
     fault_at = time.time()
     cluster.lab.fault("crash", victim)
     first_write = wait_for_another(run, victim, fault_at)
-    say(f"writes go on after {first_write - fault_at:.2f} s; {victim} gets its power back")
+    say(f"writes resume after {first_write - fault_at:.2f} s; powering {victim} on again")
     powered_at = give_power_back(cluster.lab, victim)
     rejoined_s = cluster.wait_until_streaming(victim, powered_at)
-    say(f"{victim} streams again {rejoined_s:.1f} s after its power came back")
+    say(f"{victim} streams again {rejoined_s:.1f} s after power-on")
     may_lose_since = fault_at - ASYNC_WINDOW_S
     return result("power_loss", run, fault_at, powered_at, rejoined_s, may_lose_since)
 
 
 def give_power_back(lab: Lab, host: str) -> float:
-    """When it had it. A machine that was fenced meanwhile is not ours to start: the new primary does it."""
+    """Power on `host` and return when it ran. A fenced instance is started by the new primary instead."""
     with contextlib.suppress(BuildFailed):
         lab.fault("start", host)
     wait_for(f"{host} to run", lambda: host in lab.running(host), timeout_s=120)
@@ -109,7 +108,7 @@ def give_power_back(lab: Lab, host: str) -> float:
 
 
 def switchover(run: TestRun, to: str) -> StepResult:
-    """Hand the primary over to a named standby, as planned maintenance would."""
+    """Switch over to the standby `to`."""
     cluster, say = run.cluster, run.say
     before = cluster.primary()
     say(f"switching over from {before} to {to}")
@@ -121,13 +120,13 @@ def switchover(run: TestRun, to: str) -> StepResult:
 
 
 def wait_for_another(run: TestRun, not_this: str, since: float) -> float:
-    """When the first write through the virtual address was acknowledged by another node."""
+    """Wait until another node acknowledges a write through the virtual IP, and return the time."""
 
     def first() -> float | None:
         answers = (a.received for a in run.recorder.sent_since(since) if a.node != not_this)
         return min(answers, default=None)
 
-    return wait_for(f"a write that is not {not_this}'s", first, timeout_s=90, every_s=0.05)
+    return wait_for(f"a write on a node other than {not_this}", first, timeout_s=90, every_s=0.05)
 
 
 def result(
@@ -139,20 +138,20 @@ def result(
     may_lose_since: float | None,
     deposed: Reign | None = None,
 ) -> StepResult:
-    """What clients saw from `since` until now. `deposed`: whose lease was left to end by itself.
+    """Evaluate what the clients saw since `since`. `deposed` is a primary whose lease was left to expire.
 
-    `may_lose_since` is what mode async allows; the other modes never lose anything.
+    Async mode may lose commits from `may_lose_since` on; the other modes may lose none.
     """
     until = time.time()
     may_lose_since = may_lose_since if run.mode == "async" else None
     wait_for("a write after the step", lambda: run.recorder.acked_since(until), timeout_s=60)
     if run.recorder.pooled:
-        wait_for("the same through the pooler", lambda: run.recorder.acked_since(until, POOL), timeout_s=60)
+        wait_for("a write through the pooler", lambda: run.recorder.acked_since(until, POOL), timeout_s=60)
     present = run.recorder.present()
     acks = [ack for ack in run.recorder.acks() if ack.received <= until]
     gap, pooled = (longest_gap(acks, via, since, until) for via in ("writer", POOL))
     if gap is None:
-        raise RehearsalError(f"no writes around the step {name}", hint="Look at the writer's host.")
+        raise RehearsalError(f"no writes around the step {name}", hint="Check the application host.")
     gone = [ack for ack in lost(acks, present) if ack.id not in run.judged]
     run.judged.update(ack.id for ack in gone)
     phases = read_phases(run.cluster.lab, run.cluster.lab.running("db"), since - 0.05)
@@ -175,16 +174,16 @@ def result(
 
 
 def late_acks(run: TestRun, deposed: Reign, since: float, healed_at: float) -> list[Ack]:
-    """What a deposed primary confirmed after the lease that it last renewed had ended."""
+    """Return the writes that a deposed primary acknowledged after its last lease expired."""
     renewed_at = last_write(run.cluster.lab, deposed.address, since - run.ttl_s, healed_at)
     if renewed_at is None:
         raise RehearsalError(
             f"the API's history shows no renewal by {deposed.node} before the fault",
-            hint="Without it nobody can tell when its lease ended: look at api-history.jsonl.",
+            hint="The lease expiry cannot be determined without it. Check api-history.jsonl.",
         )
     return acked_after(run.recorder.acks(), deposed.node, deposed.timeline, renewed_at + run.ttl_s)
 
 
 def excused(ack: Ack, may_lose_since: float | None) -> bool:
-    """Whether the mode allows this loss; `may_lose_since` None: the step may lose nothing."""
+    """True if the mode allows losing this write. With `may_lose_since` None, no loss is allowed."""
     return may_lose_since is not None and ack.received >= may_lose_since
