@@ -1,1 +1,1 @@
-"""The commands: the daemon and failoverctl."""
+"""Command-line entry points: the daemon, failoverctl and the WAL archive wrappers."""

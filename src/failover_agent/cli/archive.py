@@ -1,5 +1,7 @@
-"""`failover-archive` and `failover-restore`: what stands in front of PostgreSQL's archive_command and
-restore_command. No library reads the arguments: they run once per segment, and start time counts."""
+"""`failover-archive` and `failover-restore`: wrappers for PostgreSQL's archive_command and restore_command.
+
+They run once per WAL segment, so they start without loading an argument parser.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +9,7 @@ import sys
 
 from failover_agent.adapters import archive
 
-_USAGE = "usage: {} SOCKET-OF-THE-AGENT FILE-NAME SHELL-COMMAND"
+_USAGE = "usage: {} AGENT-SOCKET FILE-NAME SHELL-COMMAND"
 
 
 def archive_main() -> None:

@@ -1,4 +1,4 @@
-"""`failoverctl backup`: what can be restored, and snapshots that are kept until somebody deletes them."""
+"""`failoverctl backup`: shows what can be restored, and manages named backups."""
 
 from __future__ import annotations
 
@@ -29,23 +29,21 @@ if TYPE_CHECKING:
 
 KINDS = {"full": "full", "incr": "incremental", "diff": "differential"}
 WIDTH = 100  # a backup's label is long, and people copy it
-USD_PER_GIB = 0.023  # a month of S3 Standard; regions differ by a little
+USD_PER_GIB = 0.023  # per month in S3 Standard; varies slightly by region
 
 
 @click.group()
 def backup() -> None:
-    """Show what can be restored, and keep snapshots. Backups are made by themselves."""
+    """Show what can be restored, and manage named backups. Regular backups run automatically."""
 
 
 @backup.command()
-@click.option(
-    "--usd-per-gib", default=USD_PER_GIB, help="What S3 asks for a GiB and month.", show_default=True
-)
+@click.option("--usd-per-gib", default=USD_PER_GIB, help="S3 price per GiB-month.", show_default=True)
 @json_option
 @click.pass_obj
 @report_errors
 def status(_path: Path, usd_per_gib: float, as_json: bool) -> None:
-    """Show from when to when any moment can be restored, with the gaps, the cost, and what is due next."""
+    """Show the point-in-time recovery window, any WAL gaps, the storage cost and the next backup."""
     from failover_agent.backup import settings
     from failover_agent.backup.repository import Repository
 
@@ -89,27 +87,27 @@ def status(_path: Path, usd_per_gib: float, as_json: bool) -> None:
 def _show(told: Mapping[str, Any]) -> None:
     console = Console(highlight=False, soft_wrap=True)
     if told["earliest"]:
-        console.print(f"any moment can be restored from {told['earliest']} to {told['latest']}")
+        console.print(f"point-in-time recovery is possible from {told['earliest']} to {told['latest']}")
     else:
         console.print("[red]nothing can be restored yet[/]")
     for gap in told["gaps"]:
-        until = gap["until"] or "now: the next backup ends the gap"
+        until = gap["until"] or "the next backup"
         console.print(
             f"[red]except after {gap['since']} until {until}[/]"
             f" (WAL {gap['first_wal']} to {gap['last_wal']} is missing)"
         )
     if last := told["last_backup"]:
         age = f"{last['age_s'] // 3600} h {last['age_s'] % 3600 // 60} min ago"
-        console.print(f"last backup: {last['kind']}, {age}, of a database of {in_bytes(last['size_bytes'])}")
+        console.print(f"last backup: {last['kind']}, {age}, database size {in_bytes(last['size_bytes'])}")
         if last["damaged"]:
-            console.print("[red]it has pages whose checksum is wrong: the database here is damaged[/]")
+            console.print("[red]it contains pages with checksum failures: the database is corrupt[/]")
+    stored = in_bytes(told["stored_bytes"])
     console.print(
-        f"backups: {told['backups']}, which take {in_bytes(told['stored_bytes'])};"
-        f" any moment is kept for {told['retention_days']} days"
+        f"backups: {told['backups']}, using {stored}; retention period {told['retention_days']} days"
     )
     console.print(
-        f"cost: about {told['usd_per_month']:.2f} USD a month, with {in_bytes(told['wal_bytes'])} of WAL;"
-        " without snapshots, and what S3 keeps of deleted files for a week"
+        f"cost: about {told['usd_per_month']:.2f} USD/month, including {in_bytes(told['wal_bytes'])} of WAL;"
+        " excluding named backups, and deleted files that S3 keeps for a week"
     )
     for line in (_read_line(told["verified"]), _proof_line(told["proved"])):
         console.print(line)
@@ -118,19 +116,19 @@ def _show(told: Mapping[str, Any]) -> None:
 
 def _read_line(check: Mapping[str, Any] | None) -> str:
     if not check:
-        return "files: not read through yet; that is done every week"
+        return "files: not verified yet; verification runs weekly"
     if check["wrong"]:
-        return f"[red]files: {escape(check['wrong'])}[/] (read at {check['ended']})"
-    return _unless_old(check, f"files: all were whole at {check['ended']}")
+        return f"[red]files: {escape(check['wrong'])}[/] (verified at {check['ended']})"
+    return _unless_old(check, f"files: all intact at {check['ended']}")
 
 
 def _proof_line(check: Mapping[str, Any] | None) -> str:
     if not check:
-        return "restore: never tried; playbooks/prove_backup.yml does it"
+        return "restore: never tested; run playbooks/prove_backup.yml"
     if check["wrong"]:
-        return f"[red]restore to {check['moment']}: {escape(check['wrong'])}[/] (tried at {check['ended']})"
+        return f"[red]restore to {check['moment']}: {escape(check['wrong'])}[/] (tested at {check['ended']})"
     took = f"in {max(1, round(check['took_s'] / 60))} min"
-    return _unless_old(check, f"restore: {check['moment']} came back whole {took}, tried at {check['ended']}")
+    return _unless_old(check, f"restore: recovered to {check['moment']} {took}, tested at {check['ended']}")
 
 
 def _unless_old(check: Mapping[str, Any], line: str) -> str:
@@ -142,7 +140,7 @@ def _unless_old(check: Mapping[str, Any], line: str) -> str:
 @click.pass_obj
 @report_errors
 def list_all(_path: Path, as_json: bool) -> None:
-    """List the backups, and the snapshots that stay until you delete them."""
+    """List the regular backups, and the named backups that are kept until you delete them."""
     from failover_agent.backup import settings
     from failover_agent.backup.repository import Repository
 
@@ -156,8 +154,8 @@ def list_all(_path: Path, as_json: bool) -> None:
     for one in (*backups, *snapshots):
         table.add_row(
             str(one.get("name") or one["label"]),
-            "snapshot" if "name" in one else str(one["kind"]),
-            str(one.get("ended", "never: delete it")),
+            "named" if "name" in one else str(one["kind"]),
+            str(one.get("ended", "incomplete: delete it")),
             in_bytes(one.get("size_bytes")),
             in_bytes(one.get("stored_bytes")),
         )
@@ -166,12 +164,12 @@ def list_all(_path: Path, as_json: bool) -> None:
 
 @backup.command()
 @click.argument("name", required=False)
-@click.option("--hurry", is_flag=True, help="Work at full speed, even where that slows clients down.")
+@click.option("--hurry", is_flag=True, help="Do not throttle the backup, even if it slows clients down.")
 @json_option
 @click.pass_obj
 @report_errors
 def create(path: Path, name: str | None, hurry: bool, as_json: bool) -> None:
-    """Back up now what changed; with NAME all, as a snapshot that you alone delete. On the primary."""
+    """Take an incremental backup, or with NAME a full one that is kept until deleted. Run on the primary."""
     from failover_agent.backup.repository import Repository
     from failover_agent.backup.runner import BackupRunner, NotAllowed, Permission
 
@@ -192,39 +190,39 @@ def create(path: Path, name: str | None, hurry: bool, as_json: bool) -> None:
     if as_json:
         print_json(told)
     else:
-        what = f"snapshot {name}" if name else f"backup {made.label}"
-        click.echo(f"{what} has the database as it was at {told['ended']}, {in_bytes(made.size)}")
+        what = f"named backup {name}" if name else f"backup {made.label}"
+        click.echo(f"{what} completed at {told['ended']}, database size {in_bytes(made.size)}")
 
 
 @backup.command()
 @click.argument("name")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
 @click.pass_obj
 @report_errors
 def delete(path: Path, name: str, yes: bool, as_json: bool) -> None:
-    """Delete the snapshot NAME. Backups without a name end by themselves. Runs on the primary."""
+    """Delete the named backup NAME. Regular backups expire automatically. Run on the primary."""
     known = _settings_of_primary(path, f"delete {_checked(name)}")
     snapshots = _snapshots(known)
     there = _found(snapshots, name)
     if there is None:
         raise SnapshotRefused.about(
-            f"snapshot {name}",
-            value="there is none",
-            expected="the name of one",
-            hint="`failoverctl backup list` shows them. Backups without a name end by themselves.",
+            f"named backup {name}",
+            value="not found",
+            expected="an existing named backup",
+            hint="`failoverctl backup list` shows the names. Regular backups expire automatically.",
         )
     if not yes:
-        confirm(f"Delete the snapshot {name} of {there.get('ended', 'a backup that never ended')}?", name)
+        confirm(f"Delete the named backup {name} ({there.get('ended', 'incomplete')})?", name)
     snapshots.delete(name)
     if as_json:
         print_json({"name": name, "deleted": True})
     else:
-        click.echo(f"snapshot {name} is deleted")
+        click.echo(f"deleted the named backup {name}")
 
 
 def _settings_of_primary(path: Path, words: str) -> Settings:
-    """Raises BackupElsewhere, with the line to type on the primary."""
+    """Load the backup settings. On a standby, raises BackupElsewhere with the command for the primary."""
     from failover_agent.adapters import archive
     from failover_agent.adapters.http.control_client import ControlClient
     from failover_agent.backup import settings
@@ -240,9 +238,9 @@ def _settings_of_primary(path: Path, words: str) -> Settings:
 def _elsewhere(why: str, primary: str, words: str) -> BackupElsewhere:
     where = f"On {primary}" if primary else "On the primary"
     return BackupElsewhere.about(
-        "backups of the cluster",
+        "the cluster's backups",
         value=why,
-        expected="the primary, which alone writes them",
+        expected="the primary, the only node that writes them",
         hint=f"{where}, as root, type: failoverctl backup {words}",
     )
 
@@ -254,14 +252,14 @@ def _snapshots(known: Settings) -> NamedBackups:
 
 
 def _refuse_taken(name: str, snapshots: NamedBackups) -> None:
-    """Raises SnapshotRefused. One that never ended may be made anew."""
+    """Raise SnapshotRefused if the name is in use. The name of an incomplete backup can be reused."""
     there = _found(snapshots, name)
     if there and "label" in there:
         raise SnapshotRefused.about(
-            f"snapshot {name}",
-            value=f"it is there, of {there['ended']}",
+            f"named backup {name}",
+            value=f"exists already, taken at {there['ended']}",
             expected="a new name",
-            hint=f"Take another name, or type `failoverctl backup delete {name}` first.",
+            hint=f"Choose another name, or run `failoverctl backup delete {name}` first.",
         )
 
 
@@ -270,13 +268,13 @@ def _found(snapshots: NamedBackups, name: str) -> dict[str, Any] | None:
 
 
 def _checked(name: str) -> str:
-    """Raises SnapshotRefused."""
+    """Return `name`, or raise SnapshotRefused if it is not a valid backup name."""
     if not BACKUP_NAME.fullmatch(name):
         raise SnapshotRefused.about(
-            f"snapshot {name!r}",
-            value="no name",
-            expected="small letters, digits and hyphens",
-            hint="Such as before-upgrade.",
+            f"named backup {name!r}",
+            value="invalid name",
+            expected="lowercase letters, digits and hyphens",
+            hint="Use a name such as before-upgrade.",
         )
     return name
 
@@ -308,5 +306,5 @@ def _check(check: Check | None, now: float) -> dict[str, Any] | None:
 
 
 def _iso(moment: float | None) -> str | None:
-    """As PostgreSQL's recovery_target_time takes it, too."""
+    """Format a timestamp in ISO 8601, which recovery_target_time also accepts."""
     return datetime.fromtimestamp(moment, UTC).strftime("%Y-%m-%dT%H:%M:%SZ") if moment is not None else None

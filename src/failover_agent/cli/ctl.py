@@ -1,7 +1,6 @@
-"""`failoverctl`: for people.
+"""`failoverctl`: the operator's command-line tool.
 
-Asked all the time, by people and by scripts on hosts that are busy: what only one command needs, and takes
-long to load (EC2's and PostgreSQL's clients), is loaded by that command.
+It runs often and on busy hosts, so slow imports (the EC2 and PostgreSQL clients) are left to the commands.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ from failover_agent.cli.wait import wait
 from failover_agent.core.model import Mode, Stack
 from failover_agent.errors import LossNotAccepted
 
-READ_S = 10.0  # by then a node has read what its holder wrote, unless the store is away for it
+READ_S = 10.0  # a node reads the holder's lease update within this time, unless it cannot reach DynamoDB
 
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"]})
@@ -40,9 +39,9 @@ READ_S = 10.0  # by then a node has read what its holder wrote, unless the store
 @click.version_option(own_version(), message="%(version)s")
 @click.pass_context
 def main(context: click.Context, path: Path) -> None:
-    """Look at and steer the cluster, from any of its nodes, as root.
+    """Inspect and control the cluster. Run it as root on any node.
 
-    What is refused is told on standard error with a hint, and the exit status is 1.
+    Errors go to standard error with a hint, and the exit status is 1.
     """
     context.obj = path
 
@@ -52,7 +51,7 @@ def main(context: click.Context, path: Path) -> None:
 @click.pass_obj
 @report_errors
 def status(path: Path, as_json: bool) -> None:
-    """Show which node is primary, how far the standbys are, where the virtual IP leads, and all problems."""
+    """Show the primary, the standbys and their lag, the endpoints' routes, and any problems."""
     cluster = _control(path).cluster()
     if as_json:
         print_json(cluster)
@@ -61,24 +60,24 @@ def status(path: Path, as_json: bool) -> None:
 
 
 @main.command()
-@click.option("--to", "target", default="", help="The next primary; the best standby if you name none.")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--to", "target", default="", help="The node to promote. Default: the best standby.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
 @click.pass_obj
 @report_errors
 def switchover(path: Path, target: str, yes: bool, as_json: bool) -> None:
-    """Make another node the primary, losing no row; return when it serves clients.
+    """Make another node the primary without data loss, and wait until it serves clients.
 
-    It first names the logical replication slots that the other node lacks. Clients' sessions end.
+    Client sessions are terminated. The command first lists any logical replication slots that would be lost.
     """
     control = _control(path)
     cluster = control.cluster()
     for member in cluster["members"]:
         if (lost := member.get("lost_logical_slots")) and target in ("", member["name"]):
-            click.echo(f"{member['name']} lacks the logical slots {', '.join(lost)}: lost there", err=True)
+            click.echo(f"promoting {member['name']} loses the logical slots {', '.join(lost)}", err=True)
     if not yes:
-        holder, successor = cluster.get("holder") or "nobody", target or "the best standby"
-        confirm(f"Hand over from {holder} to {successor}? Sessions of clients will be ended", "a switchover")
+        holder, successor = cluster.get("holder") or "no primary", target or "the best standby"
+        confirm(f"Switch over from {holder} to {successor}? This ends all client sessions", "a switchover")
     outcome = control.order("switchover", to=target)
     if as_json:
         print_json(outcome)
@@ -89,16 +88,14 @@ def switchover(path: Path, target: str, yes: bool, as_json: bool) -> None:
 
 
 @main.command()
-@click.option(
-    "--mode", type=click.Choice(get_args(Mode)), default=None, help="Switch what a commit waits for to this."
-)
+@click.option("--mode", type=click.Choice(get_args(Mode)), default=None, help="The mode to switch to.")
 @json_option
 @click.pass_obj
 @report_errors
 def config(path: Path, mode: str | None, as_json: bool) -> None:
-    """Show which standbys a commit waits for, or switch the mode of the whole cluster while it runs.
+    """Show which standbys a commit waits for, or change the cluster's replication mode without a restart.
 
-    Safe to repeat, on any node. `site.yml` sets the inventory's mode as its last step.
+    Safe to repeat, on any node. `site.yml` applies the inventory's mode as its last step.
     """
     control = _control(path)
     switched = control.order("mode", mode=mode) if mode else {}
@@ -107,21 +104,21 @@ def config(path: Path, mode: str | None, as_json: bool) -> None:
     now = switched.get("mode", cluster["mode"])
     told |= {"mode": now, "sync": cluster["sync"], "read_here": cluster["mode"] == now}
     if not told["read_here"]:
-        told["sync"] = None  # of the mode before
+        told["sync"] = None  # it describes the previous mode
     if as_json:
         print_json(told)
         return
     console = Console(highlight=False)
     if mode:
-        since = f"since now; it was {told['before']}" if told["changed"] else "already"
-        console.print(f"mode {mode} {since}")
+        before = f"was {told['before']}" if told["changed"] else "unchanged"
+        console.print(f"mode {mode} ({before})")
     else:
         console.print(f"mode {told['mode']}")
     console.print(table.sync_line(cluster) if told["read_here"] else table.not_read_yet(cluster["mode"]))
 
 
 def _cluster_in(control: ControlClient, mode: str) -> dict[str, Any]:
-    """The cluster, once this node has read of the mode that its holder has written; else as it knows it."""
+    """Return the cluster's status once this node has read the new mode, or after READ_S without it."""
     cluster = control.cluster()
     for _left in looks(READ_S, every_s=0.2):
         if cluster["mode"] == mode:
@@ -136,9 +133,9 @@ def _cluster_in(control: ControlClient, mode: str) -> dict[str, Any]:
 @click.pass_obj
 @report_errors
 def stack(path: Path, decides: str | None, as_json: bool) -> None:
-    """Show who decides which node is primary, or let the agents or Pacemaker decide from now on.
+    """Show or change which stack chooses the primary: the agents or Pacemaker.
 
-    PostgreSQL goes on meanwhile. Safe to repeat, on any node. `change_stack.yml` does all that belongs to it.
+    PostgreSQL keeps running. Safe to repeat, on any node. `change_stack.yml` runs the complete procedure.
     """
     control = _control(path)
     outcome = control.order("stack", stack=decides) if decides else {"stack": control.cluster()["stack"]}
@@ -154,10 +151,9 @@ def stack(path: Path, decides: str | None, as_json: bool) -> None:
 @click.pass_obj
 @report_errors
 def pause(path: Path, as_json: bool) -> None:
-    """Let no node take over by itself while you work on the cluster.
+    """Pause automatic failover for maintenance, and show when the pause began.
 
-    `switchover` and `failover` still work. Safe to repeat, on any node. It tells since when failover is
-    paused.
+    `switchover` and `failover` still work. Safe to repeat, on any node.
     """
     _tell_pause(_control(path).order("pause", pause=True), as_json)
 
@@ -167,7 +163,7 @@ def pause(path: Path, as_json: bool) -> None:
 @click.pass_obj
 @report_errors
 def resume(path: Path, as_json: bool) -> None:
-    """End the pause, from any node; also if the primary is gone and its lease has expired."""
+    """Resume automatic failover. Works on any node, even if the primary is down and its lease has expired."""
     _tell_pause(_control(path).order("pause", pause=False), as_json)
 
 
@@ -180,51 +176,47 @@ def _tell_pause(outcome: dict[str, object], as_json: bool) -> None:
 
 
 @main.command()
-@click.option("--to", "target", required=True, help="The node that shall take over.")
-@click.option(
-    "--accept-loss", is_flag=True, help="What the lost primary had and this node has not may be lost."
-)
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--to", "target", required=True, help="The standby to promote.")
+@click.option("--accept-loss", is_flag=True, help="Accept losing the commits that this standby lacks.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
 @click.pass_obj
 @report_errors
 def failover(path: Path, target: str, accept_loss: bool, yes: bool, as_json: bool) -> None:
-    """Make a standby the primary although it lacks rows of the lost one; refused while there is a primary.
+    """Promote a standby even though it lacks commits of the failed primary. Refused while a primary exists.
 
-    Without --accept-loss nothing is changed: it says what would be lost, and the exit status is 1. An
-    accepted loss is noted in DynamoDB and in the journal.
+    Without --accept-loss it only reports what would be lost, and exits with status 1. An accepted loss is
+    recorded in DynamoDB and in the journal.
     """
     control = _control(path)
     answer = control.order("failover", to=target, accept_loss=False)
     lost, waits_for = answer["lost"], answer.get("waits_for")
     told = (
-        f"the lease last named {lost['lease_lsn']} on timeline {lost['lease_timeline']},"
+        f"the lease last recorded {lost['lease_lsn']} on timeline {lost['lease_timeline']},"
         f" {target} has {lost['lsn']} on timeline {lost['timeline']}: {lost['bytes']} bytes are missing,"
-        " and whatever was written after the lease's last renewal"
+        " plus anything written after the last lease renewal"
     )
     if waits_for:
-        told += f"; without a person's word it waits: {waits_for}"
+        told += f"; automatic failover is blocked: {waits_for}"
     if not accept_loss:
         raise _loss_not_accepted(target, told, answer)
     click.echo(told, err=True)
     if not yes:
-        confirm(f"Let {target} take over and lose this for good?", "a failover with loss")
+        confirm(f"Promote {target} and lose this data permanently?", "a failover with loss")
     outcome = control.order("failover", to=target, accept_loss=True)
     if as_json:
         print_json(outcome)
     else:
-        click.echo(
-            f"{target} serves in epoch {outcome.get('epoch')}; the accepted loss is noted in the store"
-        )
+        click.echo(f"{target} is the primary in epoch {outcome.get('epoch')}; DynamoDB records the loss")
 
 
 def _loss_not_accepted(target: str, told: str, answer: Mapping[str, Any]) -> LossNotAccepted:
     error = LossNotAccepted(
         told,
-        hint="Bring the lost node back, or run it again with --accept-loss. Nothing was changed.",
+        hint="Recover the failed node, or run the command again with --accept-loss. Nothing was changed.",
         object=f"failover to {target}",
-        value=f"{answer['lost']['bytes']} bytes are missing there",
-        expected="none missing, or --accept-loss",
+        value=f"{answer['lost']['bytes']} bytes are missing",
+        expected="no data loss, or --accept-loss",
     )
     error.answer = {name: answer.get(name) for name in ("done", "target", "lost", "waits_for")}
     return error
@@ -232,50 +224,47 @@ def _loss_not_accepted(target: str, told: str, answer: Mapping[str, Any]) -> Los
 
 @main.command()
 @click.argument("node")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
 @click.pass_obj
 @report_errors
 def unfence(path: Path, node: str, yes: bool, as_json: bool) -> None:
-    """Let a fenced node back: start its machine, or give its subnet the old network ACL back."""
+    """Let a fenced node rejoin: start its instance, or restore its subnet's original network ACL."""
     if not yes:
-        confirm(f"Let {node} back into the cluster?", f"letting {node} back")
+        confirm(f"Let {node} rejoin the cluster?", f"unfencing {node}")
     outcome = _control(path).order("unfence", name=node)
     if as_json:
         print_json(outcome)
     else:
-        click.echo(f"{node} ({outcome.get('instance')}) may come back")
+        click.echo(f"{node} ({outcome.get('instance')}) is unfenced and can rejoin")
 
 
 @main.command("confirm-fenced")
 @click.argument("node")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
 @click.pass_obj
 @report_errors
 def confirm_fenced(path: Path, node: str, yes: bool, as_json: bool) -> None:
-    """Let a failover go on that waits until NODE is fenced: you know that NODE is off or reaches nobody.
+    """Confirm that NODE is powered off or isolated, so that a failover waiting for its fencing continues.
 
-    Nothing checks your word. Only the old node's own gate is left to keep it from writing.
+    Nothing verifies this. If you are wrong, only NODE's own gate prevents it from accepting writes.
     """
     if not yes:
-        confirm(
-            f"Are you sure that {node} is off or reaches nobody? If it is not, nothing but its own gate"
-            " keeps it from writing",
-            f"vouching for {node}",
-        )
+        question = f"Are you sure that {node} is off or isolated? If not, only its own gate prevents writes"
+        confirm(question, f"marking {node} as fenced")
     outcome = _control(path).order("confirm-fenced", name=node)
     if as_json:
         print_json(outcome)
     else:
-        click.echo(f"{node} counts as fenced, on your word")
+        click.echo(f"{node} is marked as fenced, without verification")
 
 
 @main.command("gate-table")
 @click.pass_obj
 @report_errors
 def print_gate_table(path: Path) -> None:
-    """Print the gate's nftables table, closed, as failover-gate.service loads it at boot."""
+    """Print the nftables table of the closed gate, as failover-gate.service loads it at boot."""
     from failover_agent.adapters.linux.gate_table import table_text
     from failover_agent.gate_plan import gate_plan
 
@@ -287,7 +276,7 @@ def print_gate_table(path: Path) -> None:
 @click.pass_obj
 @report_errors
 def adopt_data(path: Path, system_identifier: str) -> None:
-    """Make the data directory ready to be a cluster's first; for the playbooks."""
+    """Prepare an existing data directory to become the cluster's first node. Used by the playbooks."""
     from failover_agent.adapters.postgres.rebuild import adopt
     from failover_agent.wiring import postgres_plan
 
@@ -299,18 +288,16 @@ def adopt_data(path: Path, system_identifier: str) -> None:
 @click.pass_obj
 @report_errors
 def check_config(path: Path) -> None:
-    """Say what is wrong with the configuration file, if anything is."""
+    """Validate the agent's configuration file."""
     configuration.load(path)
-    click.echo(f"{path} is fine")
+    click.echo(f"{path} is valid")
 
 
 @main.command()
-@click.option(
-    "--json", "as_json", is_flag=True, help="For programs: every check, and every problem by its fields."
-)
+@click.option("--json", "as_json", is_flag=True, help="Print every check, finding and problem as JSON.")
 @click.pass_obj
 def doctor(path: Path, as_json: bool) -> None:
-    """Look at everything this node rests on, changing nothing; exit status 1 when something is wrong."""
+    """Check everything this node depends on, without changing it. The exit status is 1 if a check fails."""
     from failover_agent.cli.doctor import look
 
     look(path, as_json)
@@ -324,7 +311,7 @@ def doctor(path: Path, as_json: bool) -> None:
 def explain(path: Path, name: tuple[str, ...], as_json: bool) -> None:
     """Explain an error, a state, an alarm or a setting: what it means and what to do.
 
-    Without NAME it explains what this node sees now. With NAME it needs no running agent.
+    Without NAME, explain this node's current state. With NAME, the agent does not need to be running.
     """
     from failover_agent.cli.explain import explain_name, explain_node
 

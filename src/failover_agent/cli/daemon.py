@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import gc
 
-gc.disable()  # nothing that the imports make is garbage: to look for some takes a tenth of the start
+gc.disable()  # imports create no garbage, and collecting during them costs a tenth of the startup time
 
 import os
 import signal
@@ -19,7 +19,7 @@ from failover_agent.cli.version import own_version
 from failover_agent.errors import AgentError
 from failover_agent.wiring import Wired, open_listeners, wire
 
-gc.freeze()  # nor later, when that would hold up a takeover
+gc.freeze()  # never scan those objects later either: it could delay a failover
 gc.enable()
 
 
@@ -34,7 +34,7 @@ gc.enable()
 )
 @click.version_option(own_version(), message="%(version)s")
 def main(path: Path) -> None:
-    """Keep exactly one writable PostgreSQL, as far as this node can."""
+    """Run this node's failover agent, which works with the others to keep exactly one writable primary."""
     try:
         config = configuration.load(path)
         wired = wire(config, own_version())
@@ -46,12 +46,12 @@ def main(path: Path) -> None:
 
 
 def live(wired: Wired) -> None:
-    """Run until SIGTERM. PostgreSQL, gate and lease go on, and the next process takes them up."""
+    """Run until SIGTERM. PostgreSQL, the gate and the lease stay as they are for the next agent process."""
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: wired.agent.stop())
     wired.agent.run()
-    # Nothing is left to tidy that the kernel does not, and every second until the next process holds
-    # the lease counts: no thread of a door is waited for.
+    # The kernel does all remaining cleanup, and every second counts until the next process renews
+    # the lease, so exit without waiting for the listeners' threads.
     sys.stdout.flush()
     os._exit(0)
 

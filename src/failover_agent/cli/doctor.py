@@ -1,4 +1,4 @@
-"""`failoverctl doctor`: what is wrong on this node, for people and for programs."""
+"""`failoverctl doctor`: runs this node's checks and prints the results as text or JSON."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ DEADLINE_S = 30.0
 
 
 def look(path: Path, as_json: bool) -> NoReturn:
-    """Look at everything this node rests on, changing nothing; exit status 1 when something is wrong."""
+    """Run all checks, print the results, and exit with status 1 if any failed."""
     progress = Console(stderr=True)
-    with progress.status("looking at this node, its store, its network and its neighbours"):
+    with progress.status("checking this node, DynamoDB, the network and the other nodes"):
         node, results = _examined(path)
     found = [error.fields() for error in problems(results)]
     if as_json:

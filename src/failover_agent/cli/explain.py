@@ -1,4 +1,4 @@
-"""`failoverctl explain`: the section on a name, or on all that this node sees now."""
+"""`failoverctl explain`: prints the reference entry for a name, or for this node's current state."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from failover_agent.cli.topics import Topic, about
 from failover_agent.errors import NameNotKnown, NoAgent
 
 LOOK_FURTHER = (
-    "Type `systemctl status failover-agent`, then `failoverctl doctor`, which needs no agent."
-    " `failoverctl explain NAME` works without it, too."
+    "Run `systemctl status failover-agent`, then `failoverctl doctor`, which needs no agent."
+    " `failoverctl explain NAME` also works without it."
 )
 
 
 def explain_name(name: str, as_json: bool) -> None:
-    """Raises NameNotKnown."""
+    """Print the entries for `name`. Raises NameNotKnown."""
     found = about(name)
     if as_json:
         print_json({"explained": [asdict(topic) for topic in found]})
@@ -30,7 +30,7 @@ def explain_name(name: str, as_json: bool) -> None:
 
 
 def explain_node(node: str, control: ControlClient, as_json: bool) -> None:
-    """What its agent does, and each problem that it has. Raises AgentError."""
+    """Print the entries for the agent's current rule, alarms and problems. Raises AgentError."""
     try:
         cluster = control.cluster()
     except NoAgent as error:
@@ -58,7 +58,7 @@ def _alarms(cluster: Mapping[str, Any], node: str) -> list[str]:
 
 
 def _known(name: str) -> list[Topic]:
-    """None where the agent is of another release than this command, and has names of its own."""
+    """Return the topics with exactly this name; none if it comes from an agent of another release."""
     try:
         return [topic for topic in about(name) if topic.name == name]
     except NameNotKnown:
@@ -73,5 +73,5 @@ def _show(topics: Iterable[Topic], console: Console, problems: Iterable[Mapping[
                 console.print(f"[red]{escape(problem['message'])}[/]\n→ {escape(problem['remedy'])}")
         console.print(escape(topic.meaning))
         if topic.remedy is not None:
-            console.print(f"\nWhat you do: {escape(topic.remedy or 'Nothing.')}")
+            console.print(f"\nWhat to do: {escape(topic.remedy or 'Nothing.')}")
         console.print()

@@ -1,4 +1,4 @@
-"""How `failoverctl` speaks: to people in words, to programs in one document; and how it asks for a yes."""
+"""Output helpers for `failoverctl`: JSON documents, error reporting and confirmation prompts."""
 
 from __future__ import annotations
 
@@ -17,17 +17,14 @@ R = TypeVar("R")
 
 
 json_option = click.option(
-    "--json",
-    "as_json",
-    is_flag=True,
-    help="For programs: one document on standard output. With exit status 1 it is the error, by its fields.",
+    "--json", "as_json", is_flag=True, help="Print one JSON document: the result, or the error's fields."
 )
 
 
 def report_errors(command: Callable[P, R]) -> Callable[P, R]:
-    """What we foresaw goes to standard error with its hint, and the exit status is 1.
+    """Print an AgentError with its hint to standard error, and exit with status 1.
 
-    With --json its fields go to standard output as well: there is one document there, whatever comes of it.
+    With --json the error's fields also go to standard output, which always holds exactly one document.
     """
 
     @functools.wraps(command)
@@ -49,17 +46,17 @@ def print_json(document: Mapping[str, Any]) -> None:
 
 
 def confirm(question: str, about: str) -> None:
-    """Raises NotConfirmed where the answer is no, and where there is nobody to answer."""
+    """Ask for confirmation. Raises NotConfirmed if the answer is no, or standard input is not a terminal."""
     if not sys.stdin.isatty():
         raise NotConfirmed.about(
             about,
-            value="nobody can be asked here",
-            expected="a yes",
+            value="cannot prompt without a terminal",
+            expected="confirmation",
             hint="Run it again with --yes. Nothing was changed.",
         )
     try:
         yes = click.confirm(question, err=True)
-    except click.Abort:  # an end of the input, or Ctrl-C: no yes either
+    except click.Abort:  # end of input or Ctrl-C
         yes = False
     if not yes:
-        raise NotConfirmed.about(about, value="not confirmed", expected="a yes", hint="Nothing was changed.")
+        raise NotConfirmed.about(about, value="not confirmed", expected="yes", hint="Nothing was changed.")

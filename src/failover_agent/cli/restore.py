@@ -1,6 +1,6 @@
 """`failoverctl restore`: point-in-time recovery of the running cluster, in place.
 
-The command plans, shows the plan and asks. The agent carries it out, and continues if the command is ended.
+The command shows the plan and asks for confirmation. The agent executes it, even if the command is killed.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from failover_agent.restore.plan import DelayedStandby, Plan
 
 LOOK_S = 1.0
-SILENT_S = 120.0  # of an agent that restarts
+SILENT_S = 120.0  # how long a restarting agent may be unreachable
 UNDO_S = 15.0  # until the agent has resumed failover after a failure, if a standby has the old data
 TRIES, AGAIN_S = 5, 0.3
 OVER = ("done", "refused", "given up", "handed")
@@ -38,31 +38,29 @@ OVER = ("done", "refused", "given up", "handed")
     "--to",
     "to_time",
     metavar="TIME",
-    help="Such as 2026-12-24T16:40:00Z, `10 minutes ago` or `latest`. Without a time zone it is UTC.",
+    help="Target time: 2026-12-24T16:40:00Z, `10 minutes ago` or `latest`. The default time zone is UTC.",
 )
 @click.option("--to-name", metavar="NAME", help="The newest restore point of this name.")
 @click.option("--to-xid", metavar="XID", help="The commit of this transaction, inclusive.")
 @click.option("--to-lsn", metavar="LSN", help="Everything before this WAL location.")
 @click.option("--to-backup", metavar="NAME", help="The end of this named backup.")
+@click.option("--timeline", type=int, default=0, help="The timeline to follow. Default: the current one.")
 @click.option(
-    "--timeline", type=int, default=0, help="Another than the current one, such as a restore has left."
+    "--base-backup", metavar="LABEL", default="", help="Start from this backup, not the latest usable one."
 )
+@click.option("--from-backup", is_flag=True, help="Use a backup even if a delayed standby is faster.")
 @click.option(
-    "--base-backup", metavar="LABEL", default="", help="Start from this backup, not the newest that fits."
-)
-@click.option("--from-backup", is_flag=True, help="Even where a delayed standby is faster.")
-@click.option(
-    "--allow-invalid-databases", is_flag=True, help="Accept databases that were being dropped then."
+    "--allow-invalid-databases", is_flag=True, help="Accept databases that were being dropped at the target."
 )
 @click.option("--dry-run", is_flag=True, help="Only show what would be done and discarded.")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
 @click.pass_obj
 @report_errors
 def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: bool, **options: Any) -> None:
     """Roll this cluster back to a recovery target. Everything committed after it is discarded.
 
-    Runs on the primary. Clients are shut out until the restored data is verified. If the restore fails, a
+    Run on the primary. Clients are locked out until the restored data is verified. If the restore fails, a
     standby takes over with the old data. The last line is the command that rolls the cluster forward again.
     """
     from failover_agent.restore import in_place
@@ -101,7 +99,7 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
 
 
 def _delayed_standbys(control: ControlClient, cluster: Mapping[str, Any]) -> Iterator[DelayedStandby]:
-    """One that does not answer is left out, with a warning: a backup serves as well."""
+    """Yield the delayed standbys. An unreachable one is skipped with a warning, since a backup works too."""
     from failover_agent.restore.plan import DelayedStandby
 
     if (order := cluster.get("restore")) and order["step"] not in OVER:
@@ -138,7 +136,7 @@ def _told(plan: Plan, now_us: int) -> dict[str, Any]:
 
 
 def _asked(control: ControlClient, name: str) -> Mapping[str, Any]:
-    """A few times: a question may be lost, and the way through a backup is slower. Raises AgentError."""
+    """Ask a delayed standby for its position, with retries: a backup is slower. Raises AgentError."""
     for _ in range(TRIES - 1):
         with suppress(AgentError):
             return control.order("go-back", by=name, look=True)
@@ -147,7 +145,7 @@ def _asked(control: ControlClient, name: str) -> Mapping[str, Any]:
 
 
 def _is_under_way(cluster: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:
-    """The same command again only waits for the end. Any other replaces a restore that is unverified."""
+    """True if this restore is already running, so we only wait. Any other replaces an unverified restore."""
     order = cluster.get("restore") or {"step": OVER[0]}
     same = all(order.get(word) == wanted[word] for word in ("end_lsn", "timeline", "allow_invalid"))
     same_base = bool(order.get("by")) or order.get("backup") == wanted.get("backup")
@@ -164,26 +162,26 @@ def _finish(ended: Mapping[str, Any], told: Mapping[str, Any], as_json: bool) ->
         print_json({**told, **left, "forward": forward})
         return
     _warn(told)
-    click.echo(f"the cluster has the data of {told['to']}, and serves clients")
+    click.echo(f"the cluster is restored to {told['to']} and serves clients")
     if by:
         click.echo(
-            f"{by} is the primary now. When the others stream, `failoverctl switchover` gives its place to"
-            " one of them, and it replays late again"
+            f"{by} is the primary now. Once the other nodes are streaming, run `failoverctl switchover`"
+            " to make it a delayed standby again"
         )
     where = f"on {by}, " if by else ""
-    click.echo(f"a full backup begins. To go forward again to the state before: {where}{forward}")
+    click.echo(f"a full backup is starting. To undo this restore: {where}{forward}")
 
 
 def _settings(path: Path, cluster: Mapping[str, Any], words: str) -> Settings:
-    """Raises BackupElsewhere, with the line to type on the primary."""
+    """Load the backup settings. On a standby, raises BackupElsewhere with the command for the primary."""
     from failover_agent.backup import settings
 
     known, me = settings.load(), configuration.load(path).node
     if cluster.get("holder") not in (me, "", None):
         raise BackupElsewhere.about(
             "in-place restore",
-            value=f"{me} is not primary",
-            expected="the primary, which alone can begin it",
+            value=f"{me} is not the primary",
+            expected="the primary, the only node that can start it",
             hint=f"On {cluster['holder']}, as root, type: failoverctl restore {words}",
         )
     return known
@@ -196,10 +194,8 @@ def _show(told: Mapping[str, Any], as_json: bool) -> None:
     takes = _minutes(told["takes_about_s"])
     click.echo(f"restore to {told['to']} on timeline {told['timeline']}, in about {takes}:", err=True)
     if told.get("by"):
-        source = (
-            f"the delayed standby {told['by']} replays {in_bytes(told['wal_bytes'])} at most and becomes the"
-            " primary"
-        )
+        wal = in_bytes(told["wal_bytes"])
+        source = f"the delayed standby {told['by']} replays at most {wal} and becomes the primary"
     else:
         source = (
             f"backup {told['backup']} of {told['backup_ended']}, {in_bytes(told['database_bytes'])},"
@@ -207,7 +203,7 @@ def _show(told: Mapping[str, Any], as_json: bool) -> None:
         )
     for line in (
         f"{source}; recovery ends at {told['end_lsn']}",
-        f"discarded: all commits since then, of {_minutes(told['thrown_away_s'])}",
+        f"discarded: all commits of the last {_minutes(told['thrown_away_s'])}",
         "the other nodes then rewind, with WAL from the archive if needed, or are cloned over their old data",
     ):
         click.echo(f"  {line}", err=True)
@@ -228,7 +224,7 @@ def _minutes(seconds: int) -> str:
 
 
 def _follow(control: ControlClient, quiet: bool) -> Mapping[str, Any]:
-    """Until clients are let in again. Ending this command ends nothing: the agent goes on."""
+    """Show progress until clients can connect again. The agent continues if this command is killed."""
     before, heard_at, stuck_at = "", time.monotonic(), time.monotonic() + UNDO_S
     while True:
         try:
@@ -263,7 +259,7 @@ def _follow(control: ControlClient, quiet: bool) -> Mapping[str, Any]:
 
 
 def _raise_once_settled(order: Mapping[str, Any], states: Mapping[str, str], is_stuck: bool) -> None:
-    """After a failure: when a standby serves the old data, or none will."""
+    """Raise RestoreFailed once a standby serves the old data, or it is clear that none will."""
     serving = next((name for name, state in states.items() if state == "running"), "")
     if serving or is_stuck:
         raise RestoreFailed.about(
@@ -278,7 +274,7 @@ def _raise_once_settled(order: Mapping[str, Any], states: Mapping[str, str], is_
 
 
 def _serves_elsewhere(cluster: Mapping[str, Any], order: Mapping[str, Any]) -> bool:
-    """Or here, where the delayed standby was given the lease and did not take it."""
+    """True if a node other than the chosen delayed standby is serving clients, this node included."""
     running = {member["name"] for member in cluster["members"] if member["state"] == "running"}
     return order.get("step") not in ("ordered", None) and bool(running - {order.get("by")})
 
@@ -287,13 +283,13 @@ def _ended(order: Mapping[str, Any], why: str) -> RestoreRefused:
     return RestoreRefused.about(
         f"restore to {order['until']}",
         value=why,
-        expected="a pause until it has ended, and an archive that answers",
-        hint="`failoverctl status` shows who serves.",
+        expected="failover to stay paused until the end, and a reachable archive",
+        hint="`failoverctl status` shows which node is the primary.",
     )
 
 
 def _back_up_now() -> None:
-    """The timer would do it within minutes."""
+    """Start a full backup without waiting the few minutes for the timer."""
     from failover_agent.adapters.linux import programs
 
     programs.run(("systemctl", "start", "--no-block", "failover-backup.service"), timeout_s=10)

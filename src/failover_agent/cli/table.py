@@ -1,4 +1,4 @@
-"""The cluster's status as people read it."""
+"""Formats the cluster's status for the terminal."""
 
 from __future__ import annotations
 
@@ -9,20 +9,20 @@ from rich.markup import escape
 from rich.table import Table
 
 _GOOD = frozenset({"running", "streaming", "delayed"})
-EGRESS = {"nat-gateway": "a NAT gateway", "endpoints": "interface endpoints"}  # what AWS keeps alive itself
+EGRESS = {"nat-gateway": "a NAT gateway", "endpoints": "interface endpoints"}  # AWS manages their failover
 
 
 def show(cluster: dict[str, Any], console: Console) -> None:
-    holder = cluster.get("holder") or "nobody"
+    holder = cluster.get("holder") or "no node"
     console.print(
         f"cluster [bold]{cluster['cluster']}[/], mode {cluster['mode']}, epoch {cluster['epoch']},"
         f" lease held by [bold]{holder}[/]{_written_by(cluster.get('lease'))}"
     )
     if cluster.get("paused"):
-        console.print(f"[yellow]failover is paused since {cluster.get('paused_since')}[/]")
+        console.print(f"[yellow]failover has been paused since {cluster.get('paused_since')}[/]")
     if (order := cluster.get("restore")) and order["step"] not in ("done", "refused", "given up", "handed"):
-        state = "has failed" if order["step"] == "failed" else "is under way"
-        console.print(f"[yellow]a restore to {order['until']} {state}; clients are shut out[/]")
+        state = "has failed" if order["step"] == "failed" else "is in progress"
+        console.print(f"[yellow]a restore to {order['until']} {state}; clients are locked out[/]")
     if cluster.get("sync"):
         console.print(sync_line(cluster))
     console.print(_members(cluster["members"]))
@@ -30,7 +30,7 @@ def show(cluster: dict[str, Any], console: Console) -> None:
     if zones := cluster.get("way_out", {}).get("zones"):
         console.print(_egresses(zones))
     elif kind := EGRESS.get(cluster.get("way_out", {}).get("kind", "")):
-        console.print(f"way out: {kind}; no agent repairs it")
+        console.print(f"egress: {kind}, managed by AWS")
     if (archive := cluster.get("archive")) and archive["failing"]:
         console.print(f"[red]{archive_line(archive)}[/]")
     for member in cluster["members"]:
@@ -40,55 +40,55 @@ def show(cluster: dict[str, Any], console: Console) -> None:
 
 
 def sync_line(cluster: dict[str, Any]) -> str:
-    """Who must have a commit before it is acknowledged, and whether that is in force."""
+    """Describe which standbys must acknowledge a commit, and whether that is in effect."""
     sync = cluster.get("sync")
     if not sync:
-        return "commits wait for no standby: a failover may lose the last ones"
-    who = f"any {sync['k']} of {', '.join(sync['members'])}" if sync["k"] else "no standby: there is none"
+        return "commits wait for no standby: a failover may lose the latest commits"
+    who = f"any {sync['k']} of {', '.join(sync['members'])}" if sync["k"] else "no standby: none is available"
     line = f"commits wait for {who} (version {sync['version']})"
     if sync["commits_hang_for"]:
-        return f"{line}[red]; they hang until enough are back of {', '.join(sync['commits_hang_for'])}[/]"
+        return (
+            f"{line}[red]; they block until enough of these return: {', '.join(sync['commits_hang_for'])}[/]"
+        )
     if sync["in_place"] is None:
-        return f"{line}; the holder does not tell how far it is"
+        return f"{line}; the primary has not reported whether this is in effect"
     waiting_for = escape(sync["waiting_for"])
     return f"{line}[yellow]; waiting for {waiting_for}[/]" if waiting_for else line
 
 
 def archive_line(archive: dict[str, Any]) -> str:
-    """Only while something is wrong with it."""
-    last = f"; the last that it got is {archive['last_wal']}" if archive["last_wal"] else ""
-    return f"WAL has waited for the archive for {archive['waits_s']:.0f} s{last}"
+    """Describe a WAL archive that is failing."""
+    last = f"; the last archived file is {archive['last_wal']}" if archive["last_wal"] else ""
+    return f"WAL has been waiting to be archived for {archive['waits_s']:.0f} s{last}"
 
 
 def not_read_yet(mode: str) -> str:
-    """In place of `sync_line`, which would tell of a mode that holds no more."""
+    """Return the replacement for `sync_line` while this node still sees the previous mode."""
     return (
-        f"[yellow]this node has not read that in the store yet, and still shows mode {mode};[/]"
-        " `failoverctl config` tells whom commits wait for once it has"
+        f"[yellow]this node has not read the change from DynamoDB yet, and still shows mode {mode};[/]"
+        " run `failoverctl config` again to see which standbys commits wait for"
     )
 
 
 def stack_told(outcome: dict[str, Any]) -> str:
-    """Who decides, and who did before."""
-    who = {"agents": "the agents decide", "pacemaker": "Pacemaker decides"}
+    """Describe which stack chooses the primary, and whether that has just changed."""
+    who = {"agents": "the agents choose the primary", "pacemaker": "Pacemaker chooses the primary"}
     now = who[str(outcome["stack"])]
     if "changed" not in outcome:
         return now
-    return f"{now} from now on" if outcome["changed"] else f"{now} already"
+    return f"{now} from now on" if outcome["changed"] else f"{now} (unchanged)"
 
 
 def pause_told(outcome: dict[str, Any]) -> str:
-    """What holds now, and what did before."""
+    """Describe the outcome of `pause` or `resume`."""
+    changed, before = outcome.get("changed"), outcome.get("before_since")
     if outcome.get("paused"):
-        was = "it was not before" if outcome.get("changed") else "already"
-        return f"failover is paused since {outcome.get('since')}; {was}"
-    before = outcome.get("before_since")
-    was = f"it was paused since {before}" if outcome.get("changed") else "it was not before either"
-    return f"failover is not paused; {was}"
+        return f"failover {'paused' if changed else 'was already paused'} at {outcome.get('since')}"
+    return f"failover resumed; it had been paused since {before}" if changed else "failover was not paused"
 
 
 def show_problems(problems: list[dict[str, str]], console: Console) -> None:
-    """Each with what was found and what to do; nothing where there is none."""
+    """Print each problem with its remedy."""
     for problem in problems:
         console.print(f"\n[red]{problem['error']}[/]", escape(problem["message"]), soft_wrap=True)
         console.print("  →", escape(problem["remedy"]), soft_wrap=True)
@@ -112,9 +112,9 @@ def _members(members: list[dict[str, Any]]) -> Table:
 
 
 def _late(member: dict[str, Any]) -> str:
-    """Of a standby that is told to replay late."""
+    """Return the suffix that shows a delayed standby's apply delay."""
     minutes = member.get("replay_delay_min") if member.get("role") == "standby" else 0
-    return f", {minutes} min late" if minutes else ""
+    return f", {minutes} min delay" if minutes else ""
 
 
 def _written_by(lease: dict[str, Any] | None) -> str:
@@ -122,8 +122,8 @@ def _written_by(lease: dict[str, Any] | None) -> str:
 
 
 def _endpoints(endpoints: list[dict[str, Any]]) -> Table:
-    """A line for each place that clients of an endpoint are led to, with the zones that are."""
-    table = Table("endpoint", "vip", "port", "leads to", "from", "because", box=None, pad_edge=False)
+    """Build a table with one row per endpoint and route target, listing the zones routed there."""
+    table = Table("endpoint", "vip", "port", "routed to", "from", "reason", box=None, pad_edge=False)
     for endpoint in endpoints:
         who = [str(endpoint["name"]), str(endpoint["vip"]), str(endpoint["port"])]
         zones = endpoint.get("zones") or []
@@ -136,17 +136,17 @@ def _endpoints(endpoints: list[dict[str, Any]]) -> Table:
                 *who,
                 node or ("nowhere" if places else "-"),
                 "every zone" if every else ", ".join(places) or "-",
-                escape(because or ("the primary's" if places else "-")),
+                escape(because or ("follows the primary" if places else "-")),
             )
             who = ["", "", ""]
     return table
 
 
 def _egresses(zones: list[dict[str, Any]]) -> Table:
-    table = Table("way out of", "route table", "leads to", "open", "repaired", box=None, pad_edge=False)
+    table = Table("egress of", "route table", "routed to", "working", "repaired", box=None, pad_edge=False)
     for zone in zones:
         is_open = {True: "[green]yes[/]", False: "[red]no[/]"}.get(zone["open"], "-")
-        by = f"by {zone['repaired_by']}, {zone['repaired_at']}; its own is {zone['belongs_to']}"
+        by = f"by {zone['repaired_by']}, {zone['repaired_at']}; normally {zone['belongs_to']}"
         repaired = by if zone["repaired_by"] else "-"
         table.add_row(_or_dash(zone["az"]), zone["table"], _or_dash(zone["leads_to"]), is_open, repaired)
     return table

@@ -1,7 +1,4 @@
-"""Every name that `failoverctl explain` knows, with its section: from the installed package alone.
-
-So it answers on a node without documentation, and while the agent is down.
-"""
+"""The entries of `failoverctl explain`, built from the installed package: no docs or agent is needed."""
 
 from __future__ import annotations
 
@@ -17,8 +14,8 @@ from failover_agent.core.rules import RULES
 from failover_agent.errors import NameNotKnown, every_error
 from failover_agent.runtime.status import MEMBER_STATES
 
-ALIKE = 0.75  # of difflib's ratio: two letters wrong in a short name
-PREFIXES = ("failover_agent_", "primacy_", "postgresql_")  # of settings; people leave them out
+ALIKE = 0.75  # difflib ratio that allows two wrong letters in a short name
+PREFIXES = ("failover_agent_", "primacy_", "postgresql_")  # optional when looking up a setting
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,14 +23,14 @@ class Topic:
     name: str
     kind: str
     meaning: str
-    remedy: str | None = None  # what a person does; empty: nothing; None: it is no event
+    remedy: str | None = None  # the operator's action; empty: none is needed; None: not applicable
 
 
 def all_topics() -> Iterator[Topic]:
     for cls in every_error():
         yield Topic(cls.__name__, "error", _paragraphs(inspect.getdoc(cls) or ""), cls.remedy)
     for rule in RULES:
-        yield Topic(rule.name, "rule of the agent", f"The agent says: {rule.because}.", rule.do)
+        yield Topic(rule.name, "rule of the agent", f"The agent reports: {rule.because}.", rule.do)
     for name, meaning in MEMBER_STATES.items():
         yield Topic(name, "state in `failoverctl status`", meaning)
     for name, alarm in ALARMS.items():
@@ -45,15 +42,15 @@ def all_topics() -> Iterator[Topic]:
 
 
 def settings() -> list[dict[str, str]]:
-    """Name, default, meaning, and what a change does; written by `python -m manual`."""
+    """Load each setting's name, default, meaning and effect of a change, as `python -m manual` wrote them."""
     found: list[dict[str, str]] = json.loads(files("failover_agent").joinpath("settings.json").read_text())
     return found
 
 
 def about(name: str) -> list[Topic]:
-    """All that has this name, whatever its case and its hyphens; else what is spelled most like it.
+    """Return the topics with this name, ignoring case and hyphens, or else those of the one close match.
 
-    Raises NameNotKnown, which names others where several are alike.
+    Raises NameNotKnown, with suggestions if several names are close.
     """
     known: dict[str, list[Topic]] = {}
     for topic in all_topics():
@@ -71,7 +68,7 @@ def about(name: str) -> list[Topic]:
         expected=f"one of {', '.join(names)}" if names else "a name that `failoverctl status` shows",
         hint=f"Did you mean {' or '.join(f'`failoverctl explain {n}`' for n in names)}?"
         if names
-        else "`failoverctl explain` without a name explains what this node sees now.",
+        else "`failoverctl explain` without a name explains this node's current state.",
     )
 
 
@@ -85,5 +82,5 @@ def _without_prefix(topic: Topic) -> str:
 
 
 def _paragraphs(text: str) -> str:
-    """Each on one line: whoever shows it breaks lines where the terminal ends."""
+    """Join each paragraph into one line, so that it can be wrapped to the terminal's width."""
     return "\n\n".join(" ".join(part.split()) for part in text.split("\n\n"))

@@ -1,4 +1,4 @@
-"""Which release of ours this is."""
+"""The installed version of Primacy."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from importlib.metadata import PackageNotFoundError, version
 
 
 def own_version() -> str:
-    """As the installed package says; "unknown" when run from the sources."""
+    """Return the package's version, or "unknown" when running from a source tree."""
     try:
         return version("primacy")
     except PackageNotFoundError:

@@ -1,7 +1,6 @@
-"""What the doctor looks at on this node: each check is one look and the verdict over it.
+"""The checks of `failoverctl doctor`. They only read, and need no running agent.
 
-Everything here reads. What needs a right to change is asked by requests that cannot change anything
-(adapters.aws.inspect). The checks need no running agent; what a running one says is one of them.
+Write permissions are tested with requests that cannot change anything (adapters.aws.inspect).
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ __all__ = ["checks"]
 
 
 def checks(config: Config, unit: Unit | None = None) -> tuple[Check, ...]:
-    """In the order in which one thing rests on another. `unit` holds PostgreSQL; systemd's if not given."""
+    """Return the checks in dependency order. `unit` runs PostgreSQL; the default is its systemd unit."""
     neighbours = Neighbours(config)
     host = Host(config, unit or SystemdUnit(config.postgres.unit))
     cloud, store = Cloud(config, neighbours), Store(config, host)

@@ -1,4 +1,4 @@
-"""EC2 as this node's role may see it: interface, route tables, rights."""
+"""EC2 checks, made with this node's IAM role: network interface, route tables and permissions."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def _credentials() -> aws.CredentialsAhead:
     return aws.CredentialsAhead()
 
 
-def client(service: str, region: str, endpoint_url: str) -> Any:  # botocore makes its classes at run time
+def client(service: str, region: str, endpoint_url: str) -> Any:  # botocore's classes are dynamic
     return aws.client(
         service,
         region=region,
@@ -38,7 +38,7 @@ def client(service: str, region: str, endpoint_url: str) -> Any:  # botocore mak
 
 
 def every(looks: Sequence[Callable[[], Errors]]) -> Errors:
-    """The errors of all, whether returned or raised: one that is met hides no other."""
+    """Run all checks and collect their errors, returned or raised, so that one does not hide another."""
     found: list[AgentError] = []
     for look in looks:
         try:
@@ -81,12 +81,12 @@ class Cloud:
         return Finding(f"{', '.join(e.vip for e in endpoints)}; the VPC has {networks}", tuple(errors))
 
     def rights(self) -> Finding:
-        vip = self._config.endpoints[0].vip  # a right is for a table, whatever the address
+        vip = self._config.endpoints[0].vip  # the permission is per route table, so any address works
         looks = [functools.partial(self._may_route, table, vip) for table in self._tables()]
         return Finding(f"ec2:ReplaceRoute, ec2:CreateRoute on {len(looks)} route tables", every(looks))
 
     def way_out(self) -> Finding:
-        """That this node could see another zone's dead NAT instance, and where the tables lead."""
+        """Check that this node can inspect the NAT instances, and report each route table's default route."""
         config = self._config
         if config.ec2.way_out != "nat-instances":
             return Finding(f"{config.ec2.way_out}: no agent repairs it")
@@ -99,14 +99,14 @@ class Cloud:
         ).look()
         if isinstance(seen, Unknown):
             raise seen.cause or Ec2Unreachable.about(
-                "NAT instances", value=seen.why, expected="an answer of EC2", hint="Run the doctor again."
+                "NAT instances", value=seen.why, expected="a response", hint="Run the checks again."
             )
         names = {nat.interface_id: nat.name for nat in seen.nats}
         shown = (f"{t.table_id} → {names.get(t.leads_to, t.leads_to or 'nowhere')}" for t in seen.tables)
         return Finding("; ".join(shown))
 
     def fencing(self) -> Finding:
-        """That this node could fence each of the others, by the method that is set."""
+        """Check that this node is permitted to fence every other node with the configured method."""
         config, others = self._config, [m for m in self._config.members if m.name != self._config.node]
         if config.fencing.method == "none":
             return Finding("nobody is fenced")
@@ -125,7 +125,7 @@ class Cloud:
         return ()
 
     def _tables(self) -> tuple[TableSeen, ...]:
-        """Asked once for all checks. Raises AgentError."""
+        """Return the route tables, fetched once for all checks. Raises AgentError."""
         with self._lock:
             if self._seen is None:
                 self._seen = self._ec2.tables(self._config.ec2.route_table_ids)

@@ -1,4 +1,4 @@
-"""This host: PostgreSQL and its data, certificate, disk, gate, units, and what its agent says."""
+"""Local checks: PostgreSQL and its data, certificate, disk, gate, systemd units and the agent's problems."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ from failover_agent.wiring import postgres_plan
 
 GATE_UNIT, AGENT_UNIT = "failover-gate.service", "failover-agent.service"
 RUNS = (ServerState.STANDBY, ServerState.PRIMARY)
-LOOKS = 5  # each is bounded by a second, which is short where the doctor itself waits for a processor
+LOOKS = 5  # each attempt times out after a second, which is short on a host that is starved of CPU
 
 
 def look_again(observe: Callable[[], Server | Unknown]) -> Server | Unknown:
-    """What a look showed: the last of several, where each met silence."""
+    """Observe PostgreSQL, with retries while it does not respond."""
     for _ in range(LOOKS - 1):
         if not isinstance(seen := observe(), Unknown):
             return seen
@@ -47,7 +47,7 @@ class Host:
         self._seen: Server | Unknown | None = None
 
     def server(self) -> Server:
-        """PostgreSQL here, looked at once for all checks. Raises AgentError: silent, or data not whole."""
+        """Observe PostgreSQL once for all checks. Raises AgentError: no response, or incomplete data."""
         if is_half_rewound(self.plan):
             raise half_rewound(str(self.plan.data_dir))
         with self._lock:
@@ -66,7 +66,7 @@ class Host:
             return False
 
     def postgresql(self) -> Finding:
-        """It runs and lets the agent in over its socket."""
+        """Check that PostgreSQL, if it is running, accepts the agent's connection on the Unix socket."""
         server = self.server()
         if server.state not in RUNS:
             return Finding(server.state.value)
@@ -93,7 +93,7 @@ class Host:
         return Finding("its table stands as written" if intact else "", diagnostics.gate(intact))
 
     def clock_rate(self) -> Finding:
-        """That nothing makes the clock, by which the lease is counted, run faster or slower than assumed."""
+        """Check that time synchronization cannot change the clock's rate by more than the lease assumes."""
         sync = time_sync.look()
         found = f"set by {sync.unit or 'nobody here'}"
         if sync.unit == clock_rate.CHRONY:
@@ -101,13 +101,13 @@ class Host:
         return Finding(found, clock_rate.unbound(sync))
 
     def units(self) -> Finding:
-        """PostgreSQL's unit may rest: whether it runs is the agent's decision."""
+        """Check the gate's and the agent's units. PostgreSQL's may be inactive: the agent decides that."""
         states = unit_states((GATE_UNIT, AGENT_UNIT))
         errors = [error for name, state in states.items() for error in diagnostics.unit(name, state)]
         return Finding(", ".join(f"{name} {state}" for name, state in states.items()), tuple(errors))
 
     def agent(self) -> Finding:
-        """What the agent itself has to say at this moment."""
+        """Return the problems that the running agent reports."""
         cluster = ControlClient(self._config.run_dir / "control.sock").cluster()
         errors = tuple(from_fields(fields) for fields in cluster.get("problems", ()))
         return Finding(f"rule {cluster.get('rule', 'not told')}", errors)

@@ -1,4 +1,4 @@
-"""Pacemaker, where the lease says that it decides."""
+"""The Pacemaker check, for clusters whose lease names Pacemaker as the stack."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The other nodes: their agents, their clocks, and whether they let our roles in."""
+"""Checks of the other nodes: their agents, their clocks, and replication logins."""
 
 from __future__ import annotations
 
@@ -38,16 +38,16 @@ class Neighbours:
         self._greetings: dict[str, Greeting | AgentError] | None = None
 
     def answer(self) -> Finding:
-        """Every other agent answers, over mTLS, as the one it should be."""
+        """Check that every other agent responds over mTLS under its expected name."""
         said = self._greeted()
         found = ", ".join(f"{n} {g.report.version}" for n, g in said.items() if isinstance(g, Greeting))
         silent = tuple(g for g in said.values() if isinstance(g, AgentError))
         return Finding(f"{found} answer" if found else "there are none" if not said else "", silent)
 
     def clocks(self, store_ahead_s: Callable[[], float]) -> Finding:
-        """Ours against the store's and every agent's that answers."""
+        """Compare this node's clock with DynamoDB's and with that of every reachable agent."""
         node, offsets = self._config.node, {}
-        with contextlib.suppress(AgentError):  # the check `store` says so
+        with contextlib.suppress(AgentError):  # the `store` check reports it
             offsets["the store"] = store_ahead_s()
         offsets |= {n: g.clock_ahead_s for n, g in self._greeted().items() if isinstance(g, Greeting)}
         errors = [
@@ -57,7 +57,7 @@ class Neighbours:
         return Finding(f"ahead of here: {shown}" if shown else "nobody to compare with", tuple(errors))
 
     def interfaces(self) -> dict[str, str]:
-        """Every member's interface id by name; empty while one of them does not answer."""
+        """Return each member's network interface ID by name; empty if any member is unreachable."""
         said = self._greeted()
         if any(isinstance(greeting, AgentError) for greeting in said.values()):
             return {}
@@ -65,7 +65,7 @@ class Neighbours:
         return {self._config.node: self._config.instance.interface_id, **theirs}
 
     def logins(self) -> Finding:
-        """Both roles get into every other node's PostgreSQL by the way that a standby takes."""
+        """Check that the replication and rewind roles can log in to every other node, as a standby does."""
         plan = postgres_plan(self._config)
         pairs = [(other.name, role) for other in self._others for role in (REPLICATOR, REWINDER)]
         errors: list[AgentError] = []
@@ -80,7 +80,7 @@ class Neighbours:
         return Finding(", ".join(f"{role} at {name}" for name, role in pairs), _sorted(errors))
 
     def tablespaces(self) -> Finding:
-        """This node has a folder for every tablespace of the others. `logins` names who does not answer."""
+        """Check that every other node's tablespace has a directory here. `logins` reports failed logins."""
         plan, found = postgres_plan(self._config), set[Path]()
         for other in self._others:
             with contextlib.suppress(PostgresFailed):
@@ -94,7 +94,7 @@ class Neighbours:
         return Finding(", ".join(map(str, sorted(found))) or "none", tuple(errors))
 
     def _greeted(self) -> dict[str, Greeting | AgentError]:
-        """Asked once for all checks."""
+        """Contact the other agents, once for all checks."""
         with self._lock:
             if self._greetings is None:
                 found: dict[str, Greeting | AgentError] = {}
@@ -108,11 +108,11 @@ class Neighbours:
         other, tls = self._others[number], self._config.tls
         try:
             context = client_context(tls.ca, tls.cert, tls.key)
-        except OSError as error:  # ssl.SSLError is one; the check `certificate` says what is wrong with it
+        except OSError as error:  # includes ssl.SSLError; the `certificate` check reports the details
             into[other.name] = CertificateUnfit.about(
                 f"certificate {tls.cert}",
                 value=f"cannot be used: {error}",
-                expected="one with its key, of this cluster's CA",
+                expected="a certificate from this cluster's CA, with its key",
                 hint="Run playbooks/site.yml.",
             )
             return

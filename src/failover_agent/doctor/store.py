@@ -1,4 +1,4 @@
-"""The store: reached, ours, allowed; the lease in it; and this node's data beside the lease."""
+"""DynamoDB checks: the table, permissions, the lease, and this node's data compared with the lease."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class Store:
         self._seen: LeaseItem | Unknown | None = Unknown("not asked yet")
 
     def reached(self) -> Finding:
-        """It answers, the table is there, and the table is one of ours."""
+        """Check that DynamoDB responds, and that the table exists and is a Primacy lease table."""
         self._read()
         return Finding(f"table {self._config.store.table} in {self._config.store.region} answers")
 
@@ -58,7 +58,7 @@ class Store:
         return Finding(found, (*errors, *diagnostics.holder_is_ours(item, members)))
 
     def data_directory(self) -> Finding:
-        """Whole, or absent; and of the lease's system."""
+        """Check that the data directory is absent, or is complete and has the lease's system identifier."""
         where = str(self._config.postgres.data_dir)
         server = self._host.server()
         if server.state is ServerState.ABSENT:
@@ -69,7 +69,7 @@ class Store:
         return Finding(found, diagnostics.data_is_ours(where, server.system_identifier, self.item_or_none()))
 
     def promise(self) -> Finding:
-        """Whose commits, and which tables, a failover may lose where commits are promised (S8)."""
+        """Report the commits and tables that a failover can lose even in a synchronous mode (S8)."""
         item = self.item_or_none()
         if item is None or item.mode == "async":
             return Finding("mode async: no commit waits for a standby" if item is not None else "no lease")
@@ -82,18 +82,18 @@ class Store:
         return Finding(told, diagnostics.unprotected_commits(item.mode, found.settings))
 
     def clock_ahead_s(self) -> float:
-        """How far the store's clock is ahead of ours. Raises AgentError."""
+        """Return how far DynamoDB's clock is ahead of this node's. Raises AgentError."""
         self._read()
         return SERVER_CLOCK.heard_s or 0.0
 
     def item_or_none(self) -> LeaseItem | None:
         try:
             return self._read()
-        except AgentError:  # the check `store` says so
+        except AgentError:  # the `store` check reports it
             return None
 
     def _read(self) -> LeaseItem | None:
-        """Asked once for all checks. Raises AgentError."""
+        """Read the lease, once for all checks. Raises AgentError."""
         with self._lock:
             if isinstance(self._seen, Unknown):
                 self._seen = self._store.read()
@@ -109,12 +109,12 @@ class Store:
 
 
 def _known(answer: T | Unknown) -> T:
-    """Raises what the answer stands for."""
+    """Return the answer, or raise the error behind an Unknown."""
     if isinstance(answer, Unknown):
         raise answer.cause or StoreUnreachable.about(
             "the lease item",
             value=answer.why,
-            expected="one that this agent can read",
+            expected="a format that this agent can read",
             hint="If a newer agent wrote it, run playbooks/upgrade_agent.yml.",
         )
     return answer

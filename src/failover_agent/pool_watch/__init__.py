@@ -1,8 +1,7 @@
-"""Looks after a pooler when the address of its server has moved. Runs on hosts without an agent, too.
+"""Closes a pooler's stale connections after its server's address has moved. Also runs without an agent.
 
-pgpool and PgBouncer hold connections for hours and ask nobody whether the other end still lives. After a
-failover a session that waits for an answer would hang for ever, and the next clients would be given dead
-connections. The watch notices the new server as a client would, and ends what leads to the old one.
-
-It needs no key of the cluster, and beside PgBouncer psycopg; otherwise only the standard library.
+pgpool and PgBouncer keep connections for hours without checking them. After a failover, waiting sessions
+would hang forever and new clients would get dead connections. The watcher detects the new server as a client
+does, and terminates the connections to the old one. It needs none of the cluster's keys, and only the
+standard library, plus psycopg with PgBouncer.
 """

@@ -1,4 +1,4 @@
-"""`failover-pool-watch`: runs beside a pooler, or has it close its idle connections once."""
+"""`failover-pool-watch`: runs alongside a pooler, or closes its idle connections once."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from failover_agent.pool_watch.waiting import Waiting
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """Of PostgreSQL, as the pooler of this host uses it. Implements `watch.PoolerHost`."""
+    """A PostgreSQL address that this host's pooler connects to. Implements `watch.PoolerHost`."""
 
     host: str
     port: int
-    silence: Silence | None = None  # of a reader
+    silence: Silence | None = None  # set for readers only
 
     @property
     def is_reader(self) -> bool:
@@ -59,7 +59,7 @@ class Address:
 
 @dataclass(frozen=True, slots=True)
 class Writer(Address):
-    """Of a PgBouncer that is to be paused while the primary moves."""
+    """The writer address of a PgBouncer that is paused during a switchover."""
 
     secret: Path | None = None
     pause: Pause = field(default_factory=Pause)
@@ -74,7 +74,7 @@ class Writer(Address):
 
 @dataclass(frozen=True, slots=True)
 class Listening:
-    """Implements `watch.Held`."""
+    """A connection that pauses PgBouncer when a switchover is announced. Implements `watch.Held`."""
 
     connection: server.Connection
     pause: Pause
@@ -84,7 +84,7 @@ class Listening:
         return self.connection.server
 
     def wait(self) -> watch.End:
-        """Whoever waits has ended what led to the old server, so clients may go on."""
+        """Resume clients, since the caller has closed the stale connections, and wait for the next change."""
         self.pause.ends()
         try:
             return self.connection.wait(self.pause.begins)
@@ -97,7 +97,7 @@ class Listening:
 
 def reader(host: str, port: int) -> Address:
     def gone_past(address: str) -> None:
-        """Nobody waits for it any longer, and no new session is given one of its connections."""
+        """Terminate the connections to an unreachable reader, so that no session waits for them."""
         sockets.end(sockets.leading_to(address, port))
         pooler.forget_idle()
 
@@ -105,7 +105,7 @@ def reader(host: str, port: int) -> Address:
 
 
 def run(work: Callable[[], None]) -> None:
-    """The process ends with the first thing that cannot be watched; systemd starts it again."""
+    """Run `work`, and exit the whole process if it fails. systemd restarts it."""
     try:
         work()
     except BaseException:
@@ -114,29 +114,28 @@ def run(work: Callable[[], None]) -> None:
 
 
 def main() -> None:
-    """Parse the command line and do as it says."""
     parser = argparse.ArgumentParser(
         prog="failover-pool-watch",
-        description="Ends a pooler's connections to a server that no longer has the address.",
+        description="Terminate a pooler's connections to a server whose address has moved to another server.",
     )
     parser.add_argument("--port", type=int, default=5432, help="PostgreSQL's port")
-    parser.add_argument(
-        "--writer", metavar="HOST", action="append", default=[], help="where the pooler writes"
-    )
-    parser.add_argument("--reader", metavar="HOST", action="append", default=[], help="where it only reads")
+    parser.add_argument("--writer", metavar="HOST", action="append", default=[], help="a read-write backend")
+    parser.add_argument("--reader", metavar="HOST", action="append", default=[], help="a read-only backend")
     parser.add_argument(
         "--login",
         metavar="FILE",
         type=Path,
-        help="password of primacy_pool_watch: pause PgBouncer during a switchover",
+        help="password file of the role primacy_pool_watch, to pause PgBouncer during a switchover",
     )
-    parser.add_argument("--resume", action="store_true", help="only end a pause that a watch left")
-    parser.add_argument("--clients-port", type=int, help="where clients come; with --metrics")
-    parser.add_argument("--metrics", metavar="FILE", type=Path, help="where to write how many clients wait")
+    parser.add_argument("--resume", action="store_true", help="resume a PgBouncer left paused, and exit")
+    parser.add_argument("--clients-port", type=int, help="the pooler's client port, for --metrics")
+    parser.add_argument(
+        "--metrics", metavar="FILE", type=Path, help="write the number of waiting clients here"
+    )
     parser.add_argument(
         "--forget",
         action="store_true",
-        help="only end what pgpool keeps of former clients: after a password was changed",
+        help="close pgpool's cached connections after a password change, and exit",
     )
     asked = parser.parse_args()
     if asked.forget:
@@ -152,7 +151,7 @@ def main() -> None:
     ]
     hosts += [reader(host, asked.port) for host in asked.reader]
     if not hosts:
-        parser.error("name a --writer or a --reader, or say --forget")
+        parser.error("one of --writer, --reader and --forget is required")
     if asked.reader:
         silence.forget_all()
     work = [host.follow for host in hosts]

@@ -23,7 +23,7 @@ _IS_SUPERUSER = (
 
 
 class Session:
-    """Never blocks once it is open. Raises LoginRefused, or OSError unless a primary answers."""
+    """A session that never blocks once open. Raises LoginRefused, or OSError unless a primary answers."""
 
     def __init__(self, address: str, port: int, secret: Path) -> None:
         try:

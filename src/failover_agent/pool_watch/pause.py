@@ -1,10 +1,10 @@
-"""Lets the clients of PgBouncer wait while the primary moves.
+"""Pauses PgBouncer during a switchover, so that its clients wait instead of failing.
 
-A paused PgBouncer serves nobody, so nothing may leave it paused for ever:
+A paused PgBouncer serves no clients, so every pause has a limit:
 
-- the handover was given up, or the agent died after it had announced it: `UNMOVED_S`
-- no server answers any more: `LONGEST_S`
-- this program dies: systemd has it resume PgBouncer (`ExecStopPost`), and so does its next start
+- the switchover was abandoned, or the agent died after announcing it: `UNMOVED_S`
+- no server responds: `LONGEST_S`
+- this program dies: systemd resumes PgBouncer (`ExecStopPost`), and so does the next start
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ from collections.abc import Callable
 
 from failover_agent.pool_watch import pooler
 
-UNMOVED_S = 2.0  # the agent gives transactions half a second, then it shuts its gate
+UNMOVED_S = 2.0  # the agent gives transactions half a second, then closes its gate
 LONGEST_S = 10.0
 
 
 class Pause:
-    """Its limits hold whatever the watch itself is waiting for."""
+    """A pause whose time limits run on timers, so they apply even while the watcher is blocked."""
 
     def __init__(
         self,
@@ -33,20 +33,20 @@ class Pause:
         self._told = ""
 
     def cannot_begin(self, why: str) -> None:
-        """Nobody will say when the primary leaves: its clients are cut off. Tried again, and told once."""
+        """Log a refused login, once per reason. Until a retry succeeds, a switchover disconnects clients."""
         if why != self._told:
             self._say(f"event=login-refused why={why!r}")
         self._told = why
 
     def begins(self) -> None:
-        """The primary is about to leave."""
+        """Pause PgBouncer, because the primary has announced a switchover."""
         with self._lock:
             self._end_after(UNMOVED_S)
             self._pause()
         self._say("event=clients-wait because=handover")
 
     def goes_on(self) -> None:
-        """The primary has left."""
+        """Extend the pause, because the old primary has closed the connection."""
         with self._lock:
             if self._limit:
                 self._end_after(LONGEST_S)

@@ -1,4 +1,4 @@
-"""Signals: pgpool has to be told to close idle connections, PgBouncer to let its clients wait."""
+"""Signals to the pooler: pgpool closes idle connections, PgBouncer pauses and resumes."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import signal
 from collections.abc import Iterator
 from pathlib import Path
 
-# Titles of pgpool's other children. The same signal means something else to them.
+# Process titles of pgpool's auxiliary children, for which the same signal has another meaning.
 _NO_CLIENT = re.compile(
     r"pgpool: (PCP|worker|health.?check|heartbeat|watchdog|lifecheck|logger|PgpoolLogger)"
 )
@@ -17,32 +17,32 @@ _WAITS = "pgpool: wait for connection request"
 
 
 def forget_idle(processes: Path = Path("/proc")) -> int:
-    """Have pgpool's children close the connections that no client uses; how many children were told."""
+    """Tell pgpool's children to close their idle connections. Returns how many were signalled."""
     return _signal([child for child, _ in client_children(processes)], signal.SIGUSR1)
 
 
 def replace_waiting(processes: Path = Path("/proc")) -> int:
-    """End the children without a client, and their connections; how many there were. pgpool makes new ones.
+    """Kill pgpool's idle children, and with them their connections; pgpool replaces them. Returns the count.
 
-    `forget_idle` does not reach a connection for which somebody was refused: its child would go on letting in
-    whoever knows the password of before.
+    `forget_idle` misses a cached connection on which a login was refused, so its child would keep accepting
+    the old password.
     """
     waiting = [child for child, title in client_children(processes) if title.startswith(_WAITS)]
     return _signal(waiting, signal.SIGKILL)
 
 
 def pause(processes: Path = Path("/proc")) -> int:
-    """Have PgBouncer end its connections as they become free, and let its clients wait."""
+    """Tell PgBouncer to close server connections as they become free, and to queue its clients."""
     return _signal(pgbouncers(processes), signal.SIGUSR1)
 
 
 def resume(processes: Path = Path("/proc")) -> int:
-    """A PgBouncer that is not paused takes no notice."""
+    """Resume PgBouncer. This has no effect if it is not paused."""
     return _signal(pgbouncers(processes), signal.SIGUSR2)
 
 
 def pgbouncers(processes: Path) -> list[int]:
-    """Those of other users cannot be signalled."""
+    """Return the PIDs of all PgBouncer processes, including other users', which cannot be signalled."""
     found = []
     for folder in processes.glob("[0-9]*"):
         with contextlib.suppress(OSError):
@@ -52,9 +52,9 @@ def pgbouncers(processes: Path) -> list[int]:
 
 
 def client_children(processes: Path) -> Iterator[tuple[int, str]]:
-    """Process id and title of pgpool's children that serve clients."""
+    """Yield the PID and title of each pgpool child that serves clients."""
     for folder in processes.glob("[0-9]*"):
-        with contextlib.suppress(OSError):  # it has ended meanwhile
+        with contextlib.suppress(OSError):  # the process has exited
             title = (folder / "cmdline").read_bytes().decode(errors="replace")
             if title.startswith("pgpool: ") and not _NO_CLIENT.match(title):
                 yield int(folder.name), title

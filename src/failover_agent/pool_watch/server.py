@@ -1,4 +1,4 @@
-"""A connection to whoever has an address. It only logs in where it is to hear of a handover."""
+"""A monitoring connection to the server at an address. It logs in only to listen for switchovers."""
 
 from __future__ import annotations
 
@@ -15,22 +15,22 @@ from pathlib import Path
 from failover_agent.pool_watch.silence import MARK
 from failover_agent.pool_watch.watch import End, LoginRefused, Server
 
-CONNECT_TIMEOUT_S = 0.1  # inside a region; an address that is silent is tried again at once
+CONNECT_TIMEOUT_S = 0.1  # enough within a region; a timeout is retried immediately
 HANDSHAKE_TIMEOUT_S = 2.0
 KEEPALIVE_S = 1
 LOOK_AFTER_S = 0.1
-SILENT_S = 1.2  # a probe went out after one second and had no answer
-LOOK_UP_AFTER_S = 1.0  # names only
-LEAVES_WITHIN_S = 5.0  # of having said so
+SILENT_S = 1.2  # the keepalive probe sent after one second got no reply
+LOOK_UP_AFTER_S = 1.0  # for host names only
+LEAVES_WITHIN_S = 5.0  # after announcing a switchover
 _TLS_WANTED = struct.pack(">II", 8, 80877103)  # PostgreSQL's SSLRequest
 _LAST_ACK_AT = 56  # in struct tcp_info (linux/tcp.h): milliseconds
 
 
 class Connection:
-    """PostgreSQL ends one that does not log in after `authentication_timeout`, in order."""
+    """An idle connection. Without a login, PostgreSQL closes it cleanly after `authentication_timeout`."""
 
     def __init__(self, host: str, port: int, secret: Path | None = None) -> None:
-        """Logs in by `secret`. Raises OSError where nobody answers, LoginRefused."""
+        """Connect, and log in if `secret` is given. Raises OSError if no server answers, or LoginRefused."""
         self._host, self._port = host, port
         self._session = None
         self._line = _marked(host, port)
@@ -71,7 +71,7 @@ class Connection:
                 return End.IN_ORDER
             except OSError:
                 return End.RESET
-            # An address that comes to this host or leaves it cuts its connections off, without a word.
+            # An address that moves to or from this host breaks its connections without a reset.
             if self._silent_s() > SILENT_S or _is_here(self.server.address) != self._was_here:
                 return End.SILENT
             if self._host != self.server.address and time.monotonic() - looked_up > LOOK_UP_AFTER_S:
@@ -99,12 +99,12 @@ class Connection:
         return hashlib.sha256(secured.getpeercert(binary_form=True) or b"").hexdigest()
 
     def _silent_s(self) -> float:
-        """Since the other host last acknowledged anything; it does so without PostgreSQL."""
+        """Return the seconds since the peer's last TCP ACK, which its kernel sends without PostgreSQL."""
         info = self._line.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _LAST_ACK_AT + 4)
         return int(struct.unpack_from("=I", info, _LAST_ACK_AT)[0]) / 1000
 
     def _is_still_named(self) -> bool:
-        """A name that cannot be looked up for a moment says nothing."""
+        """True if the host name still resolves to the connected address, or the lookup fails."""
         try:
             found = socket.getaddrinfo(self._host, self._port, type=socket.SOCK_STREAM)
         except OSError:
@@ -113,12 +113,12 @@ class Connection:
 
 
 def _marked(host: str, port: int) -> socket.socket:
-    """Connected, and let through where the pooler is kept from a silent reader. Raises OSError."""
+    """Connect with the mark that bypasses the block on unreachable readers. Raises OSError."""
     error = OSError(f"{host} has no address")
     for family, kind, number, _, place in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM):
         found = socket.socket(family, kind, number)
         try:
-            with contextlib.suppress(PermissionError):  # without CAP_NET_ADMIN nothing is kept from anybody
+            with contextlib.suppress(PermissionError):  # without CAP_NET_ADMIN nothing is blocked either
                 found.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, MARK)
             found.settimeout(CONNECT_TIMEOUT_S)
             found.connect(place)
@@ -131,7 +131,7 @@ def _marked(host: str, port: int) -> socket.socket:
 
 
 def _is_here(address: str) -> bool:
-    """Whether it is one of this host's."""
+    """True if the address is local to this host."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM) as probe:
         try:
@@ -142,7 +142,7 @@ def _is_here(address: str) -> bool:
 
 
 def _context() -> ssl.SSLContext:
-    """Checks neither name nor authority: the server is told nothing."""
+    """Return a TLS context that verifies neither name nor CA, because no data is sent to the server."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE

@@ -1,7 +1,7 @@
-"""Keeps the pooler from waiting for a reader that says nothing.
+"""Keeps the pooler from waiting for an unreachable reader.
 
-pgpool connects each session to every reader. It goes past one that refuses, and waits for one that is silent:
-so connections to that one are refused on this host already, until the watch hears it again.
+pgpool connects each session to every reader. It skips one that refuses connections but waits for one that
+does not respond, so connections to that reader are rejected locally until it responds again.
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ import subprocess
 import time
 from collections.abc import Callable
 
-BORNE_S = 5.0  # agents have led a virtual address elsewhere by then
-MARK = 0x9001  # of the watch's own connections, which are let through
+BORNE_S = 5.0  # the agents have rerouted a virtual IP by then
+MARK = 0x9001  # firewall mark of the watcher's own connections, which are never rejected
 NFT_TIMEOUT_S = 5.0
 _TABLE = f"""
 add table inet primacy_pool
@@ -28,7 +28,7 @@ add rule inet primacy_pool out ip6 daddr . tcp dport @silent6 reject with tcp re
 
 
 class Silence:
-    """Of one reader, as the watch hears it."""
+    """Tracks how long one reader has been unreachable, and blocks it after BORNE_S."""
 
     def __init__(
         self,
@@ -37,14 +37,14 @@ class Silence:
         gone_past: Callable[[str], None],
         now: Callable[[], float] = time.monotonic,
     ) -> None:
-        """`gone_past`: to be told once for each address that is refused from then on."""
+        """Call `gone_past` once for each address when it becomes blocked."""
         self._host, self._port = host, port
         self._gone_past, self._now = gone_past, now
         self._since: float | None = None
         self._refused: list[str] = []
 
     def goes_on(self) -> None:
-        """Raises OSError where the kernel's table cannot be written."""
+        """Record a connection timeout. Raises OSError if the nftables table cannot be written."""
         if self._since is None:
             self._since = self._now()
         if self._refused or self._now() - self._since <= BORNE_S:
@@ -71,12 +71,12 @@ class Silence:
 
 
 def forget_all() -> None:
-    """What an earlier life of the watch left."""
+    """Delete the table that a previous run left behind."""
     write("add table inet primacy_pool\ndelete table inet primacy_pool\n")
 
 
 def write(text: str) -> None:
-    """To the kernel's tables, all or nothing. Raises OSError."""
+    """Apply nftables commands atomically. Raises OSError."""
     command = ("/usr/sbin/nft", "-f", "-")
     done = subprocess.run(command, input=text, text=True, capture_output=True, timeout=NFT_TIMEOUT_S)
     if done.returncode:

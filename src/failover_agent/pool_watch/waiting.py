@@ -1,6 +1,6 @@
-"""Tells how many clients wait for pgpool: in a file for Prometheus' node_exporter, and in the journal.
+"""Reports the number of clients waiting for pgpool, in a node_exporter text file and in the journal.
 
-pgpool accepts a client when a child is free for it. Until then the kernel keeps it waiting, without a word.
+pgpool accepts a client only when a child is free. Until then the client waits silently in the listen queue.
 """
 
 from __future__ import annotations
@@ -26,17 +26,17 @@ def say(event: str) -> None:
 class Waiting:
     def __init__(self, port: int, file: Path, say: Callable[[str], object] = say) -> None:
         self._port, self._file, self._say = port, file, say
-        self._waited = 0  # looks in a row
+        self._waited = 0  # consecutive samples with waiting clients
 
     def look(self) -> None:
-        """Raises OSError."""
+        """Sample the listen queue and write the metric. Raises OSError."""
         waiting = sockets.waiting(self._port)
         half = self._file.with_suffix(".half")
         half.write_text(TEXT.format(waiting=waiting))
         half.replace(self._file)
         if waiting:
             self._waited += 1
-            if self._waited == 2:  # a burst of new clients is nothing to tell
+            if self._waited == 2:  # ignore a short burst of new clients
                 self._say(f"event=clients-wait waiting={waiting}")
             return
         if self._waited > 1:
@@ -46,4 +46,4 @@ class Waiting:
     def watch(self) -> None:
         while True:
             self.look()
-            time.sleep(EVERY_S)  # the kernel tells nobody how many wait
+            time.sleep(EVERY_S)  # the kernel offers no notification for this

@@ -1,8 +1,7 @@
-"""When an address has moved, and which connections are ended then.
+"""Detects that an address has moved, and decides which connections to terminate.
 
-A connection is ended only if its server was gone: it was there before an attempt of the watch that failed, or
-before the watch's own connection broke, and then another server answered. So none is ended that already leads
-to the new one.
+A connection is terminated only if it existed before the watcher's own connection broke or an attempt failed,
+and another server answered afterwards. Connections to the new server are therefore never terminated.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from enum import Enum
 from typing import Protocol, TypeVar
 
 AGAIN_AFTER_S = 0.05
-# A lost packet or a busy server ends nothing. After a longer silence the same server may have restarted.
+# A lost packet or a busy server terminates nothing. After a longer outage the same server may have restarted.
 BLIP_S = 1.0
 
 Connection = TypeVar("Connection")
@@ -26,22 +25,22 @@ class LoginRefused(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """Who answered."""
+    """The identity of the server that answered."""
 
     address: str
     certificate: str  # its fingerprint; empty for a server without TLS
 
 
 class End(Enum):
-    """Of a connection."""
+    """The ways in which the watcher's connection can end."""
 
     IN_ORDER = "the server closed it"
-    RESET = "a host that has the address does not know it"
-    SILENT = "no host acknowledges anything any more"
+    RESET = "the host that has the address reset it"
+    SILENT = "no host acknowledges its packets"
 
 
 class Held(Protocol):
-    """An idle connection of the watch's own."""
+    """The watcher's own idle connection."""
 
     @property
     def server(self) -> Server: ...
@@ -52,32 +51,32 @@ class Held(Protocol):
 
 
 class PoolerHost(Protocol[Connection]):
-    """What the watch sees and does on this host, for one address."""
+    """The watcher's operations on this host, for one address."""
 
     @property
     def is_reader(self) -> bool:
-        """Sessions that read there write elsewhere. They live on where the old server does, too."""
+        """True for a reader. Its sessions write elsewhere, and are kept while the old server is alive."""
 
     def connect(self) -> Held:
-        """Raises OSError where nobody answers."""
+        """Open a connection. Raises OSError if no server answers."""
 
     def connections(self, server: Server) -> Collection[Connection]:
-        """Of the whole host to its address, as of now."""
+        """Return all of this host's current connections to the server's address."""
 
     def end(self, connections: Collection[Connection]) -> int:
-        """Returns how many were still there."""
+        """Terminate the connections, and return how many still existed."""
 
     def forget_idle(self) -> int:
-        """Have the pooler close what no client uses."""
+        """Tell the pooler to close its idle connections."""
 
 
 @dataclass(frozen=True, slots=True)
 class Moved:
-    """What was done about it."""
+    """The actions taken after an address moved."""
 
     server: Server
     ended: int
-    told: int  # processes of the pooler
+    told: int  # pooler processes signalled
 
 
 def follow(
@@ -86,7 +85,7 @@ def follow(
     sleep: Callable[[float], None],
     say: Callable[[Moved], None],
 ) -> None:
-    """For ever. Raises OSError where connections cannot be listed or ended."""
+    """Watch one address forever. Raises OSError if connections cannot be listed or terminated."""
     seen: Server | None = None
     how, refused, since = End.SILENT, False, now()
     dead: Collection[Connection] = ()

@@ -1,4 +1,4 @@
-"""`failoverctl backup` refuses by name what it cannot do here, before pgBackRest or S3 is asked."""
+"""`failoverctl backup` raises a named error for invalid requests before it calls pgBackRest or S3."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from failover_agent.backup import settings
 
 @pytest.fixture
 def backed_up(agent: OneAgent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> OneAgent:
-    """A standby of a cluster that makes backups."""
+    """A standby of a cluster with backups enabled."""
     told = {"stanza": "c", "retention_days": 7, "config": str(tmp_path / "nothing"), "of_later": 1}
     (tmp_path / "backup.json").write_text(json.dumps(told))
     monkeypatch.setattr(settings, "PATH", tmp_path / "backup.json")

@@ -1,4 +1,4 @@
-"""`failoverctl explain` answers on the node itself: about any name, and about what the node sees now."""
+"""`failoverctl explain` explains any name, and the node's current state, without the manual."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from failover_agent.errors import LeaseMissing, NameNotKnown, StoreUnreachable
 
 
 def explained(*words: str) -> list[dict[str, Any]]:
-    """On a host that has neither an agent nor its configuration."""
+    """Run `explain` on a host that has neither an agent nor its configuration."""
     done = CliRunner().invoke(ctl.main, ["--config", "/nowhere/agent.yml", "explain", *words, "--json"])
     assert done.exit_code == 0, done.output
     found: list[dict[str, Any]] = json.loads(done.stdout)["explained"]
@@ -66,7 +66,7 @@ def test_people_read_the_same_as_programs(agent: OneAgent) -> None:
 
 @pytest.fixture
 def troubled(agent: OneAgent) -> OneAgent:
-    """db1, whose disk is full, and which lacks a right."""
+    """The agent of db1, whose disk is full and which lacks an IAM permission."""
     problem = {"error": "RightMissing", "message": "no ec2:ReplaceRoute", "remedy": "Run provision.yml."}
     members = [{"name": "db1", "alarms": ["disk-full"]}, {"name": "db2", "alarms": ["no-progress"]}]
     agent.answers["/cluster"] = lambda _: {"rule": "serve", "members": members, "problems": [problem]}

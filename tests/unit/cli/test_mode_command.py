@@ -1,4 +1,4 @@
-"""`failoverctl config --mode` tells what holds, and not what this node has read before."""
+"""`failoverctl config --mode` reports the new mode, never a stale copy of the lease."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ OLD = {**SET, "members": ["db7"]}
 
 
 def ordered(agent: OneAgent, *words: str, reads_at: int, before: str = "async") -> str:
-    """By a standby that has read the lease again at its `reads_at`-th answer."""
+    """Switch the mode through a standby that sees the new lease from its `reads_at`-th response on."""
     answers = 0
 
     def cluster(_: object) -> dict[str, Any]:
@@ -37,7 +37,7 @@ def ordered(agent: OneAgent, *words: str, reads_at: int, before: str = "async") 
 def test_whom_commits_wait_for_is_told_by_the_new_lease(agent: OneAgent, reads_at: int) -> None:
     shown = ordered(agent, reads_at=reads_at)
 
-    assert "mode quorum since now; it was async" in shown
+    assert "mode quorum (was async)" in shown
     assert "commits wait for any 1 of db2 (version 2)" in shown
 
 
@@ -50,8 +50,8 @@ def test_a_node_that_has_not_read_the_switch_says_so_and_nothing_of_whom_commits
     shown = " ".join(ordered(agent, reads_at=99, before=before).split())
     told = json.loads(ordered(agent, "--json", reads_at=99, before=before))
 
-    assert f"mode quorum since now; it was {before}" in shown
-    assert f"has not read that in the store yet, and still shows mode {before}" in shown
+    assert f"mode quorum (was {before})" in shown
+    assert f"has not read the change from DynamoDB yet, and still shows mode {before}" in shown
     assert "commits wait for no" not in shown
     assert "db7" not in shown
     assert (told["mode"], told["changed"], told["sync"], told["read_here"]) == ("quorum", True, None, False)

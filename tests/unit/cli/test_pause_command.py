@@ -1,4 +1,4 @@
-"""`failoverctl pause` and `resume` say what holds now and what did before, to people and to programs."""
+"""`failoverctl pause` and `resume` report the new and the previous state, as text and as JSON."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ SINCE = "2026-11-29T14:52:29Z"
 
 @pytest.fixture
 def pausing(agent: OneAgent) -> OneAgent:
-    """One that remembers since when it is paused."""
+    """An agent that remembers when it was paused."""
     now = ""
 
     def order(body: dict[str, Any]) -> dict[str, Any]:
@@ -33,10 +33,10 @@ def say(agent: OneAgent, *words: str) -> str:
 
 
 def test_people_read_since_when_and_what_was_before(pausing: OneAgent) -> None:
-    assert say(pausing, "pause") == f"failover is paused since {SINCE}; it was not before"
-    assert say(pausing, "pause") == f"failover is paused since {SINCE}; already"
-    assert say(pausing, "resume") == f"failover is not paused; it was paused since {SINCE}"
-    assert say(pausing, "resume") == "failover is not paused; it was not before either"
+    assert say(pausing, "pause") == f"failover paused at {SINCE}"
+    assert say(pausing, "pause") == f"failover was already paused at {SINCE}"
+    assert say(pausing, "resume") == f"failover resumed; it had been paused since {SINCE}"
+    assert say(pausing, "resume") == "failover was not paused"
 
 
 def test_programs_read_the_same(pausing: OneAgent) -> None:

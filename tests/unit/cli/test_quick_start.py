@@ -1,4 +1,4 @@
-"""`failoverctl` is asked on hosts that are busy, by people who wait: it loads what its command needs."""
+"""`failoverctl` must start quickly on busy hosts, so it imports only what the command needs."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-HEAVY = ("botocore", "psycopg", "cheroot")  # each a third of a second on a slow core, and more
+HEAVY = ("botocore", "psycopg", "cheroot")  # each takes at least a third of a second on a slow core
 
 
 @pytest.mark.parametrize("module", HEAVY)

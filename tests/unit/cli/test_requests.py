@@ -1,4 +1,4 @@
-"""The orders that end sessions or lose rows, as they are given: asked first, told whole, given once."""
+"""Commands that end sessions or lose data show their effect, ask for confirmation, and are sent once."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ NOT_RUNNING = FenceRefused.about("fence of db1", value="db2 waits for nobody", e
 
 @pytest.fixture
 def behind(agent: OneAgent) -> OneAgent:
-    """Of db2, which may take over with a loss."""
+    """An agent that lets db2 take over with data loss."""
 
     def failover(body: dict[str, Any]) -> dict[str, Any]:
         done = body["accept_loss"]
@@ -46,7 +46,7 @@ def behind(agent: OneAgent) -> OneAgent:
 
 
 def given(agent: OneAgent) -> list[tuple[str, dict[str, Any]]]:
-    """What would change something, of all that was asked."""
+    """Return the requests that would change something."""
     return [(p, body) for p, body in agent.asked if p != "/cluster" and body != LOOK]
 
 
@@ -54,8 +54,8 @@ def test_without_a_word_a_failover_only_says_what_would_be_lost(behind: OneAgent
     done = behind.hears("failover", "--to", "db2", "--yes")
 
     assert (done.exit_code, done.stdout, behind.asked) == (1, "", [("/failover", LOOK)])
-    assert "named 0/5000000 on timeline 3, db2 has 0/4000000 on timeline 3: 16777216 bytes" in done.stderr
-    assert "it waits: failover is paused" in done.stderr
+    assert "recorded 0/5000000 on timeline 3, db2 has 0/4000000 on timeline 3: 16777216 bytes" in done.stderr
+    assert "is blocked: failover is paused" in done.stderr
     assert "--accept-loss" in done.stderr
 
 
@@ -70,8 +70,8 @@ def test_programs_read_the_loss_before_they_accept_it(behind: OneAgent) -> None:
 
 
 ORDERS = {
-    "failover": (("failover", "--to", "db2", "--accept-loss"), ("/failover", ORDER), "lose this for good?"),
-    "unfence": (("unfence", "db1"), ("/unfence", {"name": "db1"}), "Let db1 back"),
+    "failover": (("failover", "--to", "db2", "--accept-loss"), ("/failover", ORDER), "permanently?"),
+    "unfence": (("unfence", "db1"), ("/unfence", {"name": "db1"}), "Let db1 rejoin"),
     "confirm-fenced": (("confirm-fenced", "db1"), ("/confirm-fenced", {"name": "db1"}), "Are you sure"),
     "switchover": (("switchover", "--to", "db2"), ("/switchover", {"to": "db2"}), "from db1 to db2?"),
 }
@@ -86,7 +86,7 @@ def test_where_nobody_can_be_asked_nothing_is_ordered(
     done = behind.hears(*words)
 
     assert (done.exit_code, done.stdout, given(behind)) == (1, "", [])
-    assert "nobody can be asked here" in done.stderr
+    assert "cannot prompt without a terminal" in done.stderr
     assert "--yes" in done.stderr
     assert question not in done.stderr
 
@@ -151,8 +151,8 @@ def test_programs_read_a_refusal_by_its_fields_and_people_in_words(
 def test_the_loss_is_told_before_the_question(behind: OneAgent) -> None:
     done = behind.hears("failover", "--to", "db2", "--accept-loss", terminal="y\n")
 
-    assert 0 < done.stderr.index("16777216 bytes are missing") < done.stderr.index("lose this for good?")
-    assert done.stdout == "db2 serves in epoch 8; the accepted loss is noted in the store\n"
+    assert 0 < done.stderr.index("16777216 bytes are missing") < done.stderr.index("permanently?")
+    assert done.stdout == "db2 is the primary in epoch 8; DynamoDB records the loss\n"
 
 
 def test_a_switchover_names_the_slots_that_its_target_lacks_and_the_outage(behind: OneAgent) -> None:
@@ -161,7 +161,7 @@ def test_a_switchover_names_the_slots_that_its_target_lacks_and_the_outage(behin
 
     done = behind.hears("switchover", "--to", "db2", terminal="y\n")
 
-    assert 0 < done.stderr.index("logical slots cdc: lost there\n") + 1 < done.stderr.index("Hand over")
+    assert 0 < done.stderr.index("logical slots cdc\n") + 1 < done.stderr.index("Switch over")
     assert "db3" not in done.stderr
     assert done.stdout == "db1 → db2, 0.40 s without a primary\n"
 

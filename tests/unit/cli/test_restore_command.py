@@ -1,4 +1,4 @@
-"""`failoverctl restore` says what it throws away, asks, follows the agent, and ends with the way forward."""
+"""`failoverctl restore` shows what it discards, asks, follows the agent, and prints the undo command."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ COMMITS = [(MODEL.write(), MODEL.switch())[0] for _ in range(5)]  # the third is
 
 @pytest.fixture
 def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[OneAgent]:
-    """Of the primary; its repository has what MODEL has."""
+    """The primary's agent, with MODEL as its backup repository."""
     (tmp_path / "pgbackrest.conf").write_text("[global]\nrepo1-path=/nowhere\n")
     monkeypatch.setattr(settings, "load", lambda: Settings("c", 7, config=f"{tmp_path}/pgbackrest.conf"))
     monkeypatch.setattr(Repository, "look", lambda *_, **__: MODEL.catalog())
@@ -66,7 +66,7 @@ def test_without_a_yes_nothing_is_ordered(agent: OneAgent) -> None:
     ended = agent.hears(*TO)
 
     assert ended.exit_code == 1
-    assert "discarded: all commits since then, of 7 minutes" in ended.stderr
+    assert "discarded: all commits of the last 7 minutes" in ended.stderr
     assert "/restore" not in [path for path, _ in agent.asked]
 
 
@@ -94,7 +94,7 @@ def test_it_follows_the_agent_until_clients_are_let_in_and_names_the_way_forward
 
 @pytest.fixture
 def late(agent: OneAgent) -> OneAgent:
-    """With db3, which has replayed the second commit."""
+    """Adds the delayed standby db3, which has replayed the second commit."""
     members = [{"name": "db1", "state": "running"}, {"name": "db3", "state": "streaming"}]
     members[1]["replay_delay_min"] = 8  # type: ignore[assignment]  # as in JSON
     agent.answers["/cluster"] = lambda _: cluster("running", None) | {"members": members}
@@ -108,7 +108,7 @@ def late(agent: OneAgent) -> OneAgent:
     return agent
 
 
-def test_a_standby_that_replays_late_goes_back_where_the_moment_is_still_ahead_of_it(late: OneAgent) -> None:
+def test_a_delayed_standby_is_used_if_the_target_is_still_ahead_of_it(late: OneAgent) -> None:
     ahead = json.loads(late.hears(*TO, "--dry-run", "--json").stdout)
     behind = json.loads(late.hears("restore", "--to", "2026-12-24T12:00:03Z", "--dry-run", "--json").stdout)
     by_wish = json.loads(late.hears(*TO, "--dry-run", "--json", "--from-backup").stdout)
