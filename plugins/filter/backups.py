@@ -1,4 +1,4 @@
-"""The backups' own judgement of their window, for playbooks."""
+"""Filter that validates the backup window with the backup code's own parser."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from ansible_collections.primacy.primacy.src.failover_agent.backup.window import
 
 
 def window_complaint(window: object) -> str:
-    """What is wrong with a time of day in which backups shall begin; empty when nothing."""
+    """Return the error in a backup window, or an empty string if it is valid."""
     try:
         parse_window(str(window or ""))
     except ValueError as error:
@@ -17,8 +17,7 @@ def window_complaint(window: object) -> str:
 
 
 class FilterModule:
-    """What Ansible looks for in this file."""
+    """Ansible's entry point for these filters."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Names as templates use them."""
         return {"window_complaint": window_complaint}

@@ -1,4 +1,4 @@
-"""Address arithmetic for playbooks, from the standard library alone."""
+"""Filters for IPv4 address arithmetic, using only the standard library."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 
 
 def cidr_is_valid(value: object) -> bool:
-    """Whether `value` is an IPv4 address or a network without host bits."""
+    """True if `value` is an IPv4 address or a network without host bits."""
     try:
         ipaddress.IPv4Network(str(value))
     except ValueError:
@@ -16,17 +16,17 @@ def cidr_is_valid(value: object) -> bool:
 
 
 def cidr_overlaps(value: str, other: str) -> bool:
-    """Whether two networks (or addresses) share an address."""
+    """True if two networks (or addresses) share an address."""
     return ipaddress.IPv4Network(value).overlaps(ipaddress.IPv4Network(other))
 
 
 def cidr_within(value: str, outer: str) -> bool:
-    """Whether all of `value` lies in `outer`."""
+    """True if `value` is contained in `outer`."""
     return ipaddress.IPv4Network(value).subnet_of(ipaddress.IPv4Network(outer))
 
 
 def cidr_clashes(networks: Sequence[str]) -> list[str]:
-    """The pairs in a list of networks that overlap, as sentences; empty when all are apart."""
+    """Return each pair of overlapping networks as "A and B"."""
     return [
         f"{first} and {second}"
         for position, first in enumerate(networks)
@@ -36,10 +36,9 @@ def cidr_clashes(networks: Sequence[str]) -> list[str]:
 
 
 class FilterModule:
-    """What Ansible looks for in this file."""
+    """Ansible's entry point for these filters."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        """Names as templates use them."""
         return {
             "cidr_is_valid": cidr_is_valid,
             "cidr_overlaps": cidr_overlaps,

@@ -1,4 +1,4 @@
-"""What people declare, written as PostgreSQL reads it."""
+"""Filters that render declared settings, roles, databases and pg_hba.conf entries for PostgreSQL."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from ansible_collections.primacy.primacy.src.primacy.inventory import (
 
 
 def _named(judge: Callable[..., Any]) -> Callable[..., Any]:
-    """Ansible shows the message of its own errors alone."""
+    """Convert Refused to AnsibleFilterError, because Ansible shows only its own errors' messages."""
 
     def judged(*words: Any) -> Any:
         try:
@@ -29,10 +29,9 @@ def _named(judge: Callable[..., Any]) -> Callable[..., Any]:
 
 
 class FilterModule:
-    """What Ansible looks for in this file."""
+    """Ansible's entry point for these filters."""
 
     def filters(self) -> dict[str, Callable[..., Any]]:
-        """Names as templates use them."""
         return {
             "conf_lines": _named(conf.lines),
             "conf_quoted": _named(conf.quoted),

@@ -1,4 +1,4 @@
-"""The whole inventory, judged at once: names, types, and what PostgreSQL would refuse."""
+"""Filter that validates the whole inventory: variable names, types, and values PostgreSQL would reject."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from ansible_collections.primacy.primacy.src.primacy.inventory import variables 
 
 ROOT = Path(__file__).resolve().parents[2]
 
-# Whose variables are judged; those of the others are known by name.
+# Roles whose variables are validated. For the other roles only the names are checked.
 JUDGED = ("primacy", "postgresql", "failover_agent", "pgpool", "pgbouncer")
 
 
 def inventory_problems(hostvars: Mapping[str, Any], hosts: Iterable[str]) -> list[str]:
-    """What cannot work, a sentence each. Warns of variables that resemble ours and are read by nobody."""
+    """Return one message per invalid value, and warn about variables that look like misspellings of ours."""
     judged, known = _specs()
     own = _read("postgresql/vars/main.yml")["postgresql__own_settings"]
     found: dict[str, None] = {}
@@ -35,7 +35,7 @@ def inventory_problems(hostvars: Mapping[str, Any], hosts: Iterable[str]) -> lis
 
 
 def _value(variables: Mapping[str, Any], name: str) -> list[Any]:
-    """Empty for what only other hosts can say."""
+    """Return the variable's value in a list, which is empty if it depends on other hosts' facts."""
     try:
         return [variables[name]]
     except AnsibleError:
@@ -43,7 +43,7 @@ def _value(variables: Mapping[str, Any], name: str) -> list[Any]:
 
 
 def _specs() -> tuple[dict[str, Any], dict[str, Any]]:
-    """Of every variable that people may set: those that are judged, and all."""
+    """Return the specifications of the variables to validate, and of all variables that users can set."""
     judged: dict[str, Any] = {}
     known = _read("primacy/defaults/main/derived.yml") | _read("primacy/defaults/main/settings.yml")
     for path in sorted((ROOT / "roles").glob("*/meta/argument_specs.yml")):
@@ -63,8 +63,7 @@ def _read(name: str) -> dict[str, Any]:
 
 
 class FilterModule:
-    """What Ansible looks for in this file."""
+    """Ansible's entry point for these filters."""
 
     def filters(self) -> dict[str, Callable[..., Any]]:
-        """Names as templates use them."""
         return {"inventory_problems": inventory_problems}

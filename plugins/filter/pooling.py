@@ -1,4 +1,4 @@
-"""What the roles of poolers compute."""
+"""Filters for the pgpool and pgbouncer roles."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ansible_collections.primacy.primacy.src.primacy.inventory import Refused, p
 
 
 def told(lines: Callable[..., list[str]]) -> Callable[..., list[str]]:
-    """Ansible shows the message of its own errors alone."""
+    """Convert Refused to AnsibleFilterError, because Ansible shows only its own errors' messages."""
 
     @wraps(lines)
     def asked(*words: Any) -> list[str]:
@@ -24,10 +24,9 @@ def told(lines: Callable[..., list[str]]) -> Callable[..., list[str]]:
 
 
 class FilterModule:
-    """What Ansible looks for in this file."""
+    """Ansible's entry point for these filters."""
 
     def filters(self) -> dict[str, Callable[..., Any]]:
-        """Names as templates use them."""
         return {
             "pool_children": pooling.children,
             "pool_backlog": pooling.backlog_multiplier,

@@ -1,4 +1,4 @@
-"""Ansible module: make the declared roles and databases of a PostgreSQL server, whatever their names are."""
+"""Ansible module: create or update the declared PostgreSQL roles and databases, with any valid name."""
 
 from __future__ import annotations
 
@@ -15,44 +15,44 @@ from ansible.module_utils.basic import AnsibleModule  # type: ignore[import-unty
 try:
     import psycopg
     from psycopg.sql import SQL, Composable, Identifier, Literal
-except ImportError:  # a check run of a new host: an earlier task would have installed it
+except ImportError:  # check mode on a new host: an earlier task would have installed it
     psycopg = None  # type: ignore[assignment]
 
 DOCUMENTATION = r"""
 module: declared_objects
-short_description: Make the declared roles and databases of a PostgreSQL server
+short_description: Create or update the declared roles and databases of a PostgreSQL server
 description:
   - Changes only what differs and drops nothing. Every name that PostgreSQL allows works.
 options:
-  socket: {description: Folder of the server's socket., type: path, default: /run/postgresql}
+  socket: {description: Directory of the server's Unix socket., type: path, default: /run/postgresql}
   port: {description: The server's port., type: int, default: 5432}
-  user: {description: Who it works as; a superuser., type: str, default: postgres}
+  user: {description: The superuser to connect as., type: str, default: postgres}
   roles:
-    description: As the filter roles_declared writes them.
+    description: The output of the roles_declared filter.
     type: list
     elements: dict
     default: []
   passwords: {description: Passwords by role., type: dict, default: {}}
   away:
-    description: Nodes that do not run. Nobody knows whether they have a new database's locale.
+    description: Nodes that are down, and so cannot be checked for a new database's locale.
     type: list
     elements: str
     default: []
   databases:
-    description: As the filter databases_declared writes them.
+    description: The output of the databases_declared filter.
     type: list
     elements: dict
     default: []
 """
 
 EXAMPLES = r"""
-- name: Make a role
+- name: Create a role
   declared_objects:
     roles: "{{ [{'name': '100%', 'attributes': 'CREATEDB'}] | primacy.primacy.roles_declared }}"
 """
 
 RETURN = r"""
-made: {description: What was changed., type: list, elements: str, returned: always}
+made: {description: The objects that were changed., type: list, elements: str, returned: always}
 """
 
 COLUMNS = {
@@ -79,11 +79,11 @@ SELECT g.rolname, b.rolname FROM pg_auth_members m JOIN pg_roles g ON g.oid = m.
 
 
 class Refused(Exception):
-    """It could be made, and would be wrong."""
+    """PostgreSQL would accept the object, but creating it is unsafe."""
 
 
 class Objects:
-    """Compares what is declared with what is there and, unless it only looks, makes it so."""
+    """Compares the declared objects with the server's, and applies the differences unless `dry` is set."""
 
     def __init__(self, connection: Any, dry: bool, away: Sequence[str] = ()) -> None:
         self._connection = connection
@@ -93,7 +93,7 @@ class Objects:
         self.warnings: list[str] = []
 
     def role(self, wish: dict[str, Any], password: str | None) -> None:
-        """Make one role so, its memberships apart. Raises psycopg.Error."""
+        """Create or alter one role, except for its memberships. Raises psycopg.Error."""
         name = wish["name"]
         rows = self._ask(ROLE, (wish["valid_until"], name))
         seen = dict(zip((*COLUMNS, "limit", "password", "until"), rows[0], strict=True)) if rows else {}
@@ -116,7 +116,7 @@ class Objects:
             )
 
     def membership(self, wish: dict[str, Any]) -> None:
-        """Make the role a member of what is declared, and of nothing else. Raises psycopg.Error."""
+        """Grant the role's declared memberships and revoke all others. Raises psycopg.Error."""
         if wish["member_of"] is None or (self._dry and f"role {wish['name']}" in self.made):
             return
         role = Identifier(wish["name"])
@@ -133,7 +133,7 @@ class Objects:
                 self._do(f"role {wish['name']}", SQL("GRANT {} TO {}").format(Identifier(group), role))
 
     def database(self, wish: dict[str, Any]) -> None:
-        """Make one database, or give it to its owner. Raises psycopg.Error."""
+        """Create one database, or change its owner. Raises psycopg.Error."""
         name, owner = wish["name"], Identifier(wish["owner"])
         provider = "datlocprovider" if self._version >= 15 else "'c'"
         query = f"SELECT pg_get_userbyid(datdba), {provider} FROM pg_database WHERE datname = %s"  # noqa: S608
@@ -142,7 +142,7 @@ class Objects:
             if wish["locales"] and self._away:
                 raise Refused(
                     f"every node needs its locale {', '.join(wish['locales'])}, and {', '.join(self._away)}"
-                    " does not run. Start it and run this again, or take locale_provider: icu"
+                    " is down. Start it and run this again, or use locale_provider: icu"
                 )
             options = SQL(" ").join(_making(wish))
             statement = SQL("CREATE DATABASE {} OWNER {} {}").format(Identifier(name), owner, options)
@@ -155,8 +155,8 @@ class Objects:
         seen = PROVIDERS.get(letter, letter)
         if wish["making"].get("LOCALE_PROVIDER", seen) != seen:
             self.warnings.append(
-                f"The database '{name}' sorts by the locale provider {seen}, and not as declared: that is"
-                " settled when it is made. HINT: declare another database and copy the data with pg_dump."
+                f"The database '{name}' uses the locale provider {seen}, not the declared one. It is"
+                " fixed at creation. HINT: declare another database and copy the data with pg_dump."
             )
 
     @property
@@ -174,7 +174,7 @@ class Objects:
             self.made.append(what)
 
     def _hashed(self, password: str, role: str) -> str:
-        """So no password is in any statement or log."""
+        """Hash the password on the client, so that it appears in no statement or log."""
         if HASHED.fullmatch(password):
             return password
         hashed: bytes = self._connection.pgconn.encrypt_password(
@@ -184,26 +184,26 @@ class Objects:
 
 
 def _making(wish: dict[str, Any]) -> Iterator[Composable]:
-    """What is said only when a database is made, in the order of its declaration."""
+    """Yield the options that only CREATE DATABASE accepts, in their declared order."""
     for option, value in wish["making"].items():
         identifier = option in ("TEMPLATE", "LOCALE_PROVIDER")
         yield SQL(option + " {}").format(Identifier(value) if identifier else Literal(value))
 
 
 def is_password(password: str, stored: str | None) -> bool:
-    """Whether PostgreSQL has stored this password, or this hash of one."""
+    """True if `stored` matches the password, which may itself be a hash."""
     if HASHED.fullmatch(password) or stored is None:
         return password == stored
     parts = SCRAM.fullmatch(stored)
     if not parts:
-        return False  # an md5 one, which pg_hba.conf no longer takes
+        return False  # an MD5 hash, which our pg_hba.conf does not accept
     prepared = unicodedata.normalize("NFKC", password).encode()
     salted = hashlib.pbkdf2_hmac("sha256", prepared, base64.b64decode(parts[2]), int(parts[1]))
     return hmac.digest(salted, b"Server Key", "sha256") == base64.b64decode(parts[4])
 
 
 def settle(objects: Objects, wish: dict[str, Any]) -> tuple[str, Exception] | None:
-    """All of it, roles before what needs them. The first that cannot be made, with the reason."""
+    """Apply roles, memberships and databases in that order. Returns the first failure and its cause."""
     passwords = wish["passwords"]
     steps = [
         *(("role", r, lambda r=r: objects.role(r, passwords.get(r["name"]))) for r in wish["roles"]),
@@ -219,7 +219,6 @@ def settle(objects: Objects, wish: dict[str, Any]) -> tuple[str, Exception] | No
 
 
 def main() -> None:
-    """Settle everything; stop at the first that cannot be."""
     module = AnsibleModule(
         argument_spec={
             "socket": {"type": "path", "default": "/run/postgresql"},
@@ -241,14 +240,14 @@ def main() -> None:
             objects = Objects(connection, module.check_mode, wish["away"])
             failed = settle(objects, wish)
     except psycopg.Error as error:
-        module.fail_json(msg=f"PostgreSQL does not answer at {wish['socket']}: {error}")
+        module.fail_json(msg=f"Cannot connect to PostgreSQL at {wish['socket']}: {error}")
     for warning in objects.warnings:
         module.warn(warning)
     if failed:
         what, why = failed
         text = " ".join(str(why).split())
         module.fail_json(
-            msg=f"DeclaredRefused: the {what} cannot be made: {text}. HINT: correct it in the inventory.",
+            msg=f"DeclaredRefused: the {what} cannot be applied: {text}. HINT: correct it in the inventory.",
             made=objects.made,
         )
     module.exit_json(changed=bool(objects.made), made=objects.made)

@@ -1,4 +1,4 @@
-"""Ansible module: write a list of files, folders and links in one round trip, durably."""
+"""Ansible module: write a list of files, directories and links in one round trip, durably."""
 
 from __future__ import annotations
 
@@ -17,29 +17,29 @@ from ansible.module_utils.basic import AnsibleModule  # type: ignore[import-unty
 
 DOCUMENTATION = r"""
 module: file_set
-short_description: Write a list of files, folders and links in one round trip
+short_description: Write a list of files, directories and links in one round trip
 description:
-  - Each entry is compared with what is there and only what differs is changed.
-  - Contents are synced to disk before they get their name.
+  - Each entry is compared with the file system, and only differences are applied.
+  - Contents are synced to disk before the file is renamed into place.
 options:
   entries:
-    description: What shall be there, in this order.
+    description: The files, directories and links, applied in this order.
     type: list
     elements: dict
     required: true
     suboptions:
       path: {description: Absolute path., type: path, required: true}
       content: {description: The file's text., type: str}
-      link: {description: Make it a symbolic link to this., type: str}
-      state: {description: What it is; follows from content and link where they are given., type: str,
+      link: {description: Target of a symbolic link., type: str}
+      state: {description: Type of the entry; implied by content or link., type: str,
         choices: [file, directory, link, absent]}
       owner: {description: Name of the owner., type: str, default: root}
       group: {description: Name of the group., type: str, default: root}
-      mode: {description: "Octal, as a string; 0644 for files and 0755 for folders.", type: str}
-      keep: {description: Leave a file alone that is there already., type: bool, default: false}
+      mode: {description: "Octal, as a string; 0644 for files and 0755 for directories.", type: str}
+      keep: {description: Leave an existing file unchanged., type: bool, default: false}
       validate: {description: Command that must succeed on the new file; %s is its path., type: str}
   root:
-    description: Write them below this folder instead of /, as the caller's own.
+    description: Write the entries under this directory instead of /, owned by the calling user.
     type: path
 """
 
@@ -52,7 +52,7 @@ EXAMPLES = r"""
 """
 
 RETURN = r"""
-changed_paths: {description: What was changed., type: list, elements: str, returned: always}
+changed_paths: {description: The paths that were changed., type: list, elements: str, returned: always}
 """
 
 ENTRY = {
@@ -70,11 +70,11 @@ VALIDATE_TIMEOUT_S = 60
 
 
 class Refused(Exception):
-    """The entry cannot be made so; the message names it."""
+    """The entry cannot be applied."""
 
 
 class FileSet:
-    """Compares entries with the file system and, unless it only looks, makes them so."""
+    """Compares entries with the file system, and applies the differences unless `dry` is set."""
 
     def __init__(self, dry: bool) -> None:
         self.dry = dry
@@ -82,7 +82,7 @@ class FileSet:
         self.diffs: list[dict[str, str]] = []
 
     def settle_below(self, root: Path, entry: dict[str, Any]) -> None:
-        """Make one entry so in a tree of our own, which knows no other owners yet. Raises as `settle`."""
+        """Apply one entry under `root`, owned by the current user, as others may not exist. See `settle`."""
         mine = {"owner": pwd.getpwuid(os.geteuid()).pw_name, "group": grp.getgrgid(os.getegid()).gr_name}
         path = root / entry["path"].lstrip("/")
         for folder in reversed([parent for parent in path.parents if not parent.exists()]):
@@ -90,7 +90,7 @@ class FileSet:
         self.settle({**entry, "path": str(path), **mine})
 
     def settle(self, entry: dict[str, Any]) -> None:
-        """Make one entry so. Raises Refused, OSError, subprocess.TimeoutExpired."""
+        """Apply one entry. Raises Refused, OSError or subprocess.TimeoutExpired."""
         kind = entry.get("state") or ("link" if entry.get("link") is not None else "file")
         path = Path(entry["path"])
         if kind == "absent":
@@ -100,7 +100,7 @@ class FileSet:
         elif kind == "link":
             self._link(path, entry["link"])
         elif entry.get("content") is None:
-            raise Refused("one of content, link and state is needed")
+            raise Refused("one of content, link and state is required")
         else:
             self._file(path, entry)
 
@@ -108,7 +108,7 @@ class FileSet:
         if not path.exists() and not path.is_symlink():
             return
         if path.is_dir() and not path.is_symlink():
-            raise Refused("is a folder; folders are not removed here")
+            raise Refused("is a directory, and this module does not remove directories")
         self._note(path, "present\n", "absent\n")
         if not self.dry:
             path.unlink()
@@ -117,8 +117,8 @@ class FileSet:
     def _directory(self, path: Path, entry: dict[str, Any]) -> None:
         if not path.is_dir():
             if path.exists() or path.is_symlink():
-                raise Refused("is there and is no folder")
-            self._note(path, "absent\n", "folder\n")
+                raise Refused("exists and is not a directory")
+            self._note(path, "absent\n", "directory\n")
             if self.dry:
                 return
             path.mkdir(parents=True)
@@ -129,20 +129,20 @@ class FileSet:
         if before == target:
             return
         if before is None and path.is_dir():
-            raise Refused(f"is a folder, not a link to {target}")
+            raise Refused(f"is a directory, not a link to {target}")
         self._note(path, f"-> {before}\n", f"-> {target}\n")
         if self.dry:
             return
         fresh = path.with_name(f".new-{os.getpid()}-{path.name}")
         fresh.symlink_to(target)
-        fresh.replace(path)  # there is no moment without the link
+        fresh.replace(path)  # atomic: the link is never missing
         _sync_folder(path)
 
     def _file(self, path: Path, entry: dict[str, Any]) -> None:
         wanted = entry["content"].encode()
         there = _read(path)
         if there is not None and entry.get("keep"):
-            return  # who writes it from now on also says whose it is
+            return  # the program that maintains the file also decides its owner
         if there == wanted:
             self._own(path, entry, int(entry.get("mode") or "0644", 8))
             return
@@ -176,7 +176,7 @@ class FileSet:
             return
         done = subprocess.run(command, capture_output=True, text=True, timeout=VALIDATE_TIMEOUT_S)
         if done.returncode != 0:
-            raise Refused(f"would be wrong: {shlex.join(command)} says: {done.stdout}{done.stderr}")
+            raise Refused(f"failed validation by {shlex.join(command)}: {done.stdout}{done.stderr}")
 
     def _own(self, path: Path, entry: dict[str, Any], mode: int) -> None:
         seen = path.stat()
@@ -185,7 +185,7 @@ class FileSet:
         except Refused:
             if not self.dry:
                 raise
-            uid, gid = -1, -1  # an earlier task would have made them
+            uid, gid = -1, -1  # an earlier task would have created them
         before = (seen.st_uid, seen.st_gid, stat.S_IMODE(seen.st_mode))
         if before == (uid, gid, mode):
             return
@@ -205,14 +205,14 @@ def _ids(entry: dict[str, Any]) -> tuple[int, int]:
     try:
         return pwd.getpwnam(entry["owner"]).pw_uid, grp.getgrnam(entry["group"]).gr_gid
     except KeyError as unknown:
-        raise Refused(f"there is no such owner or group: {unknown}") from unknown
+        raise Refused(f"unknown owner or group: {unknown}") from unknown
 
 
 def _read(path: Path) -> bytes | None:
     if path.is_symlink() or not path.exists():
         return None
     if not path.is_file():
-        raise Refused("is there and is no file")
+        raise Refused("exists and is not a regular file")
     return path.read_bytes()
 
 
@@ -225,7 +225,6 @@ def _sync_folder(path: Path) -> None:
 
 
 def main() -> None:
-    """Settle every entry; stop at the first that cannot be."""
     module = AnsibleModule(
         argument_spec={
             "entries": {"type": "list", "elements": "dict", "required": True, "options": ENTRY},

@@ -1,4 +1,4 @@
-"""Lead more route tables to a service through the gateway endpoint that the VPC has.
+"""Associate more route tables with an existing gateway VPC endpoint.
 
 Usage: add_tables.py REGION ENDPOINT_ID ROUTE_TABLE_ID…
 """

@@ -1,6 +1,6 @@
-"""Makes the bucket of the backups, or what a bucket that was made here still lacks; says what it changed.
+"""Create the backup bucket, or add the configuration that it lacks, and print what changed.
 
-Usage: backup_bucket.py REGION BUCKET CLUSTER KMS_KEY, which may be empty. What a person changed since stays.
+Usage: backup_bucket.py REGION BUCKET CLUSTER KMS_KEY (which may be empty). Manual changes are preserved.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ def encryption(kms_key: str) -> dict[str, Any]:
 
 
 def settle(s3: Any, region: str, bucket: str, cluster: str, kms_key: str) -> Iterator[str]:
-    """What it changes, one by one. Versions come last: who finds them finds all the rest."""
+    """Apply and yield each change. Versioning comes last, so it marks a fully configured bucket."""
     named = {"Bucket": bucket}
     if not there(lambda: s3.head_bucket(**named)):
         where = {"CreateBucketConfiguration": {"LocationConstraint": region}} if region != "us-east-1" else {}
@@ -75,7 +75,7 @@ def settle(s3: Any, region: str, bucket: str, cluster: str, kms_key: str) -> Ite
 
 
 def there(look: Any) -> Any:
-    """The answer, or nothing where S3 has none."""
+    """Return the result of the S3 call, or None if S3 responds with 404."""
     try:
         return look()
     except ClientError as error:

@@ -1,7 +1,7 @@
-"""Replicates the bucket of the backups to a second region, or ends that; says what it changed.
+"""Start or stop replicating the backup bucket to a second region, and print what changed.
 
-Usage: backup_copy.py REGION BUCKET JSON, with cluster, region, bucket, kms_key and role of the copy; {} ends
-the replication and keeps the copy. S3 replicates only new objects, so this copies the older ones.
+Usage: backup_copy.py REGION BUCKET JSON, with the copy's cluster, region, bucket, kms_key and role. {} stops
+replication and keeps the copy. S3 replicates only new objects, so this program copies the existing ones.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from botocore.exceptions import ClientError
 from primacy.controller.backup_bucket import settle, there
 
 RULE, PREFIX = "primacy-copy", "primacy/"
-REPLICATED_WITHIN = timedelta(minutes=15)  # as a rule
+REPLICATED_WITHIN = timedelta(minutes=15)  # typically
 
 
 def rule_for(copy: Mapping[str, str]) -> dict[str, Any]:
-    """Delete markers are replicated, so that the retention period applies to the copy, too."""
+    """Build the replication rule. It replicates delete markers, so retention also applies to the copy."""
     rule: dict[str, Any] = {
         "ID": RULE,
         "Priority": 0,
@@ -40,12 +40,12 @@ def rule_for(copy: Mapping[str, str]) -> dict[str, Any]:
 
 
 def replicate(s3: Any, bucket: str, copy: Mapping[str, str]) -> Iterator[str]:
-    """What it changes, one by one."""
+    """Apply and yield each change."""
     rules = _rules(s3, bucket, is_needed=bool(copy))
     own = next((rule for rule in rules if rule["ID"] == RULE), None)
     if len(rules) > bool(own) and (own or copy):
         sys.exit(
-            f"ReplicationOfYourOwn: the bucket {bucket} has other replication rules than {RULE}. Nothing was"
+            f"ReplicationOfYourOwn: the bucket {bucket} has replication rules other than {RULE}. Nothing was"
             " changed. HINT: remove them; or remove that rule and leave primacy_backup_copy_region empty."
         )
     if copy:
@@ -69,7 +69,7 @@ def replicate(s3: Any, bucket: str, copy: Mapping[str, str]) -> Iterator[str]:
 
 
 def _refuse_other_system(s3: Any, bucket: str, other: Any, copy: Mapping[str, str]) -> None:
-    """The WAL of two systems has the same file names, and would be mixed."""
+    """Exit if the copy holds another system's backups: their WAL file names would collide."""
 
     def system(client: Any, name: str) -> list[bytes]:
         found = there(
@@ -85,7 +85,7 @@ def _refuse_other_system(s3: Any, bucket: str, other: Any, copy: Mapping[str, st
 
 
 def _rules(s3: Any, bucket: str, is_needed: bool) -> list[dict[str, Any]]:
-    """A controller that never had a copy need not be allowed to ask."""
+    """Return the replication rules. A controller that uses no copy needs no permission to read them."""
     try:
         found = there(lambda: s3.get_bucket_replication(Bucket=bucket))
     except ClientError as error:
@@ -101,7 +101,7 @@ def _destination(rule: Mapping[str, Any]) -> tuple[str, str]:
 
 
 def _catch_up(s3: Any, bucket: str, other: Any, copy: str, older_than: timedelta) -> Iterator[str]:
-    """The lists of backups come last, so that they name nothing that is not there yet."""
+    """Copy the missing objects. Backup catalogs come last, so that they never list a missing file."""
     have, before = _objects(other, copy), datetime.now(UTC) - older_than
     missing = [
         key

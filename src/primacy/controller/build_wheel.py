@@ -1,10 +1,8 @@
-"""Build the failover agent's wheel, once per content of its sources.
+"""Build the failover agent's wheel, cached by the content of its sources.
 
-usage: build_wheel.py REPOSITORY CACHE_DIR
-
-Prints JSON: release (a name that follows from the content), wheel and constraints (paths), built (whether
-it was made now). Only the agent's package goes in: what else the repository holds is no business of a node's.
-Runs on the controller, with its Python; pip fetches the build backend that pyproject.toml names.
+Usage: build_wheel.py REPOSITORY CACHE_DIR. Prints JSON: release (a content hash), wheel and constraints
+(paths), and built (false if cached). The wheel contains only the agent's package. It is built with the
+controller's Python; pip fetches the build backend named in pyproject.toml.
 """
 
 from __future__ import annotations
@@ -26,14 +24,14 @@ BUILD_TIMEOUT_S = 300
 
 
 def sources(repository: Path) -> list[Path]:
-    """The files that decide what is built, relative to the repository, in one order."""
+    """Return the build's input files, sorted and relative to the repository."""
     package = repository / "src" / PACKAGE
     inside = (p for p in package.rglob("*") if p.is_file() and "__pycache__" not in p.parts)
     return sorted(p.relative_to(repository) for p in (*inside, *(repository / name for name in METADATA)))
 
 
 def digest(repository: Path, files: list[Path]) -> str:
-    """A name for their content and for the versions they will run with."""
+    """Hash the files together with the pinned versions of their dependencies."""
     sha = hashlib.sha256()
     for path in (*files, Path(CONSTRAINTS)):
         content = (repository / path).read_bytes()
@@ -43,7 +41,7 @@ def digest(repository: Path, files: list[Path]) -> str:
 
 
 def build(repository: Path, files: list[Path], release: str, into: Path) -> None:
-    """Make the wheel from a copy of `files`, its version ending in the release's name."""
+    """Build the wheel from a copy of `files`, with `release` as its local version."""
     with tempfile.TemporaryDirectory() as scratch:
         tree, out = Path(scratch) / "tree", Path(scratch) / "out"
         for path in files:
@@ -55,7 +53,7 @@ def build(repository: Path, files: list[Path], release: str, into: Path) -> None
         if replaced != 1:
             raise SystemExit(f'no line version = "…" in {repository / "pyproject.toml"}')
         project.write_text(text)
-        # The same second in every archive: the same sources give the same bytes.
+        # A fixed timestamp makes the build reproducible.
         environment = os.environ | {"SOURCE_DATE_EPOCH": "1577836800"}
         pip = [sys.executable, "-m", "pip", "wheel", "--quiet", "--no-deps"]
         done = subprocess.run(
@@ -75,7 +73,7 @@ def build(repository: Path, files: list[Path], release: str, into: Path) -> None
 
 
 def main() -> None:
-    """Look for the wheel, build it where it is missing, say where it is."""
+    """Build the wheel unless it is cached, and print its location."""
     repository, cache = Path(sys.argv[1]).resolve(), Path(sys.argv[2])
     files = sources(repository)
     release = digest(repository, files)

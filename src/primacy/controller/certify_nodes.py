@@ -1,8 +1,8 @@
-"""Make the keys and certificates of nodes and poolers, all in one go.
+"""Create the keys and certificates of all nodes and poolers.
 
-Reads JSON from standard input: folder (of the cluster's secrets), nodes and poolers ({name: [address,
-…]}), days and renew_days. A key is made once. A certificate is made anew when it has fewer than renew_days
-left or names other addresses. Prints JSON: the names of those whose certificate was made.
+Reads JSON from standard input: `folder` (the cluster's secrets), `nodes` and `poolers` ({name: [address,
+…]}), `days` and `renew_days`. A key is created once. A certificate is reissued when it has fewer than
+renew_days left or its addresses have changed. Prints the names that got a new certificate, as JSON.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-# A pooler is no member: agents refuse its certificate, and the key of a node is not for it to read.
+# A pooler is not a member: agents reject its certificate, and it must not read a node's key.
 USAGES = {
     "nodes": [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH],
     "poolers": [ExtendedKeyUsageOID.SERVER_AUTH],
@@ -28,7 +28,7 @@ DIGITAL_SIGNATURE = x509.KeyUsage(True, False, False, False, False, False, False
 
 
 def write(path: Path, content: bytes) -> None:
-    """Whole or not at all, and for nobody else to read."""
+    """Write the file atomically, readable only by its owner."""
     half = path.with_name(f".{path.name}.half")
     half.unlink(missing_ok=True)
     with os.fdopen(os.open(half, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
@@ -40,12 +40,12 @@ def write(path: Path, content: bytes) -> None:
 
 def read_key(path: Path) -> ec.EllipticCurvePrivateKey:
     key = serialization.load_pem_private_key(path.read_bytes(), None)
-    assert isinstance(key, ec.EllipticCurvePrivateKey), f"{path} is of another kind than those made here"
+    assert isinstance(key, ec.EllipticCurvePrivateKey), f"{path} is not an elliptic curve key"
     return key
 
 
 def node_key(path: Path) -> ec.EllipticCurvePrivateKey:
-    """The one that is there, or a new one."""
+    """Return the key at `path`, creating it if necessary."""
     if not path.exists():
         plain = serialization.NoEncryption()
         form = serialization.PrivateFormat.TraditionalOpenSSL
@@ -55,7 +55,7 @@ def node_key(path: Path) -> ec.EllipticCurvePrivateKey:
 
 
 def is_good(path: Path, addresses: list[str], until: datetime) -> bool:
-    """Whether the certificate is there, lasts and names these addresses and no other."""
+    """True if the certificate exists, is valid beyond `until`, and lists exactly these addresses."""
     if not path.exists():
         return False
     there = x509.load_pem_x509_certificate(path.read_bytes())
@@ -64,7 +64,7 @@ def is_good(path: Path, addresses: list[str], until: datetime) -> bool:
 
 
 def general_name(address: str) -> x509.GeneralName:
-    """Of an IP address or a name."""
+    """Return the subject alternative name for an IP address or host name."""
     try:
         return x509.IPAddress(ip_address(address))
     except ValueError:
@@ -72,7 +72,6 @@ def general_name(address: str) -> x509.GeneralName:
 
 
 def main() -> None:
-    """Look at everybody, make what is missing, say for whom."""
     wish = json.load(sys.stdin)
     folder, now = Path(wish["folder"]), datetime.now(UTC)
     authority = x509.load_pem_x509_certificate((folder / "ca.crt").read_bytes())

@@ -1,9 +1,8 @@
-"""Delete from a VPC's route tables what only one cluster needs: routes to its machines and virtual addresses.
+"""Delete the routes to one cluster's instances and virtual IPs from a VPC's route tables.
 
 Usage: delete_routes.py REGION CLUSTER VPC_ID VIRTUAL_IP…. Prints [[route table, destination]…].
-
-Before the machines are terminated it finds the ways out that lead through them; afterwards, when no agent
-makes them anew, the virtual addresses' routes, which lead nowhere then. Other dead routes are others'.
+Before the instances are terminated, it finds the egress routes through them. Afterwards, when no agent can
+recreate them, it finds the virtual IPs' blackhole routes. Other blackhole routes are left alone.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ def delete(ec2: Any, cluster: str, vpc_id: str, virtual_ips: list[str]) -> list[
 
 
 def _targets(ec2: Any, cluster: str) -> set[str]:
-    """What a route of the cluster may lead to, by ids."""
+    """Return the IDs of the cluster's NAT gateways, instances and network interfaces."""
     tagged = [{"Name": "tag:primacy:cluster", "Values": [cluster]}]
     found = {
         gateway["NatGatewayId"]

@@ -1,4 +1,4 @@
-"""Remove one cluster's items from the lease store, and the store's table with its last cluster.
+"""Delete one cluster's items from the DynamoDB table, and the table itself if no other cluster uses it.
 
 Usage: forget_cluster.py REGION TABLE CLUSTER. Prints {"changed", "items", "table": "kept" | "gone"}.
 """
@@ -13,7 +13,7 @@ import boto3
 
 
 def forget(client: Any, table: str, cluster: str) -> dict[str, object]:
-    """Other clusters' items are never touched; a table that holds any stays."""
+    """Delete the cluster's items. The table is kept if it holds any others."""
     try:
         items = _keys_of(client, table, cluster)
         for key in items:

@@ -1,7 +1,6 @@
-"""Runs `failover_agent.restore.preview` on the controller. Changes nothing.
+"""Run `failover_agent.restore.preview` on the controller. Changes nothing.
 
-Usage: plan_restore FUNCTION JSON, with the function's arguments.
-Prints JSON: `answer`, or why it is `refused`.
+Usage: plan_restore FUNCTION JSON_ARGUMENTS. Prints JSON with the `answer`, or the reason it was `refused`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Tell which volumes hang on the given machines, and how they are encrypted, as the API says it.
+"""List the EBS volumes attached to the given instances, with their encryption.
 
 Usage: read_volumes.py REGION INSTANCE_ID…. Prints [{"id", "instance", "device", "encrypted", "key"}].
-A program of our own because amazon.aws.ec2_vol_info keeps the key's name to itself.
+This program exists because amazon.aws.ec2_vol_info does not return the KMS key.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import boto3
 
 
 def read(client: Any, instance_ids: list[str]) -> list[dict[str, object]]:
-    """One line per attachment, sorted; a machine without volumes has none."""
+    """Return one entry per attachment, sorted by instance and device."""
     pages = client.get_paginator("describe_volumes").paginate(
         Filters=[{"Name": "attachment.instance-id", "Values": instance_ids}]
     )

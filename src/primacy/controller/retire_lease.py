@@ -1,8 +1,7 @@
-"""Take a cluster's lease out of the store, so that no agent can claim it, and note who keeps the data.
+"""Delete a cluster's lease so that no agent can claim it, and record which node keeps the data.
 
-Usage: retire_lease.py REGION TABLE CLUSTER [NODE]; without NODE it only tells.
-Prints {"changed", "removed", "holder"}: `removed` names the node whose server goes on without the cluster,
-`holder` the lease's holder.
+Usage: retire_lease.py REGION TABLE CLUSTER [NODE]; without NODE it only reads. Prints {"changed", "removed",
+"holder"}: `removed` is the node that continues as a standalone server, `holder` the lease holder.
 """
 
 from __future__ import annotations
@@ -17,11 +16,11 @@ LEASE, REMOVED = "lease", "removed"
 
 
 class Refused(Exception):
-    """The lease is not the node's to take away."""
+    """The node does not hold the lease."""
 
 
 def look(client: Any, table: str, cluster: str) -> dict[str, object]:
-    """Consistent reads: what stands there now."""
+    """Return the current state, using consistent reads."""
     lease = _item(client, table, cluster, LEASE)
     removed = _item(client, table, cluster, REMOVED)
     return {
@@ -32,16 +31,16 @@ def look(client: Any, table: str, cluster: str) -> dict[str, object]:
 
 
 def retire(client: Any, table: str, cluster: str, node: str) -> dict[str, object]:
-    """Raises Refused. In one transaction: the lease goes if it still is as it was read, the note comes."""
+    """Delete the lease, if unchanged since it was read, and record the node, atomically. Raises Refused."""
     lease = _item(client, table, cluster, LEASE)
     seen = look(client, table, cluster)
     if not lease and seen["removed"] == node:
         return seen
     if not lease:
-        last = seen["removed"] or "not noted"
-        raise Refused(f"there is no lease of {cluster}; its last primary is {last}, not {node}")
+        last = seen["removed"] or "not recorded"
+        raise Refused(f"{cluster} has no lease; its last primary is {last}, not {node}")
     if seen["holder"] != node:
-        raise Refused(f"the lease of {cluster} is held by {seen['holder'] or 'nobody'}, not by {node}")
+        raise Refused(f"the lease of {cluster} is held by {seen['holder'] or 'no node'}, not by {node}")
     note = {"node": {"S": node}, "system_identifier": lease["system_identifier"], "epoch": lease["epoch"]}
     client.transact_write_items(
         TransactItems=[

@@ -1,7 +1,7 @@
-"""Waits while nodes clone, rewind or catch up, for as long as one of them advances.
+"""Wait while nodes clone, rewind or catch up, as long as one of them makes progress.
 
-Usage: await_copies.py NODE... Ends with 0 when all are healthy or none advances; the caller then checks the
-cluster. Ends with AGAIN while one still advances: one call must not outlast an SSH tunnel.
+Usage: await_copies.py NODE... Exits with 0 when all are healthy or none makes progress; the caller then
+checks the cluster. Exits with AGAIN while there is progress, because one call must not outlast an SSH tunnel.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ def wait(
     now: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
 ) -> int:
-    """A copy that fails and starts over shows only states that were seen before: that is no advance."""
+    """Poll and return the exit status. A copy that restarts only repeats old states, which is no progress."""
     began = advanced = changed = now()
     seen, last, lags = set[tuple[str, str]](), set[tuple[str, str]](), dict[str, int]()
     while True:

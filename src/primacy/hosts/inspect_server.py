@@ -1,10 +1,9 @@
-"""What PostgreSQL there is on this host, and what speaks against making it a cluster's first node.
+"""Inspect this host's PostgreSQL, and report what prevents adopting it as a first node. Changes nothing.
 
 Usage: inspect_server.py JSON, with path, version, bin_dir, settings_of_ours, extension_packages,
-writable_paths, begun, stop.
-Prints JSON: data (what lies at path, null: nothing), servers (what runs that is not ours), settings (what the
-server was configured by), problems (each with a remedy), agent (whether an agent of ours was installed here
-before). Changes nothing.
+writable_paths, begun and stop. Prints JSON: data (the data directory at path, or null), servers (postmasters
+outside our unit), settings (the server's configuration), problems (each with a remedy), and agent (true if an
+agent was installed here before).
 """
 
 from __future__ import annotations
@@ -19,9 +18,9 @@ from pathlib import Path
 from typing import Any
 
 UNIT_OF_OURS = "primacy-postgresql.service"
-# A standby refuses to start with fewer than the primary has; ours has this many of each.
+# A standby does not start with lower values than its primary. These are the values that we set.
 AT_LEAST = {"max_wal_senders": 20, "max_replication_slots": 20}
-# Of the old server alone, or the agent's to decide.
+# Settings that are specific to the old server, or that the agent controls.
 NOT_CARRIED = re.compile(
     r"^(archive_|recovery_|restore_|primary_|synchronous_|ssl|log_|logging_|syslog_|event_|external_pid_file"
     r"|cluster_name|stats_temp_directory|data_sync_retry|lc_messages|dynamic_shared_memory_type|unix_socket_)"
@@ -41,7 +40,7 @@ select json_build_object(
 
 
 def control_of(path: Path, bin_dir: str) -> dict[str, str]:
-    """The control file's lines, empty where there is no data directory."""
+    """Return pg_controldata's fields; empty if there is no readable data directory."""
     if not (path / "PG_VERSION").exists():
         return {}
     argv = (f"{bin_dir}/pg_controldata", "-D", str(path))
@@ -53,7 +52,7 @@ def control_of(path: Path, bin_dir: str) -> dict[str, str]:
 
 
 def data_at(path: Path, bin_dir: str) -> dict[str, Any] | None:
-    """What lies there, as far as it can be read; None: nothing."""
+    """Describe the data directory at `path`, or return None if there is none."""
     version = path / "PG_VERSION"
     if not version.exists():
         return None
@@ -77,7 +76,7 @@ def data_at(path: Path, bin_dir: str) -> dict[str, Any] | None:
 
 
 def servers() -> Iterator[dict[str, Any]]:
-    """Postmasters outside our unit. A postmaster's working directory is its data directory."""
+    """Yield the postmasters outside our unit. A postmaster's working directory is its data directory."""
     for process in Path("/proc").iterdir():
         if not process.name.isdigit():
             continue
@@ -103,7 +102,7 @@ def servers() -> Iterator[dict[str, Any]]:
 
 
 def ask(server: dict[str, Any], owner: str, bin_dir: str) -> dict[str, Any]:
-    """What only the running server knows; empty when it does not answer."""
+    """Query the running server for its settings and roles; empty if it does not respond."""
     way = ("-h", server["socket"], "-p", server["port"], "-d", "postgres", "-U", "postgres")
     psql = (f"{bin_dir}/psql", *way, "-XAtqc", ASK)
     env = {**os.environ, "PGOPTIONS": "-c role=none -c statement_timeout=0 -c DateStyle=ISO"}
@@ -117,24 +116,24 @@ def ask(server: dict[str, Any], owner: str, bin_dir: str) -> dict[str, Any]:
     return found
 
 
-Check = tuple[bool, str, str]  # whether it is wrong, what is wrong, what to do about it
+Check = tuple[bool, str, str]  # failed, problem, remedy
 
 
 def problems(
     wish: dict[str, Any], data: dict[str, Any] | None, run: dict[str, Any] | None, told: dict[str, Any]
 ) -> list[dict[str, str]]:
-    """What speaks against it. Everything is asked before anything is changed."""
+    """Return every obstacle to adoption, so that all are reported before anything is changed."""
     if data is None:
         nothing = f"there is no data directory at {wish['path']}"
-        return [{"what": nothing, "remedy": "name the one to adopt in postgresql_adopt_data_dir"}]
+        return [{"what": nothing, "remedy": "set postgresql_adopt_data_dir to the one to adopt"}]
     asked = of_directory(wish, data)
-    if not wish["begun"]:  # else the rest was asked before the server was stopped
+    if not wish["begun"]:  # otherwise these checks ran before the server was stopped
         asked += [*of_data(wish, data, told), *(of_server(wish, run, told) if run else NOT_RUNNING)]
     return [{"what": what, "remedy": remedy} for wrong, what, remedy in asked if wrong]
 
 
 def of_directory(wish: dict[str, Any], data: dict[str, Any]) -> list[Check]:
-    version = f"it is of PostgreSQL {data['version']}, the cluster is of {wish['version']}"
+    version = f"it is PostgreSQL {data['version']}, but the cluster uses {wish['version']}"
     unread = f"run pg_controldata -D {data['path']}"
     return [
         (data["version"] != str(wish["version"]), version, "pg_upgrade it first, or set postgresql_version"),
@@ -153,30 +152,28 @@ def of_data(wish: dict[str, Any], data: dict[str, Any], told: dict[str, Any]) ->
     hints = "set wal_log_hints = on and restart it, or stop it and run pg_checksums --enable"
     closed = [space for space in data["tablespaces"] if not is_below(space, wish["writable_paths"])]
     spaces = f"PostgreSQL could not write to its tablespaces at {', '.join(closed)}"
-    open_them = "name their folders in postgresql_writable_paths, and make them on every other node, too"
+    open_them = "add their directories to postgresql_writable_paths, and create them on every other node"
     return [
         (standby, "it is a standby", "promote it, or adopt its primary"),
         (data["wal_level"] not in ("replica", "logical"), level, "set wal_level = replica and restart it"),
         (not guarded, "it has neither data checksums nor wal_log_hints", hints),
         (bool(closed), spaces, open_them),
-        (data["owner"] != "postgres", f"it belongs to {data['owner']}", "give it to postgres"),
+        (data["owner"] != "postgres", f"it belongs to {data['owner']}", "chown it to postgres"),
     ]
 
 
-NOT_RUNNING: list[Check] = [
-    (True, "it does not run, and only the running server tells its settings and roles", "start it")
-]
+NOT_RUNNING: list[Check] = [(True, "it does not run, so its settings and roles cannot be read", "start it")]
 
 
 def of_server(wish: dict[str, Any], run: dict[str, Any], told: dict[str, Any]) -> list[Check]:
     who = f"it runs as pid {run['pid']} under {run['unit'] or 'no unit'}"
-    stop = "set postgresql_adopt_stop: true, and it is stopped by its own unit"
-    mute = f"it (pid {run['pid']}) does not let the superuser postgres in on its socket in {run['socket']}"
-    way_in = "`local all postgres peer`; create the role if there is none"
+    stop = "set postgresql_adopt_stop: true to have it stopped through its own unit"
+    mute = f"it (pid {run['pid']}) does not accept the superuser postgres on its socket in {run['socket']}"
+    way_in = "add `local all postgres peer` to pg_hba.conf, and create the role if it is missing"
     slots = ", ".join(told.get("logical_slots", []))
     preloaded = told.get("settings", {}).get("shared_preload_libraries", "")
     bare = bool(preloaded) and not wish["extension_packages"]
-    packages = "name their packages in postgresql_extension_packages"
+    packages = "add their packages to postgresql_extension_packages"
     return [
         (not wish["stop"], who, stop),
         (not told or not told["superuser"], mute, way_in),
@@ -186,7 +183,7 @@ def of_server(wish: dict[str, Any], run: dict[str, Any], told: dict[str, Any]) -
 
 
 def carried(settings: dict[str, str], ours: list[str]) -> dict[str, str]:
-    """The old server's settings that every node of the cluster gets."""
+    """Return the old server's settings that apply to every node of the cluster."""
     return {
         name: value
         for name, value in sorted(settings.items())

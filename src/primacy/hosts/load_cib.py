@@ -1,10 +1,8 @@
-"""Bring our part of Pacemaker's configuration to what standard input says; everybody else's stays as it is.
+"""Load Primacy's part of Pacemaker's configuration from standard input, leaving the rest unchanged.
 
-usage: load_cib.py [--dry]
-
-An element of ours is replaced as a whole, found by its id; those for a node that has left are removed. The
-cluster's properties are set one by one, by name. Prints what was changed, a line each. The first load has
-Pacemaker keep its hands off everything, and notes that this is ours to end (files/decide.sh).
+Usage: load_cib.py [--dry]. Our elements are matched by ID and replaced whole; those of removed nodes are
+deleted. Cluster properties are set individually by name. Prints one line per change. The first load turns on
+maintenance mode, and records that we must turn it off again (files/decide.sh).
 """
 
 from __future__ import annotations
@@ -17,7 +15,7 @@ from copy import deepcopy
 from pathlib import Path
 
 OURS = "postgresql-clone"
-OF_NODES = "fence-primacy"  # how the ids begin of what there is for each node
+OF_NODES = "fence-primacy"  # ID prefix of the per-node elements
 FORMER = ("fence-aws", "fence-aws-beside-primary", "fence-by-agent")
 PROPERTIES = "cib-bootstrap-options"
 HANDS_OFF = {"maintenance-mode": "true", "primacy-changes-stack": "true"}
@@ -25,7 +23,7 @@ SAME, DIFFERENT = 0, 1  # exit codes of crm_diff
 
 
 def merge(now: ET.Element, wanted: ET.Element) -> list[str]:
-    """Change the configuration `now`; returns the ids of what was changed."""
+    """Merge `wanted` into the configuration `now`, and return the IDs that changed."""
     changed = []
     for section in wanted:
         there = now.find(section.tag)
@@ -57,7 +55,7 @@ def was_ours(name: str) -> bool:
 
 
 def set_properties(section: ET.Element, wanted: dict[str, str]) -> list[str]:
-    """Each by its name in the set that wins over all others."""
+    """Set properties by name in the property set that takes precedence. Returns the names that changed."""
     there = next((found for found in section if found.get("id") == PROPERTIES), None)
     if there is None:
         there = ET.SubElement(section, "cluster_property_set", id=PROPERTIES)
@@ -73,7 +71,7 @@ def set_properties(section: ET.Element, wanted: dict[str, str]) -> list[str]:
 
 
 def alike(one: ET.Element, other: ET.Element) -> bool:
-    """Whatever the white space between their parts."""
+    """True if the elements are equal, ignoring whitespace."""
     return (
         one.tag == other.tag
         and one.attrib == other.attrib
@@ -85,15 +83,12 @@ def alike(one: ET.Element, other: ET.Element) -> bool:
 def run(*argv: str, given: str | None = None, fine: tuple[int, ...] = (0,)) -> tuple[int, str]:
     done = subprocess.run(argv, input=given, capture_output=True, text=True, timeout=60)
     if done.returncode not in fine:
-        raise SystemExit(f"{' '.join(argv)} ended with {done.returncode}: {done.stderr or done.stdout}")
+        raise SystemExit(f"{' '.join(argv)} exited with {done.returncode}: {done.stderr or done.stdout}")
     return done.returncode, done.stdout
 
 
 def difference(now: ET.Element, wish: ET.Element) -> str:
-    """The patch from one to the other; empty where Pacemaker sees none.
-
-    It names no version, so what somebody else changes meanwhile stays.
-    """
+    """Return the patch from `now` to `wish`, if any. It has no version, so concurrent changes survive."""
     with tempfile.TemporaryDirectory() as folder:
         files = [Path(folder, "now.xml"), Path(folder, "wish.xml")]
         for file, tree in zip(files, (now, wish), strict=True):
@@ -105,7 +100,6 @@ def difference(now: ET.Element, wish: ET.Element) -> str:
 
 
 def main() -> None:
-    """Compare, and load what differs."""
     wanted = ET.fromstring(sys.stdin.read())  # noqa: S314  # our own template
     now = ET.fromstring(run("cibadmin", "--query")[1])  # noqa: S314  # root's own configuration
     wish = deepcopy(now)
@@ -115,7 +109,7 @@ def main() -> None:
     changed = merge(configuration, wanted)
     if is_first:
         properties = configuration.find("crm_config")
-        assert properties is not None, "merged right before"
+        assert properties is not None, "merge() has just created it"
         changed += set_properties(properties, HANDS_OFF)
     patch = difference(now, wish)
     if not patch:

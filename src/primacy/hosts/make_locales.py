@@ -1,6 +1,6 @@
-"""Says as JSON which locales the C library lacks: {missing, unknown, near}. After `make` it makes them.
+"""Print the locales that the C library lacks as JSON: {missing, unknown, near}. `make` generates them first.
 
-In folders of their own and not in the archive, which a running PostgreSQL has open and would not read again.
+They go into separate directories, because a running PostgreSQL would not reread the locale archive.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 
 SUPPORTED = Path("/usr/share/i18n/SUPPORTED")  # "de_DE.UTF-8 UTF-8"
-GENERATED = Path("/etc/locale.gen")  # those that an upgrade of the C library makes again
+GENERATED = Path("/etc/locale.gen")  # the locales that a C library upgrade regenerates
 
 
 def main(verb: str, *wanted: str) -> None:
@@ -32,13 +32,13 @@ def main(verb: str, *wanted: str) -> None:
 
 
 def is_there(name: str) -> bool:
-    """Asked of a new process: the C library remembers in each what it did not find."""
+    """True if the locale exists. Uses a new process, because the C library caches failed lookups."""
     program = "import locale, sys; locale.setlocale(locale.LC_COLLATE, sys.argv[1])"
     return subprocess.run((sys.executable, "-c", program, name), capture_output=True).returncode == 0
 
 
 def plain(name: str) -> str:
-    """The C library does not tell de_DE.UTF-8 from de_DE.utf8."""
+    """Normalize a locale name: the C library treats de_DE.UTF-8 and de_DE.utf8 as the same."""
     return re.sub(r"[-]", "", name.lower())
 
 

@@ -1,8 +1,8 @@
-"""Turn a node of a cluster into a server under a plain unit. Prints {"changed": […]}.
+"""Turn a cluster node into a standalone server under an ordinary systemd unit. Prints {"changed": […]}.
 
-Usage: plain.py JSON. Every step looks first, so a run that was cut short is made good by the next; what is
-ours goes last, because it shows that there is something to do. Nothing here makes a server start
-read-write except `_let_it_be_primary`, which is asked for only after the lease is gone from the store.
+Usage: plain_server.py JSON. Every step is idempotent, so the next run completes an interrupted one. Our files
+are removed last, because they show that work remains. Only `_let_it_be_primary` lets a server start
+read-write, and it is requested only after the lease has been deleted.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ OURS = (
     *(SYSTEMD / timer for timer in OUR_TIMERS),
 )
 TABLE = ("inet", "failover_gate")
-ALTER_SYSTEM_SETTLED_SINCE = 17  # an older server does not start over `allow_alter_system`
+ALTER_SYSTEM_SETTLED_SINCE = 17  # older servers refuse to start with `allow_alter_system`
 INTERFACE = "primacy-vip"
 NOBODYS = "# Left by playbooks/remove.yml; yours to change.\n"
 
@@ -73,12 +73,12 @@ class Steps:
             self.changed.append("the gate's table is gone")
 
     def _settings(self) -> str:
-        """What the agent wrote last, less the agent; a standby goes on following whom it followed."""
+        """Return the settings that replace the agent's. A standby keeps its current upstream."""
         follows = ""
         if not self.primary:
             told = re.search(r"^primary_conninfo = .*$", AGENT_CONFIG.read_text(), re.MULTILINE)
             follows = told[0] + "\n" if told else ""
-            if self.wish["whole"]:  # the primary's gate, and with it the port for replication, goes too
+            if self.wish["whole"]:  # the primary's gate is removed too, and with it the replication port
                 follows = follows.replace(
                     f"port={self.wish['replication_port']} ", f"port={self.wish['port']} "
                 )
@@ -91,10 +91,10 @@ class Steps:
         return NOBODYS + follows + "recovery_target_timeline = 'latest'\n" + own
 
     def _archive(self) -> dict[str, str]:
-        """Without the agent, which was asked first.
+        """Return the archive settings without the agent's wrapper.
 
-        Where nothing is archived any more, `archive_mode` ends it from the next start on. Until then the
-        server would keep all WAL for a command that never comes, and fill its disk.
+        If archiving stops, `archive_mode = off` takes effect only at the next start. Until then a no-op
+        command keeps WAL from filling the disk.
         """
         commands: dict[str, str] = self.wish["archive"]
         if commands.get("archive_command", "").strip():
@@ -113,7 +113,7 @@ class Steps:
             self.changed.append("standby.signal is back")
 
     def _let_it_be_primary(self, signal: Path) -> None:
-        """From now on a start is a primary's."""
+        """Remove standby.signal, so that the server starts as a primary from now on."""
         signal.unlink()
         _sync(signal.parent)
         self.changed.append("standby.signal is gone")
@@ -162,7 +162,7 @@ class Steps:
                 self.changed.append(f"{UNIT.name}: {verb}")
 
     def _backups(self) -> None:
-        """They go on where they were made. On standbys, too: one of them may be promoted by hand."""
+        """Keep backups running if they were enabled, also on standbys, which may be promoted manually."""
         ours = SYSTEMD / "failover-backup.service"
         if not self.wish["backup"] or not self._ok("systemctl", "--quiet", "is-enabled", OUR_TIMERS[0]):
             return
@@ -204,7 +204,7 @@ class Steps:
 
 
 def plain_unit(text: str) -> str:
-    """The server's unit without gate and agent's word, started at every boot."""
+    """Rewrite PostgreSQL's unit to start at boot, without the gate or the agent's permission."""
     for line in (
         r"# The gate is shut[^\n]*",
         r"Requires=failover-gate\.service",
@@ -220,7 +220,7 @@ def plain_unit(text: str) -> str:
 
 
 def backup_program(stanza: str, port: int, **_: str) -> str:
-    """Names of full backups are the time at which each began, so the last one tells its age."""
+    """Return the backup script. A full backup's label is its start time, which gives its age."""
     return f"""\
 #!/bin/sh
 {NOBODYS}# Backs this server up where it is primary: all of it once a week, else what has changed.
@@ -236,7 +236,7 @@ exec pgbackrest --stanza={stanza} --type=full backup
 
 
 def backup_unit(text: str) -> str:
-    """The unit of `failover-backup`, with its bounds, for what needs no agent."""
+    """Rewrite the `failover-backup` unit to run without the agent, keeping its resource limits."""
     for name, value in (
         ("Description", "Backup of PostgreSQL to S3"),
         ("ConditionPathExists", str(BACKUP_PROGRAM)),
@@ -247,7 +247,7 @@ def backup_unit(text: str) -> str:
 
 
 def backup_timer(window: str) -> str:
-    """`window`: such as 02:00-04:00, UTC; empty: every six hours."""
+    """Return the timer for a UTC `window` such as 02:00-04:00; if that is empty, for every six hours."""
     begins = window.split("-")[0] or "00/6:00"
     return (
         f"{NOBODYS}[Unit]\nDescription=Backs PostgreSQL up to S3\n\n"
@@ -257,7 +257,7 @@ def backup_timer(window: str) -> str:
 
 
 def vip_unit(vips: list[str]) -> str:
-    """An interface of its own, or lo where the kernel has no dummy, as the agent did."""
+    """Return a unit that binds the virtual IPs as the agent did: to a dummy interface, or else to lo."""
     add = "; ".join(
         f"ip address replace {vip}/32 dev {INTERFACE} 2>/dev/null || ip address replace {vip}/32 dev lo"
         for vip in vips

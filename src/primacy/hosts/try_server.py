@@ -1,7 +1,7 @@
-"""Starts a server of its own with new settings, in a scratch folder, and says as JSON what is wrong.
+"""Test new settings on a scratch server, and print the problems as JSON. No other server is touched.
 
-Its input is a wish: {bin_dir, config_dir, files: {name: text}, writable_paths}. It starts nothing where the
-files are there already, or where PostgreSQL is not installed yet. Touches no other server.
+Reads {bin_dir, config_dir, files: {name: text}, writable_paths} from standard input. Starts no server if the
+files are unchanged or PostgreSQL is not installed yet.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from typing import Any
 AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--reset-env")
 INITDB = ("-U", "postgres", "-A", "reject", "-E", "UTF8", "--no-locale", "--no-sync")
 TIMEOUT_S = 300
-# Nobody reaches it, it needs little, and leaves the files and archives of the real one alone.
+# Make the scratch server unreachable and small, and keep it away from the real server's files and archive.
 ASIDE = {
     "listen_addresses": "",
     "shared_buffers": "16MB",
@@ -34,7 +34,7 @@ ASIDE = {
     "log_min_messages": "warning",
     "lc_messages": "C",
 }
-# What stands in the log of a server that is well, and what only repeats another complaint.
+# Log lines of a healthy server, and lines that only repeat another error.
 NO_COMPLAINT = re.compile(
     r"starting PostgreSQL|listening on|(the )?database system (is|was)|configuration file .* contains errors"
     r"|could not load /|could not load pg_hba.conf|aborting startup"
@@ -44,12 +44,12 @@ NO_COMPLAINT = re.compile(
 def main() -> None:
     wish = json.load(sys.stdin)
     problems = [
-        f"postgresql_writable_paths has {path}, which is no folder"
+        f"postgresql_writable_paths has {path}, which is not a directory"
         for path in wish["writable_paths"]
         if not Path(path).is_dir()
     ]
     if differs(Path(wish["config_dir"]), wish["files"]) and Path(wish["bin_dir"], "initdb").exists():
-        scratch = Path(tempfile.mkdtemp(prefix="try-server-", dir="/var/tmp"))  # on a disk
+        scratch = Path(tempfile.mkdtemp(prefix="try-server-", dir="/var/tmp"))  # not a tmpfs
         try:
             shutil.chown(scratch, "postgres", "postgres")
             problems += Trial(wish, scratch).problems()
@@ -75,7 +75,7 @@ class Trial:
             (self.scratch / name).write_text(text)
         made = self.run("initdb", "-D", self.data, *INITDB)
         if made.returncode != 0:
-            return [f"initdb fails: {made.stderr.strip()}"]
+            return [f"initdb failed: {made.stderr.strip()}"]
         own = {
             **ASIDE,
             "config_file": self.scratch / "postgresql.conf",
@@ -83,7 +83,7 @@ class Trial:
             "unix_socket_directories": self.scratch,
         }
         if int((self.data / "PG_VERSION").read_text()) < 14:
-            del own["min_dynamic_shared_memory"]  # it came with 14
+            del own["min_dynamic_shared_memory"]  # added in PostgreSQL 14
         options = " ".join(f"-c {name}='{value}'" for name, value in own.items())
         control = ("pg_ctl", "-D", self.data, "-s", "-w", "-t", str(TIMEOUT_S))
         try:
@@ -96,7 +96,7 @@ class Trial:
             self.run(*control, "-m", "immediate", "stop")
 
     def session(self) -> list[str]:
-        """What stops every session only: session_preload_libraries and their kind."""
+        """Return errors that appear only when a session starts, as from session_preload_libraries."""
         port = (self.data / "postmaster.pid").read_text().splitlines()[3]
         come = self.run("psql", "-XAtq", "-h", self.scratch, "-p", port, "-d", "postgres", "-c", "select 1")
         return [] if come.returncode == 0 else self.complaints(come.stderr)
@@ -112,7 +112,7 @@ class Trial:
         )
 
     def complaints(self, log: str) -> list[str]:
-        """Each of the log with its hint, and with the line that it is about."""
+        """Return each error in the log, with its hint and the configuration line that caused it."""
         found = []
         for said in re.split(r"^(?=(?:LOG|WARNING|ERROR|FATAL|PANIC|psql: error):)", log, flags=re.MULTILINE):
             text = re.sub(r"^(?:LOG|WARNING|ERROR|FATAL|PANIC): ", "", " ".join(said.split()))

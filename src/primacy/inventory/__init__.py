@@ -7,7 +7,7 @@ from __future__ import annotations
 
 
 class Refused(ValueError):
-    """What was declared cannot work. The message names it, its value and what to write."""
+    """A declared value is invalid. The message gives the variable, its value and the correction."""
 
     def __init__(self, name: str, what: str, hint: str) -> None:
         super().__init__(f"{name}: {what} HINT: {hint}")

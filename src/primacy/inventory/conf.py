@@ -1,4 +1,4 @@
-"""Values in postgresql.conf."""
+"""Validates and renders the settings of postgresql.conf."""
 
 from __future__ import annotations
 
@@ -7,19 +7,19 @@ from collections.abc import Mapping, Sequence
 
 from . import Refused, sizes
 
-# Of PostgreSQL's own settings, those whose text may look like a size.
+# Built-in settings whose string value can look like a size.
 _TEXTS = ("default_tablespace", "role", "search_path", "session_authorization", "temp_tablespaces")
 _ESCAPED = {"\\": "\\\\", "'": "''", "\n": "\\n", "\r": "\\r", "\t": "\\t"}
 
 
 def lines(settings: Mapping[str, object] | None) -> list[str]:
-    """A line for every setting by name; one without a value keeps PostgreSQL's default. Raises Refused."""
+    """Return one line per setting, sorted. A setting without a value keeps its default. Raises Refused."""
     found = []
     for name, value in sorted((settings or {}).items(), key=lambda item: str(item[0]).lower()):
         if not re.fullmatch(r"[A-Za-z_][\w$]*(\.[A-Za-z_][\w$]*)*", str(name)):
             raise Refused(
                 "SettingRefused",
-                f"postgresql_settings names '{name}', which is no name of a setting.",
+                f"postgresql_settings names '{name}', which is not a valid setting name.",
                 "write it as PostgreSQL does, such as work_mem or pg_stat_statements.track.",
             )
         if isinstance(value, str) and "." not in str(name) and str(name).lower() not in _TEXTS:
@@ -30,29 +30,29 @@ def lines(settings: Mapping[str, object] | None) -> list[str]:
 
 
 def check_owner(settings: Mapping[str, object] | None, own: Sequence[str]) -> None:
-    """Raises Refused for settings that the role or the agent sets."""
+    """Raise Refused for settings that the Ansible role or the agent manages."""
     if taken := sorted({str(name).lower() for name in settings or ()} & set(own)):
-        hint = "leave it out; where there is a variable for it, such as postgresql_port, set that."
+        hint = "leave it out; if it has its own variable, such as postgresql_port, set that instead."
         raise Refused("SettingNotYours", f"postgresql_settings names {', '.join(taken)}.", hint)
 
 
 def check_placeholders(name: str, command: object, known: str) -> None:
-    """PostgreSQL 16 and later run no command with another one. Raises Refused."""
+    """Raise Refused for an unknown % placeholder: PostgreSQL 16 and later do not run such a command."""
     for letter in re.findall(r"%(.?)", str(command or ""), re.DOTALL):
         if letter != "%" and (letter not in known or not letter):
             places = ", ".join(f"%{one}" for one in known)
-            hint = f"write %%{letter} for a percent sign; PostgreSQL fills in {places}."
+            hint = f"write %%{letter} for a percent sign; PostgreSQL substitutes only {places}."
             raise Refused("CommandRefused", f"{name} has %{letter}.", hint)
 
 
 def quoted(value: object, name: str = "a setting") -> str:
-    """The value as postgresql.conf has it. Raises Refused for a mapping."""
+    """Quote a value for postgresql.conf. Raises Refused for a mapping."""
     text = plain(value, name)
     return "'" + "".join(_ESCAPED.get(letter, letter) for letter in text) + "'"
 
 
 def plain(value: object, name: str = "a setting") -> str:
-    """The value as PostgreSQL has it in the end."""
+    """Return the value as PostgreSQL sees it after parsing."""
     if isinstance(value, bool):
         return "on" if value else "off"
     if isinstance(value, list | tuple):
@@ -60,15 +60,15 @@ def plain(value: object, name: str = "a setting") -> str:
     if isinstance(value, dict):
         raise Refused(
             "SettingRefused",
-            f"{name} has the value {value}, which is no text, number or list.",
-            f"write settings of extensions with a dot, such as {name}.{next(iter(value), 'name')}.",
+            f"{name} has the value {value}, which is not a string, number or list.",
+            f"write an extension's settings with a dot, such as {name}.{next(iter(value), 'name')}.",
         )
-    # A block of YAML ends in a line break that nobody means.
+    # A YAML block scalar ends with an unintended newline.
     return "" if value is None else str(value).rstrip("\n")
 
 
 def _element(text: str) -> str:
-    """PostgreSQL reads what is not quoted in small letters, and up to the next space or comma."""
+    """Quote a list element if needed: PostgreSQL lowercases unquoted ones and splits at spaces and commas."""
     is_quoted = re.fullmatch(r'"(?:[^"]|"")*"', text)
     if is_quoted or not re.search(r'[\s,"A-Z]|^$', text):
         return text

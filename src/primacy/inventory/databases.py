@@ -1,4 +1,4 @@
-"""Databases as people declare them, in the one form that the module `declared_objects` takes."""
+"""Validates declared databases, and normalizes them for the `declared_objects` module."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from . import Refused
 from .names import name
 
 KEYS = ("name", "owner", "encoding", "locale", "locale_provider", "lc_collate", "lc_ctype", "template")
-PROVIDERS = {"libc": 13, "icu": 15, "builtin": 17}  # and the first version that can say so for a database
+PROVIDERS = {"libc": 13, "icu": 15, "builtin": 17}  # with the first version that supports each per database
 _LOCALE_OPTIONS = {"libc": "LOCALE", "icu": "ICU_LOCALE", "builtin": "BUILTIN_LOCALE"}
-# Every host has these.
+# Locales that every host has.
 _EVERYWHERE = ("c", "posix", "cutf8")
 
 
 def declared(databases: Sequence[Mapping[str, Any]] | None, version: int) -> list[dict[str, Any]]:
-    """{name, owner, locales, making}; `making` holds what only CREATE DATABASE can say. Raises Refused."""
+    """Return {name, owner, locales, making} per database; `making` is for CREATE DATABASE. Raises Refused."""
     return [_database(each, int(version)) for each in databases or ()]
 
 
 def locales(databases: Sequence[Mapping[str, Any]] | None) -> list[str]:
-    """Those of the C library that the hosts must have."""
+    """Return the C library locales that the hosts need."""
     found = {
         str(each[key])
         for each in databases or ()
@@ -34,7 +34,7 @@ def locales(databases: Sequence[Mapping[str, Any]] | None) -> list[str]:
 
 
 def _provider(each: Mapping[str, Any]) -> str:
-    """The template's own may be the builtin one, which sorts by code point, whatever LC_COLLATE says."""
+    """Return the locale provider. A locale implies libc, as a builtin template would ignore LC_COLLATE."""
     said = str(each.get("locale_provider") or "").strip().lower()
     return said or ("libc" if any(each.get(key) for key in ("locale", "lc_collate", "lc_ctype")) else "")
 
@@ -46,7 +46,11 @@ def _database(each: Mapping[str, Any], version: int) -> dict[str, Any]:
     for key in each:
         if key not in KEYS:
             near = difflib.get_close_matches(str(key), KEYS, 1)
-            raise _refused(text, f"has '{key}'", f"write {near[0] if near else 'one of ' + ', '.join(KEYS)}.")
+            raise _refused(
+                text,
+                f"has the unknown key '{key}'",
+                f"write {near[0] if near else 'one of ' + ', '.join(KEYS)}.",
+            )
     if not each.get("owner"):
         raise _refused(text, "has no owner", "name a role as its owner.")
     provider = _provider(each)
@@ -83,7 +87,7 @@ def _check_locale(text: str, each: Mapping[str, Any], provider: str, version: in
         language = re.fullmatch(r"([a-z]{2,3})[-_]([A-Za-z]{2})", locale)
         if language and _is_utf8(each.get("encoding")):
             full = f"{language[1]}_{language[2].upper()}.UTF-8"
-            raise _refused(text, f"has the locale '{locale}', which is not for UTF-8", f"write {full}.")
+            raise _refused(text, f"has the locale '{locale}', which is not a UTF-8 locale", f"write {full}.")
 
 
 def _is_utf8(encoding: object) -> bool:

@@ -1,4 +1,4 @@
-"""Entries of pg_hba.conf."""
+"""Validates and renders the entries of pg_hba.conf."""
 
 from __future__ import annotations
 
@@ -11,24 +11,24 @@ from typing import Any
 from . import Refused, roles
 from .names import OWN
 
-Entry = Mapping[str, Any]  # as YAML gave it
+Entry = Mapping[str, Any]  # as parsed from YAML
 
 TYPES = ("hostssl", "host", "local", "hostnossl", "hostgssenc", "hostnogssenc")
 KEYS = ("type", "database", "user", "address", "method", "options")
-# Those that Debian's PostgreSQL is built with.
+# The methods that Debian's PostgreSQL is built with.
 METHODS = (
     *("scram-sha-256", "md5", "password", "cert", "peer", "ident", "reject", "trust"),
     *("gss", "ldap", "pam", "radius", "oauth"),
 )
 _ONLY_WITH = {"peer": ("local",), "cert": ("hostssl",)}
 _HOST = re.compile(r"(?=.*[A-Za-z])\.?[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_])?\.?")
-_EXAMPLES = "10.0.0.0/16, a host's name, all, samenet or samehost"
+_EXAMPLES = "10.0.0.0/16, a host name, all, samenet or samehost"
 
 
 def lines(entries: Sequence[Entry] | None, declared: Sequence[Entry] | None = None) -> list[str]:
-    """A line for every entry and address.
+    """Return one line per entry and address.
 
-    Raises Refused for what PostgreSQL could not parse, and for replication by a declared role that may not.
+    Raises Refused for entries that PostgreSQL cannot parse, and for replication by a role that cannot use it.
     """
     found = [line for entry in entries or () for line in _lines(entry)]
     by_name = {role["name"]: role for role in roles.declared(declared)}
@@ -40,7 +40,7 @@ def lines(entries: Sequence[Entry] | None, declared: Sequence[Entry] | None = No
 
 
 def networks(entries: Sequence[Entry] | None) -> list[str]:
-    """The IPv4 networks that are let in, for a security group."""
+    """Return the IPv4 networks that the entries admit, for a security group."""
     found = []
     for entry in entries or ():
         for address in _addresses(entry.get("address")):
@@ -54,7 +54,7 @@ def networks(entries: Sequence[Entry] | None) -> list[str]:
 
 
 def names(value: object) -> list[str]:
-    """Of a list, or of a text with commas; each as PostgreSQL reads it back."""
+    """Split a list or comma-separated string into names, quoted for pg_hba.conf."""
     if isinstance(value, list | tuple):
         return [_name(str(each).strip()) for each in value]
     parts = re.findall(r'(?:"[^"]*"|[^,])+', str(value))
@@ -64,7 +64,7 @@ def names(value: object) -> list[str]:
 def _name(text: str) -> str:
     if re.fullmatch(r'(?:"[^"]*"|[^\s",#])+', text):
         return text
-    sign = text[0] if text[:1] in ("+", "@") else ""  # members of a role, and a file of names
+    sign = text[0] if text[:1] in ("+", "@") else ""  # + is a role's members, @ a file of names
     return sign + _in_quotes(text.removeprefix(sign))
 
 
@@ -84,7 +84,7 @@ def _lines(entry: Entry) -> Iterator[str]:
     kind = str(entry.get("type") or "hostssl").strip().lower()
     method = str(entry.get("method") or "scram-sha-256").strip().lower()
     if kind not in TYPES:
-        raise _refused(entry, f"has the type '{kind}'", f"there are {', '.join(TYPES)}.")
+        raise _refused(entry, f"has the type '{kind}'", f"use one of {', '.join(TYPES)}.")
     _check_method(entry, kind, method)
     who = [",".join(names(entry[column])) for column in ("database", "user")]
     addresses = _addresses(entry.get("address"))
@@ -100,23 +100,22 @@ def _lines(entry: Entry) -> Iterator[str]:
 def _check_replication(entry: Entry, user: str, declared: Mapping[str, Any]) -> None:
     if user in OWN:
         hint = "declare a role for it: {name: backup, password_file: backup, attributes: REPLICATION}."
-        raise _refused(entry, f"is for {user}, which only the cluster's nodes may come in as", hint)
+        raise _refused(entry, f"is for {user}, which is reserved for the cluster's nodes", hint)
     flags = declared[user]["flags"] if user in declared else {"LOGIN": True, "REPLICATION": True}
     if not flags["LOGIN"]:
         hint = f"give the role '{user}' a password_file, or the attribute LOGIN."
         raise _refused(entry, f"is for the role '{user}', which cannot log in", hint)
     if not (flags["REPLICATION"] or flags["SUPERUSER"]):
         hint = f"give the role '{user}' attributes: REPLICATION."
-        raise _refused(entry, f"is for the role '{user}', which may not replicate", hint)
+        raise _refused(entry, f"is for the role '{user}', which lacks the REPLICATION attribute", hint)
 
 
 def _check_keys(entry: Entry) -> None:
     for key in entry:
         if key not in KEYS:
             near = difflib.get_close_matches(str(key), KEYS, 1)
-            raise _refused(
-                entry, f"has '{key}'", f"write {near[0] if near else 'one of ' + ', '.join(KEYS)}."
-            )
+            hint = f"write {near[0] if near else 'one of ' + ', '.join(KEYS)}."
+            raise _refused(entry, f"has the unknown key '{key}'", hint)
     for key in ("database", "user"):
         if not names(entry.get(key) or ""):
             raise _refused(entry, f"has no {key}", f"name one, several in a list, or {key}: all.")
@@ -146,7 +145,7 @@ def _check_address(entry: Entry, address: str) -> None:
         ipaddress.ip_address(host)
     except ValueError:
         if slash and _HOST.fullmatch(host):
-            hint = f"a host's name has no mask: write {host}."
+            hint = f"a host name takes no mask: write {host}."
             raise _refused(entry, f"has the address '{address}'", hint) from None
         if address and not _HOST.fullmatch(address):
             raise _refused(entry, f"has the address '{address}'", f"write {_EXAMPLES}.") from None

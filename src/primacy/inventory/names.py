@@ -1,16 +1,16 @@
-"""Names of roles and databases."""
+"""Validates the names of roles and databases."""
 
 from __future__ import annotations
 
 from . import Refused
 
-LONGEST = 63  # bytes; PostgreSQL cuts off the rest
+LONGEST = 63  # bytes; PostgreSQL truncates longer names
 OWN = ("postgres", "replicator", "rewinder")
 _KEYWORDS = ("public", "none")
 
 
 def name(value: object, what: str, error: str) -> str:
-    """The name as text. Raises Refused where PostgreSQL takes another for it, or none."""
+    """Return the name as a string. Raises Refused if PostgreSQL would reject or alter it."""
     if isinstance(value, bool):
         meant = "yes, on or true" if value else "no, off or false"
         hint = f"put it in quotes, such as '{'on' if value else 'no'}'."
@@ -26,12 +26,12 @@ def name(value: object, what: str, error: str) -> str:
 
 
 def role_name(value: object) -> str:
-    """Also refuses the cluster's own."""
+    """Validate a role's name like `name`, and also reject reserved names."""
     text = name(value, "role", "RoleRefused")
     if text in OWN or text.startswith("pg_") or text in _KEYWORDS:
         raise Refused(
             "RoleRefused",
             f"postgresql_roles names '{text}'.",
-            f"take another name: {', '.join(OWN)} and pg_… are the cluster's own, public and none keywords.",
+            f"choose another name: {', '.join(OWN)}, pg_…, public and none are reserved.",
         )
     return text

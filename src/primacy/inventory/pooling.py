@@ -1,4 +1,4 @@
-"""How many connections a pooler may open, and the settings that people add to it."""
+"""Computes a pooler's connection limits, and validates its user-defined settings."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from . import Refused, conf
 
 Settings = Mapping[str, object] | None
 
-# Regular expressions. Who is primary, who comes in and how many connections there are is decided elsewhere.
+# Patterns of the settings that the roles manage: failover, authentication and connection limits.
 _OF_THE_ROLES = {
     "pgpool_settings": (
         "backend_.*|auto_failback|detach_false_primary|failover_.*|follow_primary_command|use_watchdog|wd_.*"
@@ -28,26 +28,26 @@ _OF_THE_ROLES = {
 
 
 def children(connections: int, poolers: int, addresses: int, max_pool: int = 1) -> int:
-    """How many clients each pgpool serves at once.
+    """Return how many clients each pgpool serves concurrently; at least one.
 
-    Each child keeps `max_pool` connections to every address of PostgreSQL, and all addresses may lead to one
-    server: when a single node is left, or none is fresh enough to read from. At least one.
+    Each child keeps `max_pool` connections to every PostgreSQL address, and all addresses can point to one
+    server: when a single node is left, or every standby lags too far to serve reads.
     """
     return max(1, int(connections) // (max(1, int(poolers)) * int(addresses) * int(max_pool)))
 
 
 def backlog_multiplier(clients: int, served: int) -> int:
-    """pgpool's queue holds so many times the clients that it serves."""
+    """Return pgpool's listen_backlog_multiplier: its queue length as a multiple of the clients served."""
     return -(-int(clients) // int(served))
 
 
 def pgpool_lines(settings: Settings) -> list[str]:
-    """For pgpool.conf. Raises Refused, as the next one does, for settings that the role sets."""
+    """Render settings for pgpool.conf. Raises Refused for those that the role manages."""
     return _lines("pgpool_settings", settings, conf.quoted)
 
 
 def pgbouncer_lines(settings: Settings) -> list[str]:
-    """For pgbouncer.ini, which knows no quotes."""
+    """Render settings for pgbouncer.ini, which has no quoting. Raises Refused like `pgpool_lines`."""
     return _lines("pgbouncer_settings", settings, _plain)
 
 
@@ -56,9 +56,9 @@ def _lines(variable: str, settings: Settings, write: Callable[[object, str], str
     for name, value in sorted((settings or {}).items()):
         if not re.fullmatch(r"[a-z_][a-z0-9_]*", str(name)):
             hint = "write it as the manual does, such as client_idle_timeout."
-            raise Refused("SettingRefused", f"{variable} names '{name}', which is no setting.", hint)
+            raise Refused("SettingRefused", f"{variable} names '{name}', which is not a valid name.", hint)
         if re.fullmatch(_OF_THE_ROLES[variable], str(name)):
-            hint = "leave it out; docs/how-to/pooling.md says what decides it."
+            hint = "leave it out; docs/how-to/pooling.md explains how it is set."
             raise Refused("SettingNotYours", f"{variable} names {name}, which the role sets.", hint)
         found.append(f"{name} = {write(value, f'{variable}.{name}')}")
     return found

@@ -1,4 +1,4 @@
-"""Roles as people declare them, in the one form that the module `declared_objects` takes."""
+"""Validates declared roles, and normalizes them for the `declared_objects` module."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any
 from . import Refused
 from .names import name, role_name
 
-# Taken away where they are not declared.
+# These attributes are removed unless declared.
 EXACT = ("SUPERUSER", "CREATEDB", "CREATEROLE", "REPLICATION", "BYPASSRLS")
 FLAGS = (*EXACT, "INHERIT", "LOGIN")
 KEYS = ("name", "password_file", "attributes", "member_of")
@@ -20,7 +20,7 @@ _WORD = re.compile(
 
 
 def declared(roles: Sequence[Mapping[str, Any]] | None) -> list[dict[str, Any]]:
-    """{name, flags, connection_limit, valid_until, member_of, password_file}. Raises Refused."""
+    """Return {name, flags, connection_limit, valid_until, member_of, password_file} each. Raises Refused."""
     found = [_role(role) for role in roles or ()]
     for position, role in enumerate(found):
         if role["name"] in {other["name"] for other in found[:position]}:
@@ -36,7 +36,7 @@ def _role(role: Mapping[str, Any]) -> dict[str, Any]:
         if key not in KEYS:
             near = difflib.get_close_matches(str(key), KEYS, 1)
             hint = f"write {near[0] if near else 'one of ' + ', '.join(KEYS)}."
-            raise Refused("RoleRefused", f"the role '{text}' has '{key}'.", hint)
+            raise Refused("RoleRefused", f"the role '{text}' has the unknown key '{key}'.", hint)
     password = role.get("password_file")
     said = _attributes(text, role.get("attributes"))
     login = {"LOGIN": password is not None}

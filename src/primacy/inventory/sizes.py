@@ -1,4 +1,4 @@
-"""Sizes and times with the units that PostgreSQL knows, from those that people write."""
+"""Converts common spellings of size and time units to PostgreSQL's."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ _UNITS = {
 
 
 def size(value: object) -> str:
-    """`2 gb`, `2G` and `2GiB` as 2GB; what is no size stays as it is, for PostgreSQL to judge."""
+    """Convert `2 gb`, `2G` or `2GiB` to 2GB. Anything else is left for PostgreSQL to validate."""
     text = with_unit(str(value).strip())
     return re.sub(r"^(\d+)[mM]$", r"\1MB", text)
 
 
 def with_unit(text: str) -> str:
-    """As `size`, for settings that may be times: there a single m says nothing."""
+    """Like `size`, for settings that may be durations, where a bare `m` is ambiguous and left alone."""
     found = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([A-Za-z]+)", text.strip())
     unit = _UNITS.get(found[2].lower()) if found else None
     return f"{found[1]}{unit}" if found and unit else text

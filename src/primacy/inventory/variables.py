@@ -1,4 +1,4 @@
-"""The inventory as a whole: variables by their names and types, before anything is changed."""
+"""Validates the names and types of all inventory variables before anything is changed."""
 
 from __future__ import annotations
 
@@ -9,24 +9,24 @@ from typing import Any
 
 from . import Refused, conf, databases, hba, pooling, roles
 
-Specs = Mapping[str, Mapping[str, Any]]  # of the roles' meta/argument_specs.yml, by variable
+Specs = Mapping[str, Mapping[str, Any]]  # from the roles' meta/argument_specs.yml, by variable
 
-_MARKS = "\u201c\u201d\u201e\u201f\u2018\u2019\u201a\u201b\u00ab\u00bb"  # of word processors
+_MARKS = "\u201c\u201d\u201e\u201f\u2018\u2019\u201a\u201b\u00ab\u00bb"  # typographic quotes
 _INVISIBLE = re.compile("[\u00a0\u00ad\u200b-\u200f\u2028\u2029\u2060\ufeff]")
 _YES_OR_NO = ("yes", "no", "true", "false", "on", "off", "y", "n", "t", "f", "1", "0", "1.0", "0.0")
-# Without a value these are as good as empty; roles take others for something they are not.
+# For these a null value means empty. The roles would misread a null in any other variable.
 _MAY_BE_EMPTY = re.compile(
     r"(postgresql|pgpool|pgbouncer)_settings|postgresql_(roles|databases|extensions|hba_entries|writable_paths|extension_packages)"
     r"|primacy_endpoint_urls"
 )
 _KINDS: dict[str, tuple[type | tuple[type, ...], str]] = {
     "list": (list | tuple, "a list, such as [{0}]"),  # type: ignore[dict-item]
-    "dict": (Mapping, "names with values, such as {{name: value}}"),
+    "dict": (Mapping, "a mapping, such as {{name: value}}"),
 }
 
 
 def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, ...] = ()) -> list[str]:
-    """What cannot work, each with its variable, value and remedy."""
+    """Return one message per problem, with its variable, value and remedy."""
     found = [
         told for name, value in values.items() if name in specs for told in _wrong(name, value, specs[name])
     ]
@@ -59,7 +59,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
 
 
 def misspelt(names: Iterable[str], specs: Specs) -> dict[str, str]:
-    """Variables that nothing reads, with the one of ours that each resembles. Others are the user's own."""
+    """Map each unknown variable that resembles one of ours to that name. The rest belong to the user."""
     known = {re.sub(r"\W", "_", name.lower()): name for name in specs}
     found = {}
     for name in set(names) - set(specs):
@@ -75,12 +75,11 @@ def misspelt(names: Iterable[str], specs: Specs) -> dict[str, str]:
 def _wrong(name: str, value: Any, spec: Mapping[str, Any]) -> Iterator[str]:
     for text in _texts(value):
         if len(text) > 1 and text[0] in _MARKS and text[-1] in _MARKS:
-            yield _told(name, text, "has the quotes of a word processor", f'write "{text[1:-1]}"')
+            yield _told(name, text, "has typographic quotes", f'write "{text[1:-1]}"')
             return
         if _INVISIBLE.search(text):
-            yield _told(
-                name, text, "has an invisible character", f"type it anew: {_INVISIBLE.sub(' ', text).strip()}"
-            )
+            visible = _INVISIBLE.sub(" ", text).strip()
+            yield _told(name, text, "has an invisible character", f"retype it: {visible}")
             return
     kind = spec.get("type", "str")
     if value is None:
@@ -89,16 +88,14 @@ def _wrong(name: str, value: Any, spec: Mapping[str, Any]) -> Iterator[str]:
     elif kind in _KINDS:
         wanted, example = _KINDS[kind]
         if value != "" and not isinstance(value, wanted):
-            yield _told(name, value, f"is no {kind}", f"write {example.format(_items(value))}")
+            yield _told(name, value, f"is not a {kind}", f"write {example.format(_items(value))}")
     elif isinstance(value, list | tuple | Mapping):
         if kind not in ("raw", "any"):
-            yield _told(
-                name, value, "is more than one value", "write one value, without brackets and hyphens"
-            )
+            yield _told(name, value, "has several values", "write one value, without brackets or hyphens")
     elif kind in ("int", "float") and not _is_number(value, kind):
-        yield _told(name, value, "is no number", f"write {_digits(value)}")
+        yield _told(name, value, "is not a number", f"write {_digits(value)}")
     elif kind == "bool" and str(value).strip().lower() not in _YES_OR_NO:
-        yield _told(name, value, "is neither yes nor no", "write true or false")
+        yield _told(name, value, "is not a boolean", "write true or false")
 
 
 def _texts(value: Any) -> Iterator[str]:
@@ -123,7 +120,7 @@ def _is_number(value: Any, kind: str) -> bool:
 
 def _digits(value: Any) -> str:
     digits = re.match(r"\s*(\d+)", str(value))
-    return f"digits alone, such as {digits[1] if digits else 5}"
+    return f"digits only, such as {digits[1] if digits else 5}"
 
 
 def _items(value: Any) -> str:

@@ -1,7 +1,7 @@
-"""Whether this controller and its AWS account can build the cluster that is asked for. Changes nothing.
+"""Check that this controller and its AWS account can build the requested cluster. Changes nothing.
 
-Usage: python account, with the question as JSON on standard input (see `looks.look`). Prints "problems",
-which must be mended first, and "unknown", which AWS did not tell. No answer is never taken for a no.
+Reads the request as JSON from standard input (see `checks.look`). Prints "problems", which must be fixed
+first, and "unknown", the checks that AWS did not answer. A missing answer never counts as a failure.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import importlib.util
 import json
 import sys
 
-# What playbooks, inventory and modules import on the controller.
+# The packages that playbooks, inventory and modules import on the controller.
 PACKAGES = ("boto3", "botocore", "cryptography")
 
 
@@ -25,8 +25,7 @@ def missing_packages() -> list[dict[str, str]]:
             "value": f"without {', '.join(missing)}",
             "expected": ", ".join(PACKAGES),
             "remedy": f"{sys.executable} -m pip install {' '.join(missing)}; in a checkout run ./run"
-            " setup and then"
-            " .venv/bin/ansible-playbook.",
+            " setup and then .venv/bin/ansible-playbook.",
         }
     ]
 

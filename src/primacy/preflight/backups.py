@@ -1,4 +1,4 @@
-"""The bucket of the backups: one that is named must be fit for them, one that is to be made must be free."""
+"""Checks the backup bucket: an existing one must be suitable, and a new one's name must be available."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from primacy.preflight.findings import Finding, Problem
 
 
 class Bucket:
-    """`wish["backup"]` is what the inventory says; empty where nothing is backed up."""
+    """The bucket that the inventory describes in `wish["backup"]`, which is empty if backups are off."""
 
     def __init__(self, s3: Any, wish: dict[str, Any], account: str) -> None:
         self._s3, self._region, self._account = s3, wish["region"], account
@@ -36,7 +36,7 @@ class Bucket:
 
     @functools.cache  # noqa: B019 - lives as long as the program
     def _head(self) -> tuple[int, str]:
-        """HTTP status and region; S3 tells the region of others' buckets, too."""
+        """Return the HTTP status and the region, which S3 also reports for other accounts' buckets."""
         try:
             said = self._s3.head_bucket(Bucket=self.name)["ResponseMetadata"]
         except ClientError as error:
@@ -47,9 +47,9 @@ class Bucket:
     def _missing(self) -> Problem:
         return self._problem(
             "BackupBucketMissing",
-            "there is none",
+            "does not exist",
             f"a bucket in {self._region}",
-            "Correct the name, or leave primacy_backup_bucket out: then one is made.",
+            "Correct the name, or omit primacy_backup_bucket to have one created.",
         )
 
     def _elsewhere(self, region: str) -> Problem:
@@ -57,23 +57,23 @@ class Bucket:
             "BackupBucketElsewhere",
             f"in {region}",
             f"in {self._region}, where the cluster is",
-            f"Name a bucket in {self._region}, or leave primacy_backup_bucket out: then one is made.",
+            f"Name a bucket in {self._region}, or omit primacy_backup_bucket to have one created.",
         )
 
     def _forbidden(self) -> Problem:
         return self._problem(
             "BackupBucketForbidden",
-            f"account {self._account} may not look at it",
+            f"account {self._account} has no access to it",
             "a bucket of this account",
-            "It may be another account's: names of buckets are unique in the world. Name another one in"
-            " primacy_backup_bucket, or have s3:ListBucket allowed for it.",
+            "Bucket names are global, so it may belong to another account. Choose another name in"
+            " primacy_backup_bucket, or grant s3:ListBucket on it.",
         )
 
     def _without_versions(self) -> Problem:
         return self._problem(
             "BackupBucketWithoutVersions",
-            "keeps no older versions",
-            "versions, without which whoever deletes a backup deletes it for good",
+            "versioning is off",
+            "versioning, without which a deleted backup cannot be recovered",
             f"aws s3api put-bucket-versioning --bucket {self.name} --versioning-configuration Status=Enabled",
         )
 

@@ -1,7 +1,7 @@
-"""The rights of whoever runs the playbooks, one by one.
+"""Checks the IAM permissions of the identity that runs the playbooks.
 
-IAM's simulator knows all of them, where the caller may ask it; EC2's DryRun knows those that need nothing to
-exist. What neither tells is not known, and no reason to refuse.
+The IAM policy simulator covers all actions, if the caller may use it. EC2's DryRun covers those that need no
+existing resource. Any other permission is reported as unknown, which does not stop the run.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from botocore.exceptions import ClientError
 from primacy.preflight.backups import Bucket
 from primacy.preflight.findings import Finding, Problem, Unknown
 
-# What makes and changes a cluster. tests/lab compares this with the calls of a whole run.
+# The actions that create and change a cluster. tests/lab compares them with the calls of a full run.
 ACTIONS = {
     "cloudformation": ("CreateStack", "DescribeStacks"),
     "dynamodb": ("CreateTable", "DescribeTable", "UpdateContinuousBackups"),
@@ -49,7 +49,7 @@ WITH_A_BUCKET = (
 )
 WITH_NAT_GATEWAYS = ("AllocateAddress", "CreateNatGateway")
 SIMULATOR = "iam:SimulatePrincipalPolicy"
-# What they are for, as far as a policy may name it beforehand: by service, its ARNs after the account.
+# The resources that a policy can name in advance: by service, the part of each ARN after the account.
 OURS = {
     "cloudformation": ["stack/primacy-store-{table}/*"],
     "dynamodb": ["table/{table}"],
@@ -78,7 +78,7 @@ OURS = {
 def rights(
     clients: dict[str, Any], wish: dict[str, Any], bucket: Bucket | None = None, *, new: bool
 ) -> list[Finding]:
-    """Only of what is not there yet: a cluster that runs needs fewer, and shows which."""
+    """Check the permissions for resources yet to be created. A running cluster needs fewer."""
     wanted = _for_a_cluster(wish) if new else []
     if bucket and bucket.is_to_be_made():
         wanted += [f"s3:{action}" for action in WITH_A_BUCKET]
@@ -88,15 +88,15 @@ def rights(
     if arn.endswith(":root"):
         return []
     may: dict[str, bool | None] = dict.fromkeys(wanted)
-    why = "a policy allows it for some resources or under conditions"
+    why = "a policy allows it only for some resources or under conditions"
     try:
         may |= _simulated(clients["iam"], arn, wanted, wish)
     except ClientError as error:
-        why = f"{SIMULATOR} is refused ({error.response['Error']['Code']})"
+        why = f"{SIMULATOR} was denied ({error.response['Error']['Code']})"
     may |= _tried(clients["ec2"], [action for action, known in may.items() if known is None])
     unknown = [action for action, known in may.items() if known is None]
     told: list[Finding] = [_missing(action, arn) for action, known in may.items() if known is False]
-    return [*told, *([Unknown(f"whether {arn} may {', '.join(unknown)}", why)] if unknown else [])]
+    return [*told, *([Unknown(f"whether {arn} is allowed {', '.join(unknown)}", why)] if unknown else [])]
 
 
 def _for_a_cluster(wish: dict[str, Any]) -> list[str]:
@@ -109,7 +109,7 @@ def _for_a_cluster(wish: dict[str, Any]) -> list[str]:
 
 
 def _simulated(iam: Any, arn: str, actions: list[str], wish: dict[str, Any]) -> dict[str, bool | None]:
-    """None: not for every resource, perhaps for ours. Raises ClientError."""
+    """Simulate each action. None: not allowed on every resource, but possibly on ours. Raises ClientError."""
     source = arn
     if ":assumed-role/" in arn:  # the simulator takes the role, whose ARN may have a path
         source = iam.get_role(RoleName=arn.split("/")[1])["Role"]["Arn"]
@@ -118,7 +118,7 @@ def _simulated(iam: Any, arn: str, actions: list[str], wish: dict[str, Any]) -> 
         for action, said in _decisions(iam, PolicySourceArn=source, ActionNames=actions).items()
     }
     for service, kinds in OURS.items():
-        # The simulator wants a whole scenario for RunInstances; without one it stays unknown.
+        # The simulator needs a full scenario for RunInstances, so that action stays unknown.
         open_ones = [a for a, known in found.items() if known is None and a.startswith(f"{service}:")]
         open_ones = [action for action in open_ones if action != "ec2:RunInstances"]
         if not open_ones:
@@ -133,7 +133,7 @@ def _simulated(iam: Any, arn: str, actions: list[str], wish: dict[str, Any]) -> 
 
 
 def _decisions(iam: Any, **asked: Any) -> dict[str, set[str]]:
-    """By action, what was said of any resource; also that a condition lacked what it needs."""
+    """Return each action's decisions for all resources, plus "condition" if a context value was missing."""
     found: dict[str, set[str]] = {action: set() for action in asked["ActionNames"]}
     for page in iam.get_paginator("simulate_principal_policy").paginate(**asked):
         for result in page["EvaluationResults"]:
@@ -145,7 +145,7 @@ def _decisions(iam: Any, **asked: Any) -> dict[str, set[str]]:
 
 
 def _tried(ec2: Any, actions: list[str]) -> dict[str, bool]:
-    """By DryRun, which changes nothing; only calls that name nothing that would have to exist."""
+    """Test with DryRun, which changes nothing, those actions that need no existing resource."""
     calls = {
         "ec2:CreateVpc": lambda: ec2.create_vpc(CidrBlock="10.0.0.0/16", DryRun=True),
         "ec2:CreateInternetGateway": lambda: ec2.create_internet_gateway(DryRun=True),
@@ -165,8 +165,8 @@ def _missing(action: str, arn: str) -> Problem:
     return Problem(
         "RightMissing",
         action,
-        f"not allowed to {arn}",
-        "allowed to whoever runs the playbooks",
-        "Have it allowed, or name another profile: export AWS_PROFILE=NAME. docs/getting-started/first-aws-cluster.md has"
-        " the whole list.",
+        f"denied to {arn}",
+        "permission for the identity that runs the playbooks",
+        "Grant it, or use another profile: export AWS_PROFILE=NAME."
+        " docs/reference/iam-ports-costs.md lists all permissions.",
     )

@@ -1,4 +1,4 @@
-"""All looks beside each other, in one process: each task of Ansible would load boto3 anew."""
+"""Runs all checks concurrently in one process, since each Ansible task would import boto3 again."""
 
 from __future__ import annotations
 
@@ -18,16 +18,15 @@ SERVICES = ("ec2", "iam", "service-quotas", "sts")
 
 
 def look(wish: dict[str, Any]) -> dict[str, object]:
-    """`wish` is what roles/preflight/tasks/account.yml asks for."""
+    """Run the checks for `wish`, the request from roles/preflight/tasks/account.yml."""
     config = Config(
         connect_timeout=CALL_TIMEOUT_S,
         read_timeout=CALL_TIMEOUT_S,
         retries={"total_max_attempts": 2, "mode": "standard"},
     )
     session = boto3.session.Session(region_name=wish["region"])
-    clients = {
-        name: session.client(cast(Any, name), config=config) for name in SERVICES
-    }  # one by one: this is not thread-safe
+    # Created before the threads start: session.client is not thread-safe.
+    clients = {name: session.client(cast(Any, name), config=config) for name in SERVICES}
     told = _asked("the caller", lambda: controller.identity(clients["sts"]))
     told += _asked("the AWS CLI", lambda: controller.cli(wish["ssh_arguments"]))
     if any(isinstance(one, Problem) and one.error == "CredentialsMissing" for one in told):
@@ -42,10 +41,10 @@ def look(wish: dict[str, Any]) -> dict[str, object]:
         "the image": there.image,
         "the instance types": there.offerings,
         "the vCPU quota": lambda: there.quota(clients["service-quotas"]),
-        "the caller's rights": lambda: caller.rights(clients, wish, bucket, new=there.is_new()),
+        "the caller's permissions": lambda: caller.rights(clients, wish, bucket, new=there.is_new()),
     }
     if bucket:
-        looks["the bucket of the backups"] = bucket.look
+        looks["the backup bucket"] = bucket.look
     with ThreadPoolExecutor(len(looks)) as threads:
         for found in threads.map(lambda item: _asked(*item), looks.items()):
             told += found

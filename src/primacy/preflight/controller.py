@@ -1,4 +1,4 @@
-"""This machine: who it is to AWS, its clock, and the AWS CLI where hosts are reached by it."""
+"""Checks the controller: its AWS credentials, its clock, and the AWS CLI if SSH tunnels through it."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from botocore.exceptions import ClientError, NoCredentialsError, PartialCredenti
 
 from primacy.preflight.findings import Finding, Problem, Unknown
 
-CLOCKS_APART_S = 5.0  # as `failoverctl doctor` has it; the controller dates the nodes' certificates
+CLOCKS_APART_S = 5.0  # same limit as `failoverctl doctor`; the controller dates the nodes' certificates
 CLI_OLDEST = (2, 12, 0)  # the first with `ec2-instance-connect open-tunnel`
 CLI_TIMEOUT_S = 20
 
 
 def identity(sts: Any) -> list[Finding]:
-    """Credentials that AWS knows, and a clock near AWS's."""
+    """Check that AWS accepts the credentials, and that the clock is close to AWS's."""
     asked = time.time()
     try:
         answer = sts.get_caller_identity()
@@ -32,9 +32,9 @@ def identity(sts: Any) -> list[Finding]:
 
 
 def _clock(headers: dict[str, str], asked: float) -> list[Finding]:
-    """A Date header tells whole seconds, and anything between question and answer is fine."""
+    """Compare the clock with the Date header, allowing for its one-second resolution and the round trip."""
     if "date" not in headers:
-        return [Unknown("this machine's clock", "the answer of AWS has no date")]
+        return [Unknown("the controller's clock", "the response from AWS has no Date header")]
     theirs = parsedate_to_datetime(headers["date"]).timestamp()
     apart = max(asked - (theirs + 1), theirs - time.time(), 0.0)
     if apart <= CLOCKS_APART_S:
@@ -45,8 +45,7 @@ def _clock(headers: dict[str, str], asked: float) -> list[Finding]:
             "clock of this controller",
             f"{apart:.0f} s {'ahead of' if asked > theirs else 'behind'} AWS's",
             f"at most {CLOCKS_APART_S:g} s apart",
-            "Let it be set by a time server: `timedatectl set-ntp true`. Certificates made here are"
-            " dated by it.",
+            "Enable NTP: `timedatectl set-ntp true`. This clock dates the nodes' certificates.",
         )
     ]
 
@@ -56,14 +55,13 @@ def _no_credentials(why: str) -> Problem:
         "CredentialsMissing",
         "this controller's AWS credentials",
         why,
-        "credentials that AWS knows",
-        "Name a profile (export AWS_PROFILE=NAME) or sign in (aws sso login), then try `aws sts"
-        " get-caller-identity`.",
+        "valid credentials",
+        "Set AWS_PROFILE=NAME or run `aws sso login`, then test with `aws sts get-caller-identity`.",
     )
 
 
 def cli(ssh_arguments: str) -> list[Finding]:
-    """Only where the inventory's ProxyCommand opens an EC2 Instance Connect tunnel."""
+    """Check the AWS CLI's version if the inventory's ProxyCommand opens an EC2 Instance Connect tunnel."""
     if "ec2-instance-connect open-tunnel" not in ssh_arguments:
         return []
     if shutil.which("aws") is None:
@@ -74,17 +72,16 @@ def cli(ssh_arguments: str) -> list[Finding]:
         return [Unknown("the AWS CLI", str(error))]
     version = re.search(r"aws-cli/(\d+)\.(\d+)\.(\d+)", said.stdout + said.stderr)
     if version is None:
-        return [Unknown("the AWS CLI", f"`aws --version` says {(said.stdout + said.stderr).strip()!r}")]
+        return [Unknown("the AWS CLI", f"`aws --version` printed {(said.stdout + said.stderr).strip()!r}")]
     return [] if tuple(map(int, version.groups())) >= CLI_OLDEST else [_cli(version[0])]
 
 
 def _cli(value: str) -> Problem:
     return Problem(
         "AwsCliTooOld",
-        "the AWS CLI, by which ansible_ssh_common_args reaches the hosts",
+        "the AWS CLI, which ansible_ssh_common_args uses to reach the hosts",
         value,
         f"aws-cli {'.'.join(map(str, CLI_OLDEST))} or newer",
-        "Install version 2 as the AWS CLI User Guide says (distributions and PyPI have older ones), or"
-        " take the"
-        " ProxyCommand out of the inventory where a VPN leads into the VPC.",
+        "Install version 2 as the AWS CLI User Guide describes (distributions and PyPI have older ones)."
+        " If you reach the VPC through a VPN, remove the ProxyCommand from the inventory instead.",
     )

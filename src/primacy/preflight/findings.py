@@ -1,4 +1,4 @@
-"""What a look has to say: a problem with its remedy, or that it learned nothing."""
+"""The results of a check: a problem with its remedy, or no answer."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class Problem:
 
 @dataclass(frozen=True)
 class Unknown:
-    """We asked and got no answer. Never the same as a no."""
+    """A check that got no answer. It never counts as a failure."""
 
     about: str
     why: str

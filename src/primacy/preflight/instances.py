@@ -1,4 +1,4 @@
-"""The machines that are still to be made: image, instance types in their zones, vCPUs."""
+"""Checks the instances yet to be launched: image, instance types per zone, and vCPU quota."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ COUNTED = ("pending", "running")
 
 
 class Instances:
-    """The region as it is, against the wish. Each answer is asked for once."""
+    """Compares the request with the region's current state, fetching each fact once."""
 
     def __init__(self, ec2: Any, wish: dict[str, Any]) -> None:
         self._ec2 = ec2
@@ -32,18 +32,18 @@ class Instances:
         self._missing = [machine for machine in wish["machines"] if machine["name"] not in names]
 
     def is_new(self) -> bool:
-        """Nothing of the cluster is there yet."""
+        """True if none of the cluster's instances exists yet."""
         return len(self._missing) == len(self._wish["machines"])
 
     def interfaces(self) -> set[str]:
-        """Those of the cluster's machines."""
+        """Return the network interface IDs of the cluster's instances."""
         return {i["NetworkInterfaceId"] for found in self._ours for i in found["NetworkInterfaces"]}
 
     def image(self) -> list[Finding]:
         return [] if not self._missing or self._images() else [self._no_image()]
 
     def offerings(self) -> list[Finding]:
-        """A zone does not have every type, and an image does not run on every processor."""
+        """Check that each instance type is offered in the zone that needs it."""
         wanted = sorted({(self._type_of(machine), machine["az"]) for machine in self._missing})
         if not wanted:
             return []
@@ -58,7 +58,7 @@ class Instances:
         return [self._not_offered(name, az, offered) for name, az in wanted if (name, az) not in offered]
 
     def quota(self, quotas: Any) -> list[Finding]:
-        """Against what is still to be started; what runs of other things in the account counts, too."""
+        """Check that the new instances fit in the vCPU quota, counting all that the account runs."""
         cpus = [self._cpus(self._type_of(m)) for m in self._missing if _is_standard(self._type_of(m))]
         if not cpus:
             return []
@@ -76,11 +76,10 @@ class Instances:
                 "VcpuQuotaTooSmall",
                 f"quota {QUOTA} (vCPUs of running standard instances) in {self._wish['region']}",
                 f"{limit:g}, of which {used} are in use",
-                f"{used + sum(cpus)}: {len(cpus)} machines are to be started, with {sum(cpus)} vCPUs",
+                f"{used + sum(cpus)}: {len(cpus)} instances will be launched, with {sum(cpus)} vCPUs",
                 f"aws service-quotas request-service-quota-increase --region {self._wish['region']}"
-                " --service-code ec2"
-                f" --quota-code {QUOTA} --desired-value {used + sum(cpus)}; or smaller"
-                " primacy_instance_types.",
+                f" --service-code ec2 --quota-code {QUOTA} --desired-value {used + sum(cpus)};"
+                " or choose smaller primacy_instance_types.",
             )
         ]
 
@@ -106,8 +105,8 @@ class Instances:
             f"image {wanted['name']} of account {wanted['owner']} in {self._wish['region']}",
             "none is available",
             "at least one",
-            "Debian publishes its images in every region that is enabled by default; for another one name"
-            " provision_image_owner and provision_image_name of a copy of your own.",
+            "Debian publishes its images in every region that is enabled by default. Elsewhere, set"
+            " provision_image_owner and provision_image_name to your own copy.",
         )
 
     def _not_offered(self, name: str, az: str, offered: set[tuple[str, str]]) -> Problem:
@@ -116,8 +115,8 @@ class Instances:
             "InstanceTypeMissing",
             f"instance type {name} in {az}",
             "not offered there",
-            f"one that {az} has; {name} is in {', '.join(where) or 'no zone of this region'}",
-            "Change primacy_instance_types, or primacy_azs before the cluster is made.",
+            f"a type offered in {az}; {name} is offered in {', '.join(where) or 'no zone of this region'}",
+            "Change primacy_instance_types, or primacy_azs before the cluster is created.",
         )
 
     def _cpus(self, name: str) -> int:
@@ -126,7 +125,7 @@ class Instances:
 
 @functools.cache
 def _vcpus(ec2: Any, name: str) -> int:
-    """0 for a type that is not there: `offerings` says so."""
+    """Return the type's vCPUs, or 0 for an unknown type, which `offerings` reports."""
     try:
         found = ec2.describe_instance_types(InstanceTypes=[name])["InstanceTypes"]
     except ClientError as error:

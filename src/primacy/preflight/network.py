@@ -1,4 +1,4 @@
-"""A VPC that was there before the cluster: whether the cluster fits and harms no neighbour."""
+"""Checks that the cluster fits into an existing VPC without disturbing its other users."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ EVERYWHERE = "0.0.0.0/0"
 
 
 class Named:
-    """What the inventory names by its ids. `ours`: the network interfaces of the cluster's machines."""
+    """The resources that the inventory names by ID. `ours` holds the cluster's network interfaces."""
 
     def __init__(self, ec2: Any, wish: dict[str, Any], ours: set[str]) -> None:
         self._ec2 = ec2
@@ -27,7 +27,7 @@ class Named:
         self._tables: dict[str, Any] = {}
 
     def look(self) -> list[Finding]:
-        """What is wrong with a table may follow from a wrong subnet, and is asked after it."""
+        """Run the checks. Route tables come last, because a wrong subnet can make them look wrong too."""
         if not self._wish["vpc_id"]:
             return []
         try:
@@ -51,7 +51,7 @@ class Named:
             "VpcMissing",
             self._wish["vpc_id"],
             "not in this region",
-            "a VPC that is there",
+            "an existing VPC",
             "`aws ec2 describe-vpcs` lists them: set primacy_vpc_id, or primacy_region.",
         )
 
@@ -66,20 +66,19 @@ class Named:
                 "VpcNetworkDiffers",
                 "primacy_vpc_cidr",
                 self._wish["cidr"],
-                f"a network of {vpc['VpcId']}: {', '.join(has)}",
-                f"Set primacy_vpc_cidr: {has[0]}. Security groups and pg_hba.conf let this network in.",
+                f"a CIDR block of {vpc['VpcId']}: {', '.join(has)}",
+                f"Set primacy_vpc_cidr: {has[0]}. Security groups and pg_hba.conf admit this network.",
             )
         for endpoint in self._wish["endpoints"]:
             for cidr in has:
-                if (
-                    _within(endpoint["vip"], cidr) and cidr != self._wish["cidr"]
-                ):  # that one is refused already
+                # An address inside primacy_vpc_cidr is rejected by an earlier check.
+                if _within(endpoint["vip"], cidr) and cidr != self._wish["cidr"]:
                     yield Problem(
                         "VirtualIpInsideVpc",
-                        f"virtual address of '{endpoint['name']}'",
+                        f"virtual IP of '{endpoint['name']}'",
                         endpoint["vip"],
-                        f"an address outside of {cidr}, which {vpc['VpcId']} has, too",
-                        "Choose an address that nothing near the VPC uses, 172.16.52.1 for example.",
+                        f"an address outside {cidr}, another CIDR block of {vpc['VpcId']}",
+                        "Choose an address that no connected network uses, such as 172.16.52.1.",
                     )
         yield from self._of_names(vpc["VpcId"])
 
@@ -95,7 +94,7 @@ class Named:
                     "DnsOff",
                     vpc_id,
                     f"{attribute} is off",
-                    f"on: without it no host finds {found_by_it}",
+                    f"on: without it hosts cannot resolve {found_by_it}",
                     f"aws ec2 modify-vpc-attribute --vpc-id {vpc_id} --{option}",
                 )
 
@@ -120,8 +119,8 @@ class Named:
                 yield Problem(
                     "SecurityGroupTaken",
                     f"security group {group['GroupName']} ({group['GroupId']})",
-                    "made by somebody else",
-                    "a name that is free",
+                    "not created for this cluster",
+                    "an unused name",
                     "Choose another name for primacy_cluster, also in aws_ec2.yml.",
                 )
 
@@ -145,9 +144,9 @@ class Named:
                     "RouteTableShared",
                     f"route table {table_id} of {used[table_id]}",
                     f"also used by {', '.join(sorted(others))}",
-                    "a table for the cluster's subnets alone, or your leave",
+                    "a table that only the cluster's subnets use, or one declared as shared",
                     f"Add {table_id} to primacy_shared_route_table_ids: these subnets then reach the virtual"
-                    " addresses, too. Or give the cluster's subnets a table of their own.",
+                    " IPs too. Or give the cluster's subnets their own route table.",
                 )
         for table_id in sorted((used.keys() | set(self._wish["shared"])) & self._tables.keys()):
             yield from self._of_routes(table_id)
@@ -163,15 +162,15 @@ class Named:
                 if to == f"{endpoint['vip']}/32" and route["State"] == "active":
                     yield Problem(
                         "VirtualIpTaken",
-                        f"virtual address of '{endpoint['name']}'",
-                        f"{endpoint['vip']}, which {table_id} leads to {_target(route)}",
-                        "an address that nobody else uses",
+                        f"virtual IP of '{endpoint['name']}'",
+                        f"{endpoint['vip']}, which {table_id} routes to {_target(route)}",
+                        "an unused address",
                         "Choose another one in primacy_vip_writer or primacy_endpoints.",
                     )
                 elif to != f"{endpoint['vip']}/32":
                     yield Unknown(
-                        f"whether anybody behind {_target(route)} has the virtual address {endpoint['vip']}",
-                        f"{table_id} leads {to} there; its subnets would reach the cluster instead",
+                        f"whether a host behind {_target(route)} uses the virtual IP {endpoint['vip']}",
+                        f"{table_id} routes {to} there; its subnets would reach the cluster instead",
                     )
 
     def _of_the_way_out(self, table_id: str) -> Iterator[Finding]:
@@ -184,21 +183,21 @@ class Named:
             yield Problem(
                 "WayOutDead",
                 f"default route of {table_id}",
-                f"leads to {_target(default)}, which is gone",
-                "one that works, or none: then it is made",
+                f"points to {_target(default)}, which no longer exists",
+                "a working route, or none so that one is created",
                 f"aws ec2 delete-route --route-table-id {table_id} --destination-cidr-block {EVERYWHERE}",
             )
         elif self._wish["way_out"] == "nat-instances":
             yield Problem(
                 "WayOutThere",
                 f"default route of {table_id}",
-                f"leads to {_target(default)}",
-                "none, where primacy_way_out is nat-instances",
-                "Set primacy_way_out: nat-gateway. What is there is then used, and no NAT instance is made.",
+                f"points to {_target(default)}",
+                "none, because primacy_way_out is nat-instances",
+                "Set primacy_way_out: nat-gateway to use the existing route and create no NAT instance.",
             )
 
     def _needs_public_subnets(self) -> bool:
-        """For NAT instances, or for NAT gateways where a subnet has no way out yet."""
+        """True for NAT instances, and for NAT gateways if a private subnet has no default route yet."""
         if self._wish["way_out"] != "nat-gateway":
             return bool(self._wish["way_out"] == "nat-instances")
         tables = [self._tables[self._table_of(subnet)] for subnet in self._wish["private"]]
@@ -206,7 +205,7 @@ class Named:
         return not led or not all(led)
 
     def _of_new_subnets(self) -> Iterator[Finding]:
-        """Those that are to be made, against those that are there."""
+        """Check that the subnets to be created do not overlap existing ones."""
         wanted = [] if self._wish["private"] else self._wish["private_cidrs"]
         if self._needs_public_subnets() and not self._wish["public"]:
             wanted = wanted + self._wish["public_cidrs"]
@@ -214,9 +213,9 @@ class Named:
                 yield Problem(
                     "PublicSubnetsMissing",
                     "primacy_public_subnet_ids",
-                    "not set, and subnets without a way out need NAT gateways",
+                    "not set, and subnets without a default route need NAT gateways",
                     "one public subnet for each zone",
-                    "Name them, or give primacy_public_cidrs: they are made then.",
+                    "List existing subnets there, or set primacy_public_cidrs to have them created.",
                 )
         for cidr in map(ipaddress.IPv4Network, wanted):
             for subnet in self._subnets.values():
@@ -224,10 +223,10 @@ class Named:
                 if not ours and cidr.overlaps(ipaddress.IPv4Network(subnet["CidrBlock"])):
                     yield Problem(
                         "SubnetTaken",
-                        f"network {cidr} of a subnet that is to be made",
+                        f"CIDR block {cidr} of a new subnet",
                         f"overlaps {subnet['SubnetId']} ({subnet['CidrBlock']})",
                         f"a free part of {self._wish['cidr']}",
-                        "Change primacy_private_cidrs or primacy_public_cidrs, or name the subnet by its id.",
+                        "Change primacy_private_cidrs or primacy_public_cidrs, or name the subnet by its ID.",
                     )
 
     def _of_public_subnets(self) -> Iterator[Finding]:
@@ -242,11 +241,11 @@ class Named:
                 yield Problem(
                     "SubnetNotPublic",
                     f"subnet {subnet_id} of primacy_public_subnet_ids",
-                    "gives machines no public address" if gateway else "has no route to an internet gateway",
+                    "assigns no public IPs" if gateway else "has no route to an internet gateway",
                     "a subnet from which NAT instances or gateways reach the internet",
                     f"aws ec2 modify-subnet-attribute --subnet-id {subnet_id} --map-public-ip-on-launch"
                     if gateway
-                    else "Name another subnet, or lead 0.0.0.0/0 of its route table to the internet gateway.",
+                    else "Choose another subnet, or route its 0.0.0.0/0 to the internet gateway.",
                 )
 
     def _table_of(self, subnet_id: str) -> str:
@@ -264,7 +263,7 @@ def _within(address: str, network: str) -> bool:
 
 
 def _target(route: dict[str, Any]) -> str:
-    """An internet gateway, a NAT gateway, a transit gateway, an interface…"""
+    """Return the ID of the route's target: a gateway, peering connection or network interface."""
     keys = ("NatGatewayId", "TransitGatewayId", "VpcPeeringConnectionId", "NetworkInterfaceId", "GatewayId")
     return next((str(route[key]) for key in keys if route.get(key)), "something else")
 

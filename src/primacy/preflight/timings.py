@@ -1,4 +1,4 @@
-"""Prints what is wrong with the timings, by the agent's own rules (L5). Usage: PROFILE OVERRIDES_AS_JSON"""
+"""Print the errors in the timings, using the agent's own rules (L5). Usage: PROFILE OVERRIDES_AS_JSON"""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from failover_agent.core.timings import PROFILES, complaints, with_overrides
 
 
 def timings_complaints(overrides: Mapping[str, object], profile: str) -> list[str]:
-    """What is wrong with a profile and the single values laid over it, with the sums; empty when nothing."""
+    """Return the errors in a profile with its overrides, each with the sum that is violated."""
     plain = asdict(PROFILES[profile])
     if strange := sorted(set(overrides) - set(plain)):
         return [f"there is no timing {name}; there are {', '.join(sorted(plain))}" for name in strange]
     try:
         numbers = {name: float(str(value)) for name, value in overrides.items()}
     except ValueError as error:
-        return [f"no number of seconds: {error}"]
+        return [f"not a number of seconds: {error}"]
     return complaints(with_overrides(profile, numbers))
 
 

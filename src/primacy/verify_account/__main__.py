@@ -1,7 +1,7 @@
-"""Try on a real account what Primacy assumes of it, in a VPC of its own that is removed again.
+"""Test Primacy's assumptions about EC2 on a real account, in a temporary VPC.
 
 Usage: verify_account REGION ZONE IMAGE_OWNER IMAGE_NAME
-Prints [{"behaviour", "as_assumed", "found", "means"}…]. What a killed run left is removed first.
+Prints [{"behaviour", "as_assumed", "found", "means"}…]. Leftovers of a killed run are removed first.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from primacy.verify_account.stage import Stage
 
 def main() -> None:
     region, zone, owner, image = sys.argv[1:]
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # as an exception: what was made is removed
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # raises, so that the cleanup runs
     stage = Stage(boto3.client("ec2", region_name=region))
     stage.clear()
     try:

@@ -1,4 +1,4 @@
-"""What the agents and playbooks assume of EC2 and AWS's documents leave open."""
+"""Tests of EC2 behaviour that the agents and playbooks rely on but AWS does not document."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from primacy.verify_account.stage import Stage, wait
 
 VIP = "172.16.52.1/32"
 SHOWN_WITHIN_S = 5.0
-STOPPED_WITHIN_S = 60.0  # timeout_s of primacy_fencing, unless the inventory says otherwise
+STOPPED_WITHIN_S = 60.0  # the default timeout_s of primacy_fencing
 
 
 def look(stage: Stage) -> list[dict[str, object]]:
-    """In this order: each leaves what the next one needs."""
+    """Run the tests in order: each one sets up the next."""
     ec2 = stage.ec2
     route = {"RouteTableId": stage.table, "DestinationCidrBlock": VIP}
     to_machine = {**route, "NetworkInterfaceId": stage.interface}
@@ -24,24 +24,22 @@ def look(stage: Stage) -> list[dict[str, object]]:
     ec2.create_route(**to_machine)
     return [
         _told(
-            "ReplaceRoute refuses to replace a route that is not there",
+            "ReplaceRoute refuses to replace a route that does not exist",
             "InvalidRoute.NotFound" in missing or "no route defined" in missing,
             missing,
-            "agents do not make a virtual address's route where it is missing: make it once by hand, with"
-            " aws ec2 create-route",
+            "agents cannot create a virtual IP's missing route: create it once with aws ec2 create-route",
         ),
         _told(
             "CreateRoute refuses a route that is there already",
             "RouteAlreadyExists" in (again := _answer(ec2.create_route, **to_machine)),
             again,
-            "two agents that make the same route at once both believe that it leads to them, until they look"
-            " again a few seconds later",
+            "two agents that create the same route at once both believe for a few seconds that it is theirs",
         ),
         _told(
             "ReplaceRoute answers a dry run",
             "DryRunOperation" in (dry := _answer(ec2.replace_route, **to_machine, DryRun=True)),
             dry,
-            "`failoverctl doctor` cannot tell whether a node may move the virtual address: try a switchover",
+            "`failoverctl doctor` cannot tell whether a node may move the virtual IP: try a switchover",
         ),
         _shown_soon(stage, route),
         _acl_shown_soon(stage),
@@ -53,12 +51,12 @@ def _shown_soon(stage: Stage, route: dict[str, str]) -> dict[str, object]:
     stage.ec2.replace_route(**route, GatewayId=stage.gateway)
     took_s = wait("the changed route", lambda: _route(stage).get("GatewayId") == stage.gateway, 0.2)
     stage.ec2.replace_route(**route, NetworkInterfaceId=stage.interface)
-    wait("the route to the machine", lambda: _route(stage).get("NetworkInterfaceId") == stage.interface, 0.2)
+    wait("the route to the instance", lambda: _route(stage).get("NetworkInterfaceId") == stage.interface, 0.2)
     return _told(
-        f"a changed route is shown within {SHOWN_WITHIN_S:g} s",
+        f"a changed route is visible within {SHOWN_WITHIN_S:g} s",
         took_s <= SHOWN_WITHIN_S,
         f"after {took_s:.1f} s",
-        "agents change the route again until it is shown: harmless, but each failover makes more calls",
+        "agents repeat the change until it is visible: harmless, but each failover makes more calls",
     )
 
 
@@ -72,7 +70,7 @@ def _acl_shown_soon(stage: Stage) -> dict[str, object]:
     stage.ec2.replace_network_acl_association(AssociationId=association, NetworkAclId=stage.acl)
     took_s = wait("the changed network ACL", lambda: link()["NetworkAclId"] == stage.acl, 0.2)
     return _told(
-        f"a subnet's changed network ACL is shown within {SHOWN_WITHIN_S:g} s",
+        f"a subnet's changed network ACL is visible within {SHOWN_WITHIN_S:g} s",
         took_s <= SHOWN_WITHIN_S,
         f"after {took_s:.1f} s",
         "fencing by `isolate` takes that long: raise timeout_s of primacy_fencing, or use stop-instance",
@@ -82,23 +80,23 @@ def _acl_shown_soon(stage: Stage) -> dict[str, object]:
 def _stopped(stage: Stage) -> list[dict[str, object]]:
     began = time.monotonic()
     stage.ec2.stop_instances(InstanceIds=[stage.machine], Force=True, SkipOsShutdown=True)
-    wait("the machine to be stopped", lambda: stage.state() == "stopped", 1.0)
+    wait("the instance to stop", lambda: stage.state() == "stopped", 1.0)
     took_s = time.monotonic() - began
-    time.sleep(SHOWN_WITHIN_S)  # the time is what is tried: by then EC2 must show it
+    time.sleep(SHOWN_WITHIN_S)  # the delay is part of the test: EC2 must show the state by then
     state = _route(stage).get("State", "")
     return [
         _told(
-            f"a machine that is stopped by force is `stopped` within {STOPPED_WITHIN_S:g} s",
+            f"a force-stopped instance is `stopped` within {STOPPED_WITHIN_S:g} s",
             took_s <= STOPPED_WITHIN_S,
             f"after {took_s:.0f} s",
             "a failover with fencing by `stop-instance` waits that long: raise timeout_s of primacy_fencing"
-            f" above {took_s:.0f}, or it ends without an answer",
+            f" above {took_s:.0f}, or fencing times out",
         ),
         _told(
-            "a route to a stopped machine is a `blackhole`",
+            "a route to a stopped instance is a `blackhole`",
             state == "blackhole",
             f"it is {state!r}",
-            "`failoverctl status` shows a virtual address that leads to a stopped node as if it worked",
+            "`failoverctl status` shows a virtual IP that is routed to a stopped node as if it worked",
         ),
     ]
 

@@ -1,4 +1,4 @@
-"""A small VPC with one machine. Everything in it bears a tag, by which any later run finds it."""
+"""A small test VPC with one instance. Everything is tagged, so that a later run can find it."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from botocore.exceptions import ClientError
 
 TAG, VALUE = "primacy:verify", "account"
 OURS = [{"Name": f"tag:{TAG}", "Values": [VALUE]}]
-NETWORK = "10.255.255.0/28"  # the smallest there is; nothing outside ever sees it
+NETWORK = "10.255.255.0/28"  # the smallest possible; it is connected to no other network
 STEP_S = 2.0
 PATIENCE_S = 600.0
 
 
 class Stage:
-    """`build` makes it, `clear` removes whatever is there of it, however little."""
+    """The test resources. `build` creates them, and `clear` removes whichever exist."""
 
     def __init__(self, ec2: Any) -> None:
         self.ec2 = ec2
@@ -53,7 +53,7 @@ class Stage:
         )["Instances"][0]
         self.machine = made["InstanceId"]
         self.interface = made["NetworkInterfaces"][0]["NetworkInterfaceId"]
-        wait("the machine to run", lambda: self.state() == "running")
+        wait("the instance to run", lambda: self.state() == "running")
 
     def state(self) -> str:
         found = self.ec2.describe_instances(Filters=OURS)["Reservations"]
@@ -63,11 +63,11 @@ class Stage:
         return str(states[0]) if states else ""
 
     def clear(self) -> None:
-        """From the inside out; EC2 lets go of some things only after a while."""
+        """Remove the resources in dependency order, waiting while EC2 releases them."""
         ec2 = self.ec2
         if machines := self._machines():
             ec2.terminate_instances(InstanceIds=machines)
-            wait("the machine to be gone", lambda: not self._machines())
+            wait("the instance to terminate", lambda: not self._machines())
         for subnet in ec2.describe_subnets(Filters=OURS)["Subnets"]:
             _remove(ec2.delete_subnet, SubnetId=subnet["SubnetId"])
         for table in ec2.describe_route_tables(Filters=OURS)["RouteTables"]:
@@ -88,12 +88,12 @@ class Stage:
 
 
 def wait(what: str, fact: Callable[[], object], step_s: float = STEP_S) -> float:
-    """How long it took. Raises TimeoutError."""
+    """Poll until `fact` is true, and return the seconds it took. Raises TimeoutError."""
     began = time.monotonic()
     while not fact():
         if time.monotonic() - began > PATIENCE_S:
             raise TimeoutError(f"waited {PATIENCE_S:g} s for {what}")
-        time.sleep(step_s)  # EC2 tells nobody when it is done
+        time.sleep(step_s)  # EC2 sends no notification
     return time.monotonic() - began
 
 
