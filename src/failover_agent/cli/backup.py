@@ -10,13 +10,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
-from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
 from failover_agent import config as configuration
 from failover_agent.backup.checks import STALE_S
-from failover_agent.cli.output import confirm, json_option, print_json, report_errors
+from failover_agent.cli.output import confirm, json_option, print_json, report_errors, stdout_console
 from failover_agent.cli.table import in_bytes
 from failover_agent.errors import BackupElsewhere, SnapshotRefused
 from failover_agent.restore.targets import BACKUP_NAME
@@ -85,7 +84,7 @@ def status(_path: Path, usd_per_gib: float, as_json: bool) -> None:
 
 
 def _show(told: Mapping[str, Any]) -> None:
-    console = Console(highlight=False, soft_wrap=True)
+    console = stdout_console(soft_wrap=True)
     if told["earliest"]:
         console.print(f"point-in-time recovery is possible from {told['earliest']} to {told['latest']}")
     else:
@@ -159,7 +158,7 @@ def list_all(_path: Path, as_json: bool) -> None:
             in_bytes(one.get("size_bytes")),
             in_bytes(one.get("stored_bytes")),
         )
-    Console(highlight=False, width=max(Console().width, WIDTH)).print(table)
+    stdout_console(min_width=WIDTH).print(table)
 
 
 @backup.command()

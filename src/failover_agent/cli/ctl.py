@@ -10,14 +10,13 @@ from pathlib import Path
 from typing import Any, get_args
 
 import click
-from rich.console import Console
 
 from failover_agent import config as configuration
 from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.cli import table
 from failover_agent.cli.backup import backup
-from failover_agent.cli.output import confirm, json_option, print_json, report_errors
+from failover_agent.cli.output import confirm, json_option, print_json, report_errors, stdout_console
 from failover_agent.cli.restore import restore
 from failover_agent.cli.version import own_version
 from failover_agent.cli.wait import wait
@@ -56,7 +55,7 @@ def status(path: Path, as_json: bool) -> None:
     if as_json:
         print_json(cluster)
     else:
-        table.show(cluster, Console(highlight=False))
+        table.show(cluster, stdout_console())
 
 
 @main.command()
@@ -108,7 +107,7 @@ def config(path: Path, mode: str | None, as_json: bool) -> None:
     if as_json:
         print_json(told)
         return
-    console = Console(highlight=False)
+    console = stdout_console()
     if mode:
         before = f"was {told['before']}" if told["changed"] else "unchanged"
         console.print(f"mode {mode} ({before})")

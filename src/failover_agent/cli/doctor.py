@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-import json
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import NoReturn
 
-import click
 from rich.console import Console
 from rich.markup import escape
-from rich.table import Table
 
 from failover_agent import config as configuration
 from failover_agent.adapters.linux.clock import SystemClock
+from failover_agent.cli.output import print_json, stdout_console
 from failover_agent.cli.table import show_problems
 from failover_agent.doctor import checks
 from failover_agent.errors import AgentError, ConfigRefused
@@ -37,9 +35,9 @@ def look(path: Path, as_json: bool) -> NoReturn:
             "problems": found,
             "checks": [result.plain() for result in results],
         }
-        click.echo(json.dumps(plain, indent=2))
+        print_json(plain)
     else:
-        _show(results, found, Console(highlight=False))
+        _show(results, found, stdout_console())
     sys.stdout.flush()
     sys.exit(1 if found else 0)
 
@@ -57,21 +55,11 @@ def _examined(path: Path) -> tuple[str, Sequence[Result]]:
 
 
 def _show(results: Sequence[Result], found: list[dict[str, str]], console: Console) -> None:
-    table = Table("check", "", "found", box=None, pad_edge=False)
+    width = max(len(result.check) for result in results)
     for result in results:
-        table.add_row(result.check, _mark(result), escape(_first(result) or result.finding.found))
-    console.print(table)
+        errors = result.finding.errors
+        outcome = f"[red]failed[/]: {escape(str(errors[0].args[0]))}" if errors else "[green]ok[/]"
+        console.print(f"{result.check:{width}}  {outcome}", soft_wrap=True)
     show_problems(found, console)
-    console.print(f"\n{_sum(found)}")
-
-
-def _mark(result: Result) -> str:
-    return "[red]wrong[/]" if result.finding.errors else "[green]fine[/]"
-
-
-def _first(result: Result) -> str:
-    return str(result.finding.errors[0].args[0]) if result.finding.errors else ""
-
-
-def _sum(found: list[Any]) -> str:
-    return "[green]everything is fine[/]" if not found else f"[red]{len(found)} problems[/]"
+    count = f"{len(found)} problem{'' if len(found) == 1 else 's'}"
+    console.print(f"\n[red]{count}[/]" if found else "\n[green]all checks passed[/]")

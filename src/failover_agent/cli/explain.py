@@ -10,7 +10,7 @@ from rich.console import Console
 from rich.markup import escape
 
 from failover_agent.adapters.http.control_client import ControlClient
-from failover_agent.cli.output import print_json
+from failover_agent.cli.output import print_json, stdout_console
 from failover_agent.cli.topics import Topic, about
 from failover_agent.errors import NameNotKnown, NoAgent
 
@@ -26,7 +26,7 @@ def explain_name(name: str, as_json: bool) -> None:
     if as_json:
         print_json({"explained": [asdict(topic) for topic in found]})
     else:
-        _show(found, Console(highlight=False))
+        _show(found, stdout_console())
 
 
 def explain_node(node: str, control: ControlClient, as_json: bool) -> None:
@@ -48,7 +48,7 @@ def explain_node(node: str, control: ControlClient, as_json: bool) -> None:
     if as_json:
         print_json({"rule": rule, "problems": problems, "explained": [asdict(topic) for topic in found]})
         return
-    console = Console(highlight=False)
+    console = stdout_console()
     console.print(f"{node}: {len(problems) or 'no'} problem{'' if len(problems) == 1 else 's'}\n")
     _show(found, console, problems)
 

@@ -1,14 +1,16 @@
-"""Output helpers for `failoverctl`: JSON documents, error reporting and confirmation prompts."""
+"""Output helpers for `failoverctl`: the console, JSON, error reporting and confirmation prompts."""
 
 from __future__ import annotations
 
 import functools
 import json
+import re
 import sys
 from collections.abc import Callable, Mapping
 from typing import Any, ParamSpec, TypeVar
 
 import click
+from rich.console import Console
 
 from failover_agent.errors import AgentError, LossNotAccepted, NotConfirmed
 
@@ -19,6 +21,22 @@ R = TypeVar("R")
 json_option = click.option(
     "--json", "as_json", is_flag=True, help="Print one JSON document: the result, or the error's fields."
 )
+
+
+class _PipedConsole(Console):
+    """A console that strips the trailing spaces with which rich pads table rows."""
+
+    def print(self, *objects: Any, **options: Any) -> None:
+        with self.capture() as captured:
+            super().print(*objects, **options)
+        click.echo(re.sub(r" +\n", "\n", captured.get()), nl=False)
+
+
+def stdout_console(min_width: int = 0, soft_wrap: bool = False) -> Console:
+    """Return the console for standard output. The arguments apply to a terminal; a pipe gets full lines."""
+    if not sys.stdout.isatty():
+        return _PipedConsole(highlight=False, force_terminal=False, width=100_000)
+    return Console(highlight=False, soft_wrap=soft_wrap, width=max(Console().width, min_width))
 
 
 def report_errors(command: Callable[P, R]) -> Callable[P, R]:
