@@ -74,5 +74,5 @@ def test_other_seeds_give_other_traces() -> None:
 
 def test_the_page_shows_the_plants_and_their_seeds() -> None:
     text = PAGE.read_text()
-    assert with_table(text) == text, "write it anew: ./run sim --planted"
+    assert with_table(text) == text, "regenerate it: ./run sim --planted"
     assert all(load(name).rule for name in names())

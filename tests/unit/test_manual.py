@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import re
 import shlex
+import subprocess
+import sys
 from pathlib import Path
 
 import click
@@ -18,7 +20,11 @@ from failover_agent.core.model import NodeReport, Server, ServerState, SyncProgr
 from failover_agent.pool_watch import waiting
 
 ROOT = Path(__file__).parents[2]
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")), *sorted(ROOT.glob("roles/*/README.md"))]
+PAGES = [
+    *sorted(ROOT.glob("*.md")),
+    *sorted((ROOT / "docs").rglob("*.md")),
+    *sorted(ROOT.glob("roles/*/README.md")),
+]
 CODE = re.compile(r"`([^`\n]+)`|^ {4,}(.+)$", re.MULTILINE)
 
 
@@ -83,3 +89,19 @@ def test_every_metric_to_alert_on_is_shown() -> None:
     told = set(re.findall(r"primacy_\w+", (ROOT / "docs/how-to/monitoring.md").read_text()))
 
     assert told - shown - settings == set()
+
+
+def test_the_site_builds_without_a_warning(tmp_path: Path) -> None:
+    build = (sys.executable, "-m", "mkdocs", "build", "--strict", "--site-dir", tmp_path)
+
+    done = subprocess.run(build, cwd=ROOT, capture_output=True, text=True)
+
+    assert done.returncode == 0, done.stderr
+    assert sum(page.read_text().count('<div class="mermaid">') for page in tmp_path.rglob("*.html")) >= 3
+
+
+def test_the_index_links_to_every_page() -> None:
+    docs = ROOT / "docs"
+    linked = set(re.findall(r"\]\(([^)#]+)", (docs / "index.md").read_text()))
+
+    assert {str(page.relative_to(docs)) for page in docs.glob("*/*.md")} - linked == set()

@@ -10,36 +10,34 @@ from manual.table import table
 RULES_HEAD = """\
 # Agent states
 
-What a node is doing, by the names that it uses itself. On a node, `failoverctl explain NAME` prints the same
-text.
+How an agent reports what it is doing. On a node, `failoverctl explain NAME` prints the same text.
 
 ## In the journal
 
     journalctl -u failover-agent -o cat | grep event=decision
 
-Several times a second an agent tries these rules from the top, and does what the first one says that holds.
-The journal has a line for each change: `rule=` names the rule, `because=` says why. "I" is the agent of that
-node.
+Several times a second, an agent evaluates these rules from the top and follows the first that matches.
+It logs each change: `rule=` names the rule and `because=` gives the reason.
 
 """
 
 STATUS_HEAD = """
 ## In `failoverctl status`
 
-Status is what the asked node knows. If nodes disagree, ask each of them: the lease decides, not the majority.
+The status is one node's view. If nodes disagree, the lease decides, not the majority.
 
 """
 
 STATUS_FOOT = """
-While a long job runs, its name and how far it is stand there instead: `rewind 40 %`, `clone …`.
+While a long job runs, the state shows its name and progress: `rewind 40 %`, `clone …`.
 """
 
 ALARMS_HEAD = """
 ## Alarms
 
-In red in `failoverctl status`, `event=alarm` in the journal, `primacy_alarm` in the
-[metrics](metrics.md). An alarm comes at half of its limit, before the agent does anything; `event=alarm-over`
-ends it.
+Alarms appear in red in `failoverctl status`, as `event=alarm` in the journal and as `primacy_alarm` in the
+[metrics](metrics.md). An alarm is raised at half of its limit, before the agent acts.
+`event=alarm-over` clears it.
 
 """
 
@@ -51,11 +49,11 @@ def page() -> str:
     return "".join(
         (
             RULES_HEAD,
-            table(("rule", "what the agent says", "what you do"), rules),
+            table(("rule", "reason", "what to do"), rules),
             STATUS_HEAD,
             table(("state", "meaning"), states),
             STATUS_FOOT,
             ALARMS_HEAD,
-            table(("alarm", "meaning", "what the agent does", "what you do"), alarms),
+            table(("alarm", "meaning", "what the agent does", "what to do"), alarms),
         )
     )

@@ -24,7 +24,7 @@ Every command explains itself with `--help`.
 
 ## On a database node
 
-Run these as root. Agents decide; people look, give orders, and repair what the agents leave alone.
+Run these as root.
 
 """
 
@@ -38,10 +38,10 @@ PostgreSQL itself calls these two, each with the agent's socket, a file name and
 """
 
 TIMER = """
-`failover-backup` makes the [backup](../how-to/backup-and-pitr.md) that is due, if this node is primary. A timer runs it every
-5 minutes. What it says stands in `journalctl -u failover-backup`. When no backup is due, it reads all files
-of the repository once a week; `failover-backup --verify`, as `postgres`, does so now. Another timer has the
-primary note each minute what was committed (`--ledger`).
+A timer runs `failover-backup` every 5 minutes. On the primary it takes the
+[backup](../how-to/backup-and-pitr.md) that is due, and logs to `journalctl -u failover-backup`. Once a week
+it verifies the repository; `failover-backup --verify`, run as `postgres`, does so now. Another timer records
+a restore marker every minute (`--ledger`).
 """
 
 CHECKOUT = """
@@ -68,7 +68,7 @@ def page() -> str:
             NODE,
             table(heads, on_a_node),
             LOGS,
-            table(("command", "how it is called"), archive),
+            table(("command", "usage"), archive),
             TIMER,
             CHECKOUT.format(usage=_usage_of_run()),
             table(heads, _rows("ec2-lab", ec2_lab)),
@@ -77,7 +77,7 @@ def page() -> str:
 
 
 def _rows(way: str, command: click.Command) -> Iterator[tuple[str, str, str]]:
-    """The command and all below it, but those that are for playbooks only."""
+    """Yield a row for the command and for each subcommand that is not hidden."""
     context = click.Context(command, info_name=way)
     arguments = " ".join(p.make_metavar(context) for p in command.params if isinstance(p, click.Argument))
     options = (p.get_help_record(context) for p in command.params if isinstance(p, click.Option))

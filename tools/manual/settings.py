@@ -1,7 +1,7 @@
 """docs/reference/settings.md, and the same texts as data for `failoverctl explain`.
 
-From what each role says of its variables (meta/argument_specs.yml) and their defaults, and from the profiles.
-A variable whose default follows from another one is no setting: that other one is.
+The sources are each role's meta/argument_specs.yml and defaults, and the profiles. A variable whose default
+is derived from another is left out, unless DERIVED names it.
 """
 
 from __future__ import annotations
@@ -23,14 +23,22 @@ from manual.table import table
 ROOT = Path(__file__).parents[2]
 ROLES = ROOT / "roles"
 FIRST = ("primacy", "failover_agent", "postgresql")  # the others follow by name
-AGENTS = "Restarts the agents one by one; PostgreSQL goes on."
+INTERNAL = ("file_set", "rolling")
+AGENTS = "Restarts the agents one by one; PostgreSQL keeps running."
 NOTHING = "Restarts nothing."
-ONE_PLAYBOOK = ("remove", "teardown")
+ONE_PLAYBOOK = ("remove", "restore", "teardown")
+DERIVED = {
+    "failover_agent_archive_accepts_repeats": "as `primacy_backup`",
+    "failover_agent_copies_from": "`quickest` with `primacy_backup`, else `primary`",
+    "pgpool_writer": "the writer's virtual IP",
+    "restore_kms_key": "as `primacy_backup_kms_key`",
+    "teardown_final_snapshot": "as `primacy_backup`",
+}
 
 PAGE = """\
 # Settings
 
-They stand in `inventory/NAME/group_vars/all/`, and those of a single node in
+Set these in `inventory/NAME/group_vars/all/`, or for a single node in
 `inventory/NAME/host_vars/NODE.yml`. Run `site.yml` after a change. On a node, `failoverctl explain NAME`
 prints the same text.
 
@@ -40,8 +48,8 @@ PROFILES_HEAD = """\
 ## Profiles
 
 `primacy_profile` chooses a column. `failover_agent_timings` replaces single timings, for example
-`failover_agent_timings: {poll_s: 0.5}`, and `failover_agent_liveness` the last two. Values that do not fit
-together are refused, with the sum.
+`failover_agent_timings: {poll_s: 0.5}`, and `failover_agent_liveness` the last two. Inconsistent values
+are refused.
 
 """
 
@@ -65,7 +73,7 @@ def page() -> str:
 
 
 def data() -> list[dict[str, str]]:
-    """What the package takes along to the nodes."""
+    """Return the settings as the agent's package ships them."""
     found = [asdict(setting) for settings in sections().values() for setting in settings]
     for name, meaning, values in _limits():
         default = ", ".join(
@@ -77,10 +85,10 @@ def data() -> list[dict[str, str]]:
 
 @cache
 def sections() -> dict[str, list[Setting]]:
-    """What each role has for people to set, by what the role is for."""
-    roles = sorted(path.parent.parent.name for path in ROLES.glob("*/defaults/main.yml"))
+    """Return each role's settings under its short description."""
+    roles = sorted(path.parent.parent.name for path in ROLES.glob("*/meta/argument_specs.yml"))
     found = {}
-    for role in (*FIRST, *(name for name in roles if name not in FIRST)):
+    for role in (*FIRST, *(name for name in roles if name not in (*FIRST, *INTERNAL))):
         specs = yaml.safe_load((ROLES / role / "meta/argument_specs.yml").read_text())["argument_specs"]
         if settings := list(_of_role(role, specs)):
             found[str(next(iter(specs.values()))["short_description"])] = settings
@@ -103,26 +111,26 @@ def _of_role(role: str, specs: Mapping[str, Any]) -> Iterator[Setting]:
 
 
 def _change(role: str, name: str) -> str:
-    """Where the role does not say it: what its reader does."""
+    """Return the effect of a change, for options that do not describe it."""
     if role in ONE_PLAYBOOK:
-        return f"Read by `{role}.yml` alone."
+        return f"Read only by `{role}.yml`."
     return AGENTS if role == "failover_agent" or _is_read_by("failover_agent", name) else NOTHING
 
 
 def _default(name: str, defaults: Mapping[str, Any]) -> str | None:
-    """None where it follows from the inventory."""
+    """Return the default, or None if it is derived from the inventory."""
     value = defaults.get(name)
     if isinstance(value, str):
         value = re.sub(r"{{ (\w+) }}", lambda found: str(defaults.get(found[1], found[0])), value)
         value = re.sub(r"{{ (\w+) }}", lambda found: str(defaults.get(found[1], found[0])), value)
-        return None if "{{" in value else _shown(value)
+        return DERIVED.get(name) if "{{" in value else _shown(value)
     return _shown(value)
 
 
 def _default_where_it_is_read(name: str) -> str:
-    """As in `{{ primacy_profile | default('balanced') }}`; empty where no role has one.
+    """Return the default in `{{ primacy_profile | default('balanced') }}`, or an empty string.
 
-    `preflight` only judges what others read, and puts up with what is missing.
+    `preflight` is skipped: it only validates, and tolerates missing values.
     """
     for path in sorted(set(ROLES.glob("*/defaults/main.yml")) - {ROLES / "preflight/defaults/main.yml"}):
         if found := re.search(rf"\b{name} \| default\(('[^']*'|[^,()']+)\)", path.read_text()):
@@ -144,7 +152,7 @@ def _shown(value: object) -> str:
 
 
 def _limits() -> Iterator[tuple[str, str, list[str]]]:
-    """Name, meaning, and the value of each profile."""
+    """Yield each limit's name, meaning and value in each profile."""
     for part, profiles in ((TimingsPart, PROFILES), (LivenessPart, LIMITS)):
         for name, field in part.model_fields.items():
             if field.description:

@@ -12,5 +12,5 @@ def table(heads: Iterable[str], rows: Iterable[Iterable[str]]) -> str:
 
 
 def _cell(text: str) -> str:
-    """On one line; a bar inside a cell would end it."""
+    """Return the text on one line, with bars escaped."""
     return " ".join(text.split()).replace("|", "\\|")

@@ -215,7 +215,7 @@ class EndpointRoutes:
     """The lease holder's routing plan for a reader or pooler endpoint."""
 
     vip: str
-    endpoint_router: tuple[str, ...]  # nodes that must bind the address: current and possible targets
+    carriers: tuple[str, ...]  # nodes that must bind the address: current and possible targets
     zones: tuple[ZoneRoute, ...]
 
 

@@ -47,7 +47,7 @@ class NatInstanceDead(AgentError):
     remedy = "Start the NAT instance, or run `site.yml`."
 
 
-class NoEgress(Ec2Unreachable):
+class NoWayOut(Ec2Unreachable):
     """No node has egress from the VPC, so no route can be repaired. The primary keeps running."""
 
     remedy = "Start the NAT instances, then run `site.yml`. If they are running, wait for the EC2 API."

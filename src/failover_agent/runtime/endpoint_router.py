@@ -111,7 +111,7 @@ class EndpointRouter:
         known = {x.vip for x in self.endpoints}
         for led in holder.led if holder is not None else ():
             if led.vip in known:
-                self._have(led.vip, wanted=self._context.me in led.endpoint_router)
+                self._have(led.vip, wanted=self._context.me in led.carriers)
 
     def _have(self, vip: str, *, wanted: bool) -> None:
         """Bind or unbind `vip`. A failure is retried next round; no route points here until it is bound."""
@@ -149,7 +149,7 @@ class EndpointRouter:
             self._settled = not left
         self._tell(moment, choices)
         for led in self.told:
-            self._have(led.vip, wanted=self._context.me in led.endpoint_router)
+            self._have(led.vip, wanted=self._context.me in led.carriers)
 
     def _remember(self, now: float, reports: Mapping[str, PeerReport]) -> None:
         context, seen = self._context, self._seen()
@@ -274,6 +274,6 @@ class EndpointRouter:
             if not zones:  # routes not read yet: no node loses the address over that
                 wanted = {c.name for c in candidates if c.has_address and not c.is_primary}
                 wanted |= {self._context.me} if endpoint.vip in (self.here or ()) else set()
-            endpoint_router = e.endpoint_router(endpoint, candidates, wanted, moment)
-            told.append(EndpointRoutes(endpoint.vip, endpoint_router, tuple(zones)))
+            holders = e.address_holders(endpoint, candidates, wanted, moment)
+            told.append(EndpointRoutes(endpoint.vip, holders, tuple(zones)))
         self.told = tuple(told)

@@ -237,9 +237,9 @@ def test_a_restore_that_ends_early_never_starts_and_one_that_release_24e36fc_ord
     with pytest.raises(PostgresFailed, match="resumed"):
         db1.postgres.restore(order, 1, stop_listening)
     assert look(db1).state is ServerState.STOPPED
-    with pytest.raises(PostgresFailed, match="not whole"):
+    with pytest.raises(PostgresFailed, match="inconsistent"):
         db1.postgres.start_standby("")
-    with pytest.raises(PostgresFailed, match="not whole"):
+    with pytest.raises(PostgresFailed, match="inconsistent"):
         db1.postgres.start_primary()
 
     assert cluster.go_back(order) == 2

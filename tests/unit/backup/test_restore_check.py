@@ -61,10 +61,10 @@ def test_the_copy_has_what_was_committed_by_then_and_nothing_later() -> None:
     assert differences(ROWS, then, at) == ""
     assert differences(ROWS, then[:-1], at) == "", "the last may have been committed after the moment"
     assert differences(ROWS[3:], then, at) == "", "the cluster has removed some since"
-    assert "2 rows of the ledger are missing" in differences(ROWS, then[:-3] + then[-1:], at)
-    assert "after the moment" in differences(ROWS, ROWS, at)
+    assert "2 restore markers are missing" in differences(ROWS, then[:-3] + then[-1:], at)
+    assert "after the target time" in differences(ROWS, ROWS, at)
     assert "not in the cluster" in differences(ROWS, [*then, Row(200.0, 1, 1)], at)
-    assert "no row" in differences(ROWS, [], 60.0)
+    assert "no restore marker" in differences(ROWS, [], 60.0)
 
 
 def test_a_row_is_read_as_it_is_told() -> None:

@@ -112,7 +112,7 @@ def test_a_new_primary_offers_whole_segments_of_its_line_that_the_archive_may_la
 
 
 def test_while_nobody_serves_nothing_is_taken() -> None:
-    assert "nobody" in why_not_restore(None, SEGMENT, 16 * MIB)
+    assert "no node serves" in why_not_restore(None, SEGMENT, 16 * MIB)
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from failover_agent.core.network.endpoints import (
     Fitness,
     Moment,
     choose,
-    endpoint_router,
+    address_holders,
     excuse,
     lag_of,
     patience_s,
@@ -90,8 +90,8 @@ def test_after_a_change_of_primary_a_standby_keeps_the_address_while_it_turns() 
     turning = replace(DB2, fitness=Fitness(heard_at=NOW, why_not="it takes no readers"))
     fresh = Moment(NOW, PATIENCE_S, settles_until=NOW + SETTLING_S)
 
-    assert endpoint_router(READER, (PRIMARY, turning, DB3), {"db3"}, fresh) == ("db2", "db3")
-    assert endpoint_router(READER, (PRIMARY, turning, DB3), {"db3"}, MOMENT) == ("db3",)
+    assert address_holders(READER, (PRIMARY, turning, DB3), {"db3"}, fresh) == ("db2", "db3")
+    assert address_holders(READER, (PRIMARY, turning, DB3), {"db3"}, MOMENT) == ("db3",)
 
 
 def test_named_nodes_serve_in_their_order_before_any_zone_and_the_primary_when_none_can() -> None:
@@ -124,11 +124,11 @@ def test_a_pool_is_led_to_a_healthy_pooler_also_on_the_primary_and_else_nowhere(
 def test_the_address_is_for_who_serves_and_for_who_may_be_next() -> None:
     unfit = replace(DB2, fitness=SILENT)
 
-    assert endpoint_router(READER, ALL, {"db3"}, MOMENT) == ("db2", "db3")
-    assert endpoint_router(READER, (PRIMARY, unfit, DB3), {"db3"}, MOMENT) == ("db3",)
-    assert endpoint_router(READER, (PRIMARY, unfit, DB3), {"db2"}, MOMENT) == ("db2", "db3"), "still led to"
-    assert endpoint_router(READER, ALL, {"db1"}, MOMENT) == ("db1", "db2", "db3")
-    assert endpoint_router(replace(READER, nodes=("db2",)), ALL, {"db2"}, MOMENT) == ("db2",)
+    assert address_holders(READER, ALL, {"db3"}, MOMENT) == ("db2", "db3")
+    assert address_holders(READER, (PRIMARY, unfit, DB3), {"db3"}, MOMENT) == ("db3",)
+    assert address_holders(READER, (PRIMARY, unfit, DB3), {"db2"}, MOMENT) == ("db2", "db3"), "still led to"
+    assert address_holders(READER, ALL, {"db1"}, MOMENT) == ("db1", "db2", "db3")
+    assert address_holders(replace(READER, nodes=("db2",)), ALL, {"db2"}, MOMENT) == ("db2",)
 
 
 STANDBY = NodeReport(

@@ -108,7 +108,7 @@ def test_a_persons_own_egress_is_never_touched(leads_to: str) -> None:
 
     assert isinstance(decide(theirs), Leave)
     was_repaired = replace(theirs, repairs={"rtb-a": REPAIR})
-    assert decide(was_repaired) == Forget(REPAIR, "its default route is a person's now")
+    assert decide(was_repaired) == Forget(REPAIR, "an operator changed its default route")
 
 
 def test_a_table_that_a_person_led_to_another_nat_is_not_led_back() -> None:

@@ -61,7 +61,7 @@ def test_where_seals_count_a_new_life_promises_only_once_it_has_read_the_epoch()
         ({"sealed": (4, 7)}, "it is sealed for epoch 4 version 7"),
         ({"sealed": (5, 1)}, "it is sealed for epoch 5 version 1"),
         ({"epoch": 5}, "the lease is at epoch 5"),
-        ({"item": ITEM.but(holder=None)}, "epoch 4 was given away"),
+        ({"item": ITEM.but(holder=None)}, "epoch 4 was released"),
         ({"item": ITEM.but(holder=Holder("db1", "i-9", "n"))}, "epoch 4 is held by db1 of i-9"),
     ],
 )

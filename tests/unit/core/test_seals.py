@@ -106,7 +106,7 @@ def test_where_commits_are_promised_nobody_is_not_everybody() -> None:
     nobody = ITEM.but(may_claim=())
 
     assert why_not_claim(nobody, "b", []) == ""
-    assert why_not_claim(nobody.but(mode="quorum"), "b", []) == "only nobody may claim"
+    assert why_not_claim(nobody.but(mode="quorum"), "b", []) == "no node may claim"
 
 
 def test_who_is_not_sealed_itself_does_not_claim() -> None:

@@ -157,7 +157,7 @@ def test_a_certificate_is_taken_whole(authority: Authority, tmp_path: Path) -> N
         "does not belong to the key": (authority.ca, other_cert, newer_key, "db1"),
         "names db1, not db2": (authority.ca, other_cert, other_key, "db2"),
         "cannot be read": (authority.ca, tmp_path / "missing.crt", other_key, "db1"),
-        "no PEM": (authority.ca, tmp_path / "empty", other_key, "db1"),
+        "not in PEM format": (authority.ca, tmp_path / "empty", other_key, "db1"),
     }
     for value, given in wrong.items():
         with pytest.raises(CertificateUnfit) as refused:

@@ -154,7 +154,7 @@ def test_clocks_far_apart(ahead_s: float, apart: bool) -> None:
     ("begins_in", "ends_in", "value"),
     [
         (-1, 15, ""),
-        (-1, 13.9, "ends in 13.9 days"),
+        (-1, 13.9, "expires in 13.9 days"),
         (-9, -2, "expired 2.0 days ago"),
         (3, 90, "valid only in 3.0 days"),
     ],

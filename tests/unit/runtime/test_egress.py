@@ -13,7 +13,7 @@ from tests.support.region import NodeEgress, Region
 from failover_agent.core.model import NodeReport, PeerReport, Unknown
 from failover_agent.core.network.egress_report import problems, zones
 from failover_agent.core.network.nat import TURN_S, WELL_S
-from failover_agent.errors import NatInstanceDead, NoEgress
+from failover_agent.errors import NatInstanceDead, NoWayOut
 from failover_agent.runtime.egress.records import RepairNotes
 from failover_agent.runtime.egress.watch import LOOK_S, EgressWatch
 from failover_agent.runtime.journal import Journal
@@ -145,7 +145,7 @@ def test_where_all_are_dead_nobody_changes_anything_and_every_node_says_so(clust
 
     assert cluster.region.changes == []
     for watch in cluster.watches.values():
-        assert [type(p) for p in problems(watch.seen, watch.shown)] == [NoEgress]
+        assert [type(p) for p in problems(watch.seen, watch.shown)] == [NoWayOut]
     cluster.region.returns("c")
     cluster.run_until(lambda: all(map(cluster.region.gets_out, cluster.watches)), 60)
 

@@ -112,6 +112,7 @@ def disturbance_rows(results: Sequence[DisturbanceResult]) -> list[tuple[str, ..
 def reading_rows(measured: Measured) -> list[tuple[str, ...]]:
     """Return one table row per measured quantity, with the columns of `series.HEAD`."""
     found = series.by_what(reading for some in measured.readings.values() for reading in some)
+    found.pop("throughput lost to agents and gate, %", None)  # noise: its range is wider than its value
     return [(what, str(len(values)), spread(values, 1)) for what, values in found.items()]
 
 

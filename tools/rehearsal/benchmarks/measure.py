@@ -6,7 +6,7 @@ import json
 import sys
 import time
 from collections.abc import Callable, Iterator
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 from rich.console import Console
@@ -14,7 +14,7 @@ from rich.table import Table
 
 from rehearsal.benchmarks import backups, cost, figures, overhead, page, rewinds, series
 from rehearsal.benchmarks.figures import Measured
-from rehearsal.benchmarks.series import Reading
+from rehearsal.benchmarks.series import Reading, released
 from rehearsal.clients import load
 from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import ORDER_S, Cluster, ClusterSpec
@@ -115,7 +115,7 @@ def measure(asked: Request, json_file: Path | None, page_file: Path | None) -> b
         show(Console(), one)
     ok = all(one.good for one in measured)
     if json_file is not None:
-        report = {"asked": asdict(asked), "measured": [asdict(one) for one in measured], "ok": ok}
+        report = {"asked": asdict(asked), "measured": [_plain(one) for one in measured], "ok": ok}
         json_file.write_text(json.dumps(report, indent=2) + "\n")
     if page_file is not None:
         before = page_file.read_text() if page_file.exists() else ""
@@ -207,3 +207,8 @@ def show(console: Console, measured: Measured) -> None:
             console.print(table)
     for sentence in cost.sentences(measured.cost) if measured.cost else ():
         console.print(sentence, highlight=False)
+
+
+def _plain(measured: Measured) -> dict[str, object]:
+    readings = {name: tuple(map(released, some)) for name, some in measured.readings.items()}
+    return asdict(replace(measured, readings=readings))

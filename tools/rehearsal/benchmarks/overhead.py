@@ -23,7 +23,7 @@ def measure(cluster: Cluster, nodes: int, runs: int) -> Iterator[Reading]:
         guarded = load.per_second(cluster)
         with _unguarded(cluster, nodes):
             bare = load.per_second(cluster)
-        yield from pair("agents and gate", bare, guarded)[:2]  # their ratio is noise
+        yield from pair("agents and gate", bare, guarded)
 
 
 @contextmanager

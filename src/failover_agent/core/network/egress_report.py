@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 from failover_agent.core.model import Unknown
 from failover_agent.core.network.nat import Nat, NatsSeen, Repair, Seen, is_dead, nodes_behind
-from failover_agent.errors import AgentError, NatInstanceDead, NoEgress
+from failover_agent.errors import AgentError, NatInstanceDead, NoWayOut
 
 
 def zones(seen: Seen, shown: NatsSeen | Unknown) -> list[dict[str, object]]:
@@ -89,8 +89,8 @@ def _dead(nat: Nat, behind: tuple[str, ...]) -> NatInstanceDead:
     )
 
 
-def _nobody_gets_out(nodes: tuple[str, ...]) -> NoEgress:
-    return NoEgress.about(
+def _nobody_gets_out(nodes: tuple[str, ...]) -> NoWayOut:
+    return NoWayOut.about(
         "egress of every zone",
         value=f"closed: {', '.join(nodes)} cannot reach EC2",
         expected="at least one node with egress, to repair the other zones' routes",

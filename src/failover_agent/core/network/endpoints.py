@@ -195,7 +195,7 @@ def _why_not(c: Candidate, moment: Moment) -> str:
     return f"healthy; used again after {CALM_S:g} s of that"
 
 
-def endpoint_router(
+def address_holders(
     endpoint: Endpoint, candidates: Collection[Candidate], led_to: Collection[str], moment: Moment
 ) -> tuple[str, ...]:
     """Return the nodes that must bind the address: current targets, and those that could be next."""

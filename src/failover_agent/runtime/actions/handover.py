@@ -1,7 +1,7 @@
 """Hand over the primary role, in a switchover or after PostgreSQL has crashed (N3).
 
 The gate is closed and PostgreSQL is down before the end of WAL is read, and the lease goes only to a node
-that has received all of it. No acknowledged commit is lost, and no node waits for the lease to expire.
+with all of it (after a crash in quorum or strict: every acknowledged commit). No node waits for expiry.
 """
 
 from __future__ import annotations

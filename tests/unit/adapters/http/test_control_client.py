@@ -67,7 +67,7 @@ def test_what_is_no_object_is_no_answer(tmp_path: Path, body: str) -> None:
         ("403 Forbidden", "as root"),
         ("404 Not Found", "another release"),
         ("405 Method Not Allowed", "another release"),
-        ("500 Internal Server Error", "a mistake in the agent"),
+        ("500 Internal Server Error", "a bug in the agent"),
         ("409 Conflict", "the journal"),
     ],
 )

@@ -322,7 +322,7 @@ def test_a_mistake_of_ours_stands_in_the_journal_with_its_place_until_it_is_none
     [(event, values)] = told  # once, however often it is asked
     assert (event, values["where"]) == ("trouble", "answering GET /cluster")
     assert "AssertionError: what cannot be" in str(values["why"])
-    assert "test_door.py:" in str(values["why"])
+    assert "test_listeners.py:" in str(values["why"])
     assert doorway.journal[-1] == ("fine", {"where": "answering GET /cluster"})
 
 

@@ -60,7 +60,7 @@ def test_a_notebook_gives_back_what_it_was_given_and_nothing_for_half_a_note(tmp
 
 @pytest.mark.parametrize("name", ["", "../lease", "a/b", ".hidden"])
 def test_a_note_cannot_leave_its_directory(tmp_path: Path, name: str) -> None:
-    with pytest.raises(ValueError, match="no name"):
+    with pytest.raises(ValueError, match="not a valid name"):
         JsonStateFiles(tmp_path).save(name, {})
 
 

@@ -49,7 +49,7 @@ def test_a_list_of_somebody_elses_is_unknown(text: str) -> None:
 
 @pytest.mark.parametrize("name", ['a"b', "a'b", "a\\b", ""])
 def test_a_name_that_could_end_the_quotes_is_refused(name: str) -> None:
-    with pytest.raises(ValueError, match="is no name"):
+    with pytest.raises(ValueError, match="is not a valid member name"):
         standby_names(waits([name], 1))
 
 

@@ -37,7 +37,7 @@ def test_only_a_holders_own_write_is_carried() -> None:
 
 
 def test_no_claim_is_carried() -> None:
-    assert "claims are carried by nobody" in why_not_carry("db1", ITEM, Version(3, "t1"))
+    assert "claims are never relayed" in why_not_carry("db1", ITEM, Version(3, "t1"))
 
 
 @pytest.mark.parametrize(

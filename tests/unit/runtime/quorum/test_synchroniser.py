@@ -191,7 +191,7 @@ def test_nothing_moves_while_a_write_is_unsettled() -> None:
 
     progress = holder.rounds(2)
 
-    assert (progress.in_place, progress.waiting_for) == (False, "a write of the lease to be settled")
+    assert (progress.in_place, progress.waiting_for) == (False, "a lease update to be confirmed")
     assert holder.world.postgres("db1").waits == before
 
 

@@ -1,0 +1,59 @@
+---
+site_name: Primacy
+site_description: Self-managed high availability for PostgreSQL on EC2
+site_dir: build/site
+theme: readthedocs
+validation: {anchors: warn, omitted_files: warn, unrecognized_links: warn}
+markdown_extensions:
+  - pymdownx.superfences:
+      custom_fences:
+        - name: mermaid
+          class: mermaid
+          format: !!python/name:pymdownx.superfences.fence_div_format
+extra_javascript: ["https://cdn.jsdelivr.net/npm/mermaid@11/dist/mermaid.min.js"]
+nav:
+  - index.md
+  - Getting started:
+      - getting-started/lab-quickstart.md
+      - getting-started/tutorial.md
+      - getting-started/install.md
+      - getting-started/first-aws-cluster.md
+  - How-to guides:
+      - how-to/runbook.md
+      - how-to/connect.md
+      - how-to/pooling.md
+      - how-to/pgpool-for-rds.md
+      - how-to/haproxy.md
+      - how-to/databases.md
+      - how-to/backup-and-pitr.md
+      - how-to/maintenance.md
+      - how-to/monitoring.md
+      - how-to/networking.md
+      - how-to/pacemaker.md
+      - how-to/settings-and-secrets.md
+      - how-to/adopt-and-remove.md
+  - Concepts:
+      - concepts/architecture.md
+      - concepts/guarantees-and-limits.md
+      - concepts/failover.md
+      - concepts/durability.md
+      - concepts/dynamodb-outage.md
+      - concepts/fencing.md
+      - concepts/backups.md
+  - Reference:
+      - reference/commands.md
+      - reference/playbooks.md
+      - reference/settings.md
+      - reference/errors.md
+      - reference/agent-states.md
+      - reference/metrics.md
+      - reference/iam-ports-costs.md
+      - reference/benchmarks.md
+      - reference/simulated-aws.md
+      - reference/safety-rule-index.md
+  - Development:
+      - development/code-map.md
+      - development/testing.md
+      - development/fault-tests.md
+      - development/simulation.md
+      - development/safety-rules.md

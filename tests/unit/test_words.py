@@ -1,0 +1,85 @@
+"""Docs, help, messages, task names and docstrings use the terms of PostgreSQL's and AWS's manuals."""
+
+import ast
+import re
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+INSTEAD = {
+    "way back": "point-in-time recovery",
+    "ways? out": "egress",
+    "late standby|replays? late": "delayed standby",
+    "heirs?": "successor",
+    "pulses?": "heartbeat",
+    "tickle[sd]?(?! ACK)": "reset connections",
+    r"vouch\w*": "acknowledge",
+    "stands? back": "cooldown",
+    "ledger": "restore markers",
+    "doors?": "listener",
+    "carriers?": "the node that holds the virtual IP",
+    "checkup": "doctor",
+    "(?:is|not) whole": "healthy",
+    "is away": "is unavailable",
+    "goes on": "continues",
+    "anew": "again",
+    "unsaid": "by default",
+    "shall": "should",
+    "whoever": "any node",
+    "folders?": "directory",
+}
+NAMES = {"way out"}  # a check in `failoverctl doctor --json`
+RIDDLE = re.compile(r"(What|Who|Whom|Whose|Where|Which|Whether|When|How|Why)\b")
+MODULES = sorted(path for top in ("src", "tools", "plugins") for path in (ROOT / top).rglob("*.py"))
+# Any edit of the first rebuilds every user's host image; the second holds released JSON labels.
+EXEMPT = (ROOT / "src/ec2_lab/image", ROOT / "tools/rehearsal/benchmarks/series.py")
+MODULES = [path for path in MODULES if not any(map(path.is_relative_to, EXEMPT))]
+PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md"), *ROOT.glob("roles/*/README.md")])
+PLAYS = sorted(path for top in ("roles", "playbooks") for path in (ROOT / top).rglob("*.yml"))
+
+
+def withdrawn(text):
+    """Code spans, templates, flags and parts of identifiers are names, and keep their spelling."""
+    prose = re.sub(r"`[^`]*`|{{.*?}}|\S*[\w-][_/.=-]\w\S*|--\w+", " ", text)
+    return [
+        f"{found[0]!r}: write {instead!r}"
+        for word, instead in INSTEAD.items()
+        for found in re.finditer(rf"\b(?:{word})\b", prose, re.IGNORECASE)
+    ]
+
+
+def sentences(module):
+    nodes = ast.walk(ast.parse(module.read_text()))
+    texts = (node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str))
+    return "\n".join(text for text in texts if " " in text.strip() and text not in NAMES)
+
+
+def task_names_and_messages(path):
+    return "\n".join(re.findall(r"(?m)^ *(?:- name:|#|.*HINT:).*", path.read_text()))
+
+
+@pytest.mark.parametrize(
+    ("paths", "text_of"),
+    [(PAGES, Path.read_text), (MODULES, sentences), (PLAYS, task_names_and_messages)],
+    ids=["pages", "source", "ansible"],
+)
+def test_no_withdrawn_word_is_used(paths, text_of):
+    assert paths
+    assert {str(path.relative_to(ROOT)): found for path in paths if (found := withdrawn(text_of(path)))} == {}
+
+
+def test_a_word_is_found_in_prose_but_not_in_a_name():
+    assert len(withdrawn("The heir lost its way out; see `way out`, pulse_s and --ledger.")) == 2
+
+
+def test_a_docstring_begins_with_what_the_thing_is_or_does():
+    documented = (ast.Module, ast.ClassDef, ast.FunctionDef)
+    riddles = [
+        f"{module.relative_to(ROOT)}: {text.splitlines()[0]}"
+        for module in MODULES
+        for node in ast.walk(ast.parse(module.read_text()))
+        if isinstance(node, documented) and RIDDLE.match(text := ast.get_docstring(node) or "")
+    ]
+
+    assert riddles == []
