@@ -1,4 +1,4 @@
-"""The port's sealing part over a simulated PostgreSQL: step by step as `adapters.postgres.replication.sealing` (F2)."""
+"""Sealing on a simulated PostgreSQL, step by step as in `adapters.postgres.replication.sealing` (F2)."""
 
 from __future__ import annotations
 

@@ -30,7 +30,7 @@ SHOWN_AFTER_S = 3.0
 NOTICED_S = 10.0  # what ended less than this ago may still be acted on
 
 
-class WaysOut:
+class EgressPaths:
     """`region` is what is true; who does not get out by it does not reach EC2."""
 
     def __init__(self, world: World) -> None:
@@ -104,7 +104,7 @@ class WaysOut:
 class SimEgress:
     """Implements `ports.Egress` for one host."""
 
-    def __init__(self, world: World, egresses: WaysOut, host: Host) -> None:
+    def __init__(self, world: World, egresses: EgressPaths, host: Host) -> None:
         self._world, self._egresses, self._host = world, egresses, host
 
     def _call(self, work: Callable[[], T]) -> T | Unknown:

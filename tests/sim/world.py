@@ -36,7 +36,7 @@ from failover_agent.errors import PostgresFailed
 from tests.sim import claims, pacemaker, profiles, readers
 from tests.sim import wal as w
 from tests.sim.clients import Client, Reader
-from tests.sim.egress import SHARE, WaysOut
+from tests.sim.egress import SHARE, EgressPaths
 from tests.sim.fence import fencing_of
 from tests.sim.heartbeats import DEAF
 from tests.sim.history import Ack, History, LeaseWrite, Mistake, Promised, Promotion, shown
@@ -110,7 +110,7 @@ class World:
         for name, host in self.hosts.items():
             self.receivers[name] = Receiver(host, self.hosts, self.network, self.dice_for(f"receiver {name}"))
         self.readers = readers.routes_of(self, TABLES)
-        self.egresses = WaysOut(self) if self.dice_for("ways out").random() < SHARE else None
+        self.egresses = EgressPaths(self) if self.dice_for("ways out").random() < SHARE else None
         if dice.random() < 0.85:
             self._as_if_it_had_run(self.dice_for("past"))
         self.pacemaker = pacemaker.SimPacemaker(self, stack) if has_pacemaker else None

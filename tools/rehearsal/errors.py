@@ -26,5 +26,5 @@ class BuildFailed(RehearsalError):
     """A playbook or a lab command failed."""
 
 
-class NeverHappened(RehearsalError):
+class WaitTimedOut(RehearsalError):
     """A wait timed out."""

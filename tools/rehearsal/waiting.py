@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from rehearsal.errors import NeverHappened
+from rehearsal.errors import WaitTimedOut
 
 T = TypeVar("T")
 
@@ -19,7 +19,7 @@ def wait_for(what: str, look: Callable[[], T | None], timeout_s: float, every_s:
         if seen is not None and seen is not False:
             return seen
         if time.monotonic() > deadline:
-            raise NeverHappened(
+            raise WaitTimedOut(
                 f"waited {timeout_s:g} s for {what}",
                 hint="Check ./run ctl status, and the journal of failover-agent on the nodes.",
             )

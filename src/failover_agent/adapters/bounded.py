@@ -18,7 +18,7 @@ T = TypeVar("T")
 IDLE_S = 5.0  # a worker exits after being idle for this long
 
 
-class GaveUp(Exception):
+class CallTimedOut(Exception):
     """The call timed out, and may still take effect."""
 
 
@@ -44,13 +44,13 @@ class _Job(Generic[T]):
     def result(self, timeout_s: float) -> T:
         if not self._done.wait(timeout_s):
             self._abandoned = True
-            raise GaveUp(f"no answer within {timeout_s:g} s")
+            raise CallTimedOut(f"no answer within {timeout_s:g} s")
         if self._error is not None:
             raise self._error
         return self._result  # type: ignore[return-value]  # set whenever there is no error
 
 
-class Bounded:
+class TimeoutPool:
     """A pool of up to `most` worker threads for one kind of call. A hung worker is replaced.
 
     The most recently used worker gets the next call, so that surplus workers can exit.

@@ -65,7 +65,7 @@ def room(path: Path) -> tuple[int, int]:
 
 
 @dataclass(frozen=True, slots=True)
-class Greeting:
+class PeerProbe:
     """Another agent's report, and how far its wall clock is ahead of this host's."""
 
     report: NodeReport
@@ -78,7 +78,7 @@ def greet(
     context: ssl.SSLContext,
     timeout_s: float,
     wall: Callable[[], float] = time.time,
-) -> Greeting:
+) -> PeerProbe:
     """Fetch a member's report and clock offset. Raises PeerSilent."""
     pool = urllib3.HTTPSConnectionPool(
         member.address, port, ssl_context=context, retries=False, timeout=timeout_s
@@ -97,7 +97,7 @@ def greet(
     if report.name != member.name:
         raise _silent(member, port, f"answers as {report.name}")
     # The header is truncated to whole seconds: half a second is the best estimate of the rest.
-    return Greeting(report, theirs + 0.5 - (asked + heard) / 2)
+    return PeerProbe(report, theirs + 0.5 - (asked + heard) / 2)
 
 
 def _silent(member: Member, port: int, value: str) -> PeerSilent:

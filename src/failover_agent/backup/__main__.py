@@ -16,7 +16,7 @@ from failover_agent.backup.checks import Check, Checks
 from failover_agent.backup.markers import RestoreMarkers
 from failover_agent.backup.record import Record
 from failover_agent.backup.repository import Repository
-from failover_agent.backup.runner import BackupRunner, Ended, NotAllowed, Permission
+from failover_agent.backup.runner import BackupRunner, NoLongerPrimary, NotAllowed, Permission
 from failover_agent.backup.settings import Settings
 from failover_agent.errors import AgentError, BackupRuns
 
@@ -98,7 +98,7 @@ def take_turn(known: Settings) -> int:
     try:
         _make_what_is_due(known, Permission(known.agent), record)
     except NotAllowed as why:
-        if isinstance(why, Ended):
+        if isinstance(why, NoLongerPrimary):
             print(f"event=backup-left because={str(why)!r}", flush=True)
         record.is_for_another()
     except AgentError as error:

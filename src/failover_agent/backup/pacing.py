@@ -43,7 +43,7 @@ class Rounds:
         return Rounds(max(LEAST, min(MOST, self.share / KEPT, affordable)), alone, beside, was_still=False)
 
 
-class Pace:
+class BackupThrottle:
     def __init__(self, used_s: Callable[[], float | None]) -> None:
         """`used_s` returns PostgreSQL's CPU time so far. While that is unknown, there is no throttling."""
         self._used_s = used_s

@@ -20,7 +20,7 @@ from pathlib import Path
 from failover_agent.adapters import archive
 from failover_agent.adapters.linux import programs
 from failover_agent.adapters.linux.systemd import SystemdUnit, looks
-from failover_agent.backup.pacing import Pace
+from failover_agent.backup.pacing import BackupThrottle
 from failover_agent.backup.schedule import CURED_BY_A_FULL_ONE
 from failover_agent.backup.settings import Settings
 from failover_agent.backup.wal_gaps import Backup
@@ -47,7 +47,7 @@ class NotAllowed(Exception):
     """This node is not the primary."""
 
 
-class Ended(NotAllowed):
+class NoLongerPrimary(NotAllowed):
     """This node is no longer the primary, so the running command was killed."""
 
 
@@ -82,7 +82,7 @@ class Permission:
 class BackupRunner:
     def __init__(self, settings: Settings, permission: Permission, *, paced: bool = False) -> None:
         """Create a runner. With `paced`, backups are throttled in favor of clients."""
-        pace = Pace(SystemdUnit(settings.postgres_unit).cpu_s)
+        pace = BackupThrottle(SystemdUnit(settings.postgres_unit).cpu_s)
         self._meanwhile = pace.one_round if paced else archive.let_work
         self._settings, self._permission = settings, permission
         self._zone = "UTC"
@@ -162,7 +162,7 @@ class BackupRunner:
             else permission.why_stop()
         )
         if why:
-            raise Ended(f"pgbackrest {command} was terminated: {why}")
+            raise NoLongerPrimary(f"pgbackrest {command} was terminated: {why}")
         assert isinstance(status, int)
         return status
 
@@ -175,7 +175,7 @@ class BackupRunner:
             if done.out.strip() == "t":
                 return
             if why := self._permission.why_failed() if not done.ok else self._permission.why_stop():
-                raise Ended(why)
+                raise NoLongerPrimary(why)
             if left <= 0 or not done.ok:
                 break
         raise BackupFailed.about(

@@ -9,7 +9,7 @@ from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.failover.fencing import NOTHING_KNOWN, OFF, Fences, Fencing
 from failover_agent.core.failover.promotion import PromotionStatus
-from failover_agent.core.failover.seals import NOTHING_GATHERED, Gathered
+from failover_agent.core.failover.seals import NOTHING_GATHERED, CollectedSeals
 from failover_agent.core.lease.promises import ActivePromise
 from failover_agent.core.model import (
     IN_PLACE,
@@ -74,7 +74,7 @@ class Snapshot:
     waiting_for_wrong_primary_s: float = 0.0  # starting, and waiting for WAL from a non-primary
     unanswered: bool = False  # this holder's last lease write got no response at all
     claiming: bool = False  # a claim was sent and its outcome is not known yet
-    gathered: Gathered = NOTHING_GATHERED  # the sync set's answers, for the item in `lease`
+    gathered: CollectedSeals = NOTHING_GATHERED  # the sync set's answers, for the item in `lease`
     promised: ActivePromise | None = None  # not to claim, given to a holder that cannot reach DynamoDB (P1)
     serving_epoch: int = 0  # the gate is kept open for this epoch; 0: closed
     reading_epoch: int = 0  # the gate is kept open for a standby's readers in this epoch; 0: not
@@ -220,7 +220,7 @@ class Restore:
 
 
 @dataclass(frozen=True, slots=True)
-class LetClaim:
+class AllowClaim:
     """Name these standbys in the lease as having every acknowledged commit (B1)."""
 
     names: tuple[str, ...]
@@ -281,7 +281,7 @@ Action = (
     | SwitchOver
     | StepDown
     | Restore
-    | LetClaim
+    | AllowClaim
     | FollowAgain
     | LeaveHungStorage
     | LeaveFullDisk

@@ -11,7 +11,7 @@ from failover_agent.core.timings import impossible, relations
 from failover_agent.doctor.cloud import Cloud
 from failover_agent.doctor.host import Host
 from failover_agent.doctor.pacemaker import pacemaker
-from failover_agent.doctor.peers import Neighbours
+from failover_agent.doctor.peers import PeerChecks
 from failover_agent.doctor.store import Store
 from failover_agent.runtime.doctor import Check, Finding
 
@@ -20,7 +20,7 @@ __all__ = ["checks"]
 
 def checks(config: Config, unit: Unit | None = None) -> tuple[Check, ...]:
     """Return the checks in dependency order. `unit` runs PostgreSQL; the default is its systemd unit."""
-    neighbours = Neighbours(config)
+    neighbours = PeerChecks(config)
     host = Host(config, unit or SystemdUnit(config.postgres.unit))
     cloud, store = Cloud(config, neighbours), Store(config, host)
     return (

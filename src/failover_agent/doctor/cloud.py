@@ -15,7 +15,7 @@ from failover_agent.config import Config
 from failover_agent.core.model import Unknown
 from failover_agent.core.monitoring import diagnostics
 from failover_agent.core.monitoring.diagnostics import Errors, TableSeen
-from failover_agent.doctor.peers import Neighbours
+from failover_agent.doctor.peers import PeerChecks
 from failover_agent.errors import AgentError, Ec2Unreachable
 from failover_agent.runtime.doctor import Finding
 
@@ -49,7 +49,7 @@ def every(looks: Sequence[Callable[[], Errors]]) -> Errors:
 
 
 class Cloud:
-    def __init__(self, config: Config, neighbours: Neighbours) -> None:
+    def __init__(self, config: Config, neighbours: PeerChecks) -> None:
         self._config = config
         self._neighbours = neighbours
         self._ec2 = Ec2Inspector(functools.partial(client, "ec2", config.ec2.region, config.ec2.endpoint_url))

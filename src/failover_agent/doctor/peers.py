@@ -9,7 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from failover_agent.adapters.http.peers import client_context
-from failover_agent.adapters.inspect_host import Greeting, greet
+from failover_agent.adapters.inspect_host import PeerProbe, greet
 from failover_agent.adapters.postgres.access.logins import prove_login
 from failover_agent.adapters.postgres.data_dir.tablespaces import of_member, refuse_missing
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER
@@ -30,17 +30,17 @@ from failover_agent.wiring import member, postgres_plan
 ANSWER_TIMEOUT_S = 5.0
 
 
-class Neighbours:
+class PeerChecks:
     def __init__(self, config: Config) -> None:
         self._config = config
         self._others = tuple(member(part) for part in config.members if part.name != config.node)
         self._lock = threading.Lock()
-        self._greetings: dict[str, Greeting | AgentError] | None = None
+        self._greetings: dict[str, PeerProbe | AgentError] | None = None
 
     def answer(self) -> Finding:
         """Check that every other agent responds over mTLS under its expected name."""
         said = self._greeted()
-        found = ", ".join(f"{n} {g.report.version}" for n, g in said.items() if isinstance(g, Greeting))
+        found = ", ".join(f"{n} {g.report.version}" for n, g in said.items() if isinstance(g, PeerProbe))
         silent = tuple(g for g in said.values() if isinstance(g, AgentError))
         return Finding(f"{found} answer" if found else "there are none" if not said else "", silent)
 
@@ -49,7 +49,7 @@ class Neighbours:
         node, offsets = self._config.node, {}
         with contextlib.suppress(AgentError):  # the `store` check reports it
             offsets["the store"] = store_ahead_s()
-        offsets |= {n: g.clock_ahead_s for n, g in self._greeted().items() if isinstance(g, Greeting)}
+        offsets |= {n: g.clock_ahead_s for n, g in self._greeted().items() if isinstance(g, PeerProbe)}
         errors = [
             error for there, ahead in offsets.items() for error in diagnostics.clocks(node, there, ahead)
         ]
@@ -61,7 +61,7 @@ class Neighbours:
         said = self._greeted()
         if any(isinstance(greeting, AgentError) for greeting in said.values()):
             return {}
-        theirs = {n: g.report.interface_id for n, g in said.items() if isinstance(g, Greeting)}
+        theirs = {n: g.report.interface_id for n, g in said.items() if isinstance(g, PeerProbe)}
         return {self._config.node: self._config.instance.interface_id, **theirs}
 
     def logins(self) -> Finding:
@@ -93,18 +93,18 @@ class Neighbours:
                 errors.append(missing)
         return Finding(", ".join(map(str, sorted(found))) or "none", tuple(errors))
 
-    def _greeted(self) -> dict[str, Greeting | AgentError]:
+    def _greeted(self) -> dict[str, PeerProbe | AgentError]:
         """Contact the other agents, once for all checks."""
         with self._lock:
             if self._greetings is None:
-                found: dict[str, Greeting | AgentError] = {}
+                found: dict[str, PeerProbe | AgentError] = {}
                 Threads().all(
                     [functools.partial(self._greet, number, found) for number in range(len(self._others))]
                 )
                 self._greetings = dict(sorted(found.items()))
             return self._greetings
 
-    def _greet(self, number: int, into: dict[str, Greeting | AgentError]) -> None:
+    def _greet(self, number: int, into: dict[str, PeerProbe | AgentError]) -> None:
         other, tls = self._others[number], self._config.tls
         try:
             context = client_context(tls.ca, tls.cert, tls.key)

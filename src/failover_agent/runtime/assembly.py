@@ -10,25 +10,25 @@ from failover_agent.core.model import Holder
 from failover_agent.runtime.actions.promotions import Promotions
 from failover_agent.runtime.connection_reset import ConnectionReset
 from failover_agent.runtime.context import AgentContext, Ports, Settings
-from failover_agent.runtime.egress.records import RepairNotes
+from failover_agent.runtime.egress.records import RepairRecords
 from failover_agent.runtime.egress.watch import EgressWatch
 from failover_agent.runtime.fencing.fence import Fencer
-from failover_agent.runtime.fencing.records import FenceNotes
+from failover_agent.runtime.fencing.records import FenceRecords
 from failover_agent.runtime.fencing.unfence import Unfencer
 from failover_agent.runtime.health import HealthMonitor
 from failover_agent.runtime.jobs import Jobs
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.failsafe import Failsafe
-from failover_agent.runtime.lease.keeper import Keeper
-from failover_agent.runtime.lease.reads import Readers
+from failover_agent.runtime.lease.keeper import LeaseKeeper
+from failover_agent.runtime.lease.reads import StandbyReadAccess
 from failover_agent.runtime.lease.relay import Relay, RelayedRoutes, RelayedStore
 from failover_agent.runtime.lease.saved import Identity
 from failover_agent.runtime.pacemaker.fence import FenceForPacemaker
 from failover_agent.runtime.pacemaker.requests import PacemakerRequests
-from failover_agent.runtime.quorum.collect_seals import Campaign
+from failover_agent.runtime.quorum.collect_seals import SealCollector
 from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
-from failover_agent.runtime.quorum.sync_set import Synchroniser
+from failover_agent.runtime.quorum.sync_set import SyncSetManager
 from failover_agent.runtime.restores import Restores
 from failover_agent.runtime.role_maintenance import RoleMaintenance
 from failover_agent.runtime.slots import SlotKeeper
@@ -62,7 +62,7 @@ def build_context(
     )
     incarnation = Incarnation(ports.state_notes, fresh_token)
     sealer = _sealer(ports, settings, incarnation, keeper, journal)
-    synchroniser = Synchroniser(
+    synchroniser = SyncSetManager(
         keeper, ports.postgres, ports.clock, journal, settings.leave_after_s, settings.most_members
     )
     pacemaker = _pacemaker(ports, keeper, workers, journal, wake=waker.set)
@@ -78,11 +78,11 @@ def build_context(
         jobs=Jobs(workers, ports.clock, journal, ended=waker.set),
         waker=waker,
         routes_waker=routes_waker,
-        readers=Readers(keeper.gate, ports.run_notes, settings.boot_id, journal),
+        readers=StandbyReadAccess(keeper.gate, ports.run_notes, settings.boot_id, journal),
         promotions=promotions,
         incarnation=incarnation,
         sealer=sealer,
-        campaign=Campaign(
+        campaign=SealCollector(
             settings.me.name, ports.peers, sealer, ports.clock, workers, journal, came=waker.set
         ),
         monitor=HealthMonitor(ports.probes, settings.limits, keeper, ports.clock, journal),
@@ -102,7 +102,7 @@ def build_context(
 
 
 def _pacemaker(
-    ports: Ports, keeper: Keeper, workers: Workers, journal: Journal, *, wake: Callable[[], None]
+    ports: Ports, keeper: LeaseKeeper, workers: Workers, journal: Journal, *, wake: Callable[[], None]
 ) -> PacemakerRequests:
     return PacemakerRequests(
         ports.pacemaker,
@@ -123,7 +123,7 @@ def _pacemaker_fence(
         settings.me,
         {member.name: member for member in settings.others},
         ports.fence,
-        FenceNotes(ports.store, journal),
+        FenceRecords(ports.store, journal),
         pacemaker=ports.pacemaker,
         decides=pacemaker.decides,
         clock=ports.clock,
@@ -135,7 +135,7 @@ def _egress(ports: Ports, settings: Settings, journal: Journal) -> EgressWatch:
     return EgressWatch(
         settings.me.name,
         ports.way_out,
-        RepairNotes(ports.store),
+        RepairRecords(ports.store),
         kind=settings.way_out,
         peers=ports.peers,
         clock=ports.clock,
@@ -152,7 +152,7 @@ def _keeper(
     journal: Journal,
     *,
     changed: Callable[[], None],
-) -> Keeper:
+) -> LeaseKeeper:
     identity = Identity(
         settings.cluster,
         Holder(settings.me.name, settings.me.instance_id, fresh_token()),
@@ -162,7 +162,7 @@ def _keeper(
         claimants=_claimants(settings),
     )
     failsafe = Failsafe(ports.peers, workers, ports.clock, settings.timings, journal)
-    return Keeper(
+    return LeaseKeeper(
         identity,
         settings.timings,
         store=ports.store,
@@ -179,7 +179,7 @@ def _keeper(
 
 
 def _sealer(
-    ports: Ports, settings: Settings, incarnation: Incarnation, keeper: Keeper, journal: Journal
+    ports: Ports, settings: Settings, incarnation: Incarnation, keeper: LeaseKeeper, journal: Journal
 ) -> Sealer:
     return Sealer(
         settings.me.name,
@@ -193,7 +193,9 @@ def _sealer(
     )
 
 
-def _permit(ports: Ports, settings: Settings, keeper: Keeper, synchroniser: Synchroniser) -> RejoinPermit:
+def _permit(
+    ports: Ports, settings: Settings, keeper: LeaseKeeper, synchroniser: SyncSetManager
+) -> RejoinPermit:
     return RejoinPermit(
         settings.me.name,
         tuple(member.name for member in settings.others),
@@ -208,7 +210,7 @@ def _permit(ports: Ports, settings: Settings, keeper: Keeper, synchroniser: Sync
 def _fencing(
     ports: Ports,
     settings: Settings,
-    keeper: Keeper,
+    keeper: LeaseKeeper,
     promotions: Promotions,
     workers: Workers,
     journal: Journal,
@@ -217,7 +219,7 @@ def _fencing(
     wake: Callable[[], None],
 ) -> tuple[Fencer, Unfencer, FenceForPacemaker]:
     for_pacemaker = _pacemaker_fence(ports, settings, pacemaker, journal)
-    notes = FenceNotes(ports.store, journal)
+    notes = FenceRecords(ports.store, journal)
     fencer = Fencer(
         settings.me.name,
         settings.fencing,

@@ -42,16 +42,16 @@ from failover_agent.runtime.fencing.unfence import Unfencer
 from failover_agent.runtime.health import HealthMonitor, NoProbes
 from failover_agent.runtime.jobs import Jobs
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.lease.keeper import Keeper
+from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.lease.no_heartbeats import NoHeartbeats
-from failover_agent.runtime.lease.reads import Readers
+from failover_agent.runtime.lease.reads import StandbyReadAccess
 from failover_agent.runtime.lease.relay import Relay, RelayedStore
 from failover_agent.runtime.pacemaker.fence import FenceForPacemaker
 from failover_agent.runtime.pacemaker.requests import NoPacemaker, PacemakerRequests
-from failover_agent.runtime.quorum.collect_seals import Campaign
+from failover_agent.runtime.quorum.collect_seals import SealCollector
 from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
-from failover_agent.runtime.quorum.sync_set import Synchroniser
+from failover_agent.runtime.quorum.sync_set import SyncSetManager
 from failover_agent.runtime.restores import NoInPlaceRestore, Restores
 from failover_agent.runtime.role_maintenance import RoleMaintenance
 from failover_agent.runtime.slots import SlotKeeper
@@ -130,17 +130,17 @@ class AgentContext:
     settings: Settings
     workers: Workers
     journal: Journal
-    keeper: Keeper
+    keeper: LeaseKeeper
     jobs: Jobs
     waker: threading.Event  # set it to start the loop's next round at once
     routes_waker: threading.Event
-    readers: Readers
+    readers: StandbyReadAccess
     promotions: Promotions
     incarnation: Incarnation
     sealer: Sealer
-    campaign: Campaign
+    campaign: SealCollector
     monitor: HealthMonitor
-    synchroniser: Synchroniser
+    synchroniser: SyncSetManager
     rejoin_permit: RejoinPermit
     fencer: Fencer
     unfencer: Unfencer

@@ -10,7 +10,7 @@ from failover_agent.core.monitoring.health import Health, Limits
 from failover_agent.core.monitoring.liveness import HealthHistory, Readings
 from failover_agent.ports import Clock, Probes
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.lease.keeper import Keeper
+from failover_agent.runtime.lease.keeper import LeaseKeeper
 
 
 class NoProbes:
@@ -26,7 +26,7 @@ class NoProbes:
 
 class HealthMonitor:
     def __init__(
-        self, probes: Probes, limits: Limits, keeper: Keeper, clock: Clock, journal: Journal
+        self, probes: Probes, limits: Limits, keeper: LeaseKeeper, clock: Clock, journal: Journal
     ) -> None:
         self._probes = probes
         self._limits = limits

@@ -10,7 +10,7 @@ from failover_agent.core.replication.delayed_standby import Replayed
 from failover_agent.errors import BackupsOff, RestoreRefused
 from failover_agent.ports import Clock, Progress, StateFiles
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.lease.keeper import Keeper
+from failover_agent.runtime.lease.keeper import LeaseKeeper
 
 NOTE = "restoring"
 
@@ -40,7 +40,7 @@ def _refuse() -> NoReturn:
 
 
 class Restores:
-    def __init__(self, notes: StateFiles, keeper: Keeper, clock: Clock, journal: Journal) -> None:
+    def __init__(self, notes: StateFiles, keeper: LeaseKeeper, clock: Clock, journal: Journal) -> None:
         self._notes, self._keeper, self._clock, self._journal = notes, keeper, clock, journal
         found = notes.load(NOTE)
         self.order: Restoring | None = from_plain(found) if found else None  # the latest, finished or not

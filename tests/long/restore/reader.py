@@ -1,4 +1,4 @@
-"""Somebody who copies commands from docs/how-to/backup-and-pitr.md, and puts in only his own names and moments."""
+"""A reader who copies commands from the backup guide, and fills in only names and times."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every command of docs/how-to/backup-and-pitr.md works as printed. Each test leaves what the next begins with."""
+"""Every command of the backup guide works as printed. Each test leaves what the next begins with."""
 
 from __future__ import annotations
 

@@ -1,10 +1,10 @@
-from failover_agent.runtime.quorum.sync_set import Synchroniser
+from failover_agent.runtime.quorum.sync_set import SyncSetManager
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="S4",
     wrong="the lease item and its pending write are read at different times",
-    function=Synchroniser._round,
+    function=SyncSetManager._round,
     text="self._keeper.known()",
     instead="seen.mine, self._keeper.unsettled()",
 )

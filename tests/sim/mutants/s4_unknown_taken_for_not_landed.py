@@ -1,10 +1,10 @@
-from failover_agent.runtime.lease.keeper import Keeper
+from failover_agent.runtime.lease.keeper import LeaseKeeper
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
     rule="S4",
     wrong="an unanswered write of the sync set counts as rejected",
-    function=Keeper.unsettled,
+    function=LeaseKeeper.unsettled,
     text="self._lease.pending is not None",
     instead="False",
 )

@@ -1,5 +1,5 @@
 from failover_agent.core.failover import seals
-from failover_agent.runtime.quorum.sync_set import Synchroniser
+from failover_agent.runtime.quorum.sync_set import SyncSetManager
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(
@@ -8,5 +8,5 @@ MUTANT = Mutant(
     function=seals.counted,
     text="a.seal.incarnation == known.get(a.name, a.seal.incarnation)",
     instead="known is not None",
-    also=Mutant("S5", "", Synchroniser._fits, "report.incarnation != known", "False"),
+    also=Mutant("S5", "", SyncSetManager._fits, "report.incarnation != known", "False"),
 )

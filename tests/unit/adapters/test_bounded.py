@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from failover_agent.adapters import bounded
-from failover_agent.adapters.bounded import Bounded, GaveUp
+from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 
 
 def workers(name: str) -> int:
@@ -17,7 +17,7 @@ def workers(name: str) -> int:
 
 
 def test_the_caller_gets_what_came_or_what_went_wrong() -> None:
-    calls = Bounded("told")
+    calls = TimeoutPool("told")
 
     assert calls.call(lambda: 7, 30) == 7
     with pytest.raises(ZeroDivisionError):
@@ -25,19 +25,19 @@ def test_the_caller_gets_what_came_or_what_went_wrong() -> None:
 
 
 def test_calls_one_after_the_other_need_one_worker() -> None:
-    calls = Bounded("turns")
+    calls = TimeoutPool("turns")
 
     assert len({calls.call(threading.get_ident, 30) for _ in range(200)}) == 1
 
 
 def test_what_hangs_is_given_up_and_others_go_on_until_all_workers_hang() -> None:
-    calls, over = Bounded("hangs", most=2), threading.Event()
+    calls, over = TimeoutPool("hangs", most=2), threading.Event()
     for _ in range(2):
         assert calls.call(lambda: "fine", 30) == "fine"
-        with pytest.raises(GaveUp):
+        with pytest.raises(CallTimedOut):
             calls.call(over.wait, 0.01)
     begun: list[str] = []
-    with pytest.raises(GaveUp):
+    with pytest.raises(CallTimedOut):
         calls.call(lambda: begun.append("late"), 0.01)
 
     over.set()
@@ -50,7 +50,7 @@ def test_calls_beside_each_other_are_all_answered_and_their_workers_end(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(bounded, "IDLE_S", 0.05)
-    calls = Bounded("many", most=4)
+    calls = TimeoutPool("many", most=4)
 
     with ThreadPoolExecutor(16) as pool:
         assert list(pool.map(lambda n: calls.call(lambda: n * n, 30), range(500))) == [

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters import archive
-from failover_agent.backup.pacing import LEAST, MOST, Pace, Rounds
+from failover_agent.backup.pacing import LEAST, MOST, BackupThrottle, Rounds
 from rehearsal.waiting import wait_for
 
 
@@ -57,12 +57,14 @@ def test_workers_rest_too_and_end_with_the_lease(tmp_path: Path) -> None:
     with ThreadPoolExecutor(1) as beside:
         rested = beside.submit(wait_for, "a worker that rests", lambda: is_in("T"), 60, 0.01)
         command = f"sleep 600 & echo $! >{worker}; wait"
-        why = archive.run(command, lambda: "lost" if rested.done() else "", Pace(lambda: 5.0).one_round)
+        why = archive.run(
+            command, lambda: "lost" if rested.done() else "", BackupThrottle(lambda: 5.0).one_round
+        )
 
     assert (rested.result(), why) == (True, "lost")
     wait_for("the worker's end", lambda: not is_in("RST"), 60)
 
 
 def test_a_backup_that_cannot_watch_the_server_ends_and_says_so(capsys: pytest.CaptureFixture[str]) -> None:
-    assert archive.run("sleep 0.2; exit 3", lambda: "", Pace(lambda: None).one_round) == 3
+    assert archive.run("sleep 0.2; exit 3", lambda: "", BackupThrottle(lambda: None).one_round) == 3
     assert "because=cpu-time-of-postgresql-unknown" in capsys.readouterr().err

@@ -8,7 +8,7 @@ from tests.unit.core.test_rules import DB1, DB2, DB3, NOW, PRIMARY, STANDBY, fol
 
 from failover_agent.core import snapshot as a
 from failover_agent.core.facts.peers import STARTING_WAIT_S
-from failover_agent.core.failover.seals import Gathered, Seal, Sealed
+from failover_agent.core.failover.seals import CollectedSeals, Seal, Sealed
 from failover_agent.core.model import Fork, Holder, LeaseItem, LeaseSeen, Server, ServerState, SyncSet
 from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import Snapshot
@@ -38,8 +38,8 @@ def sealed(name: str, lsn: int = 500) -> Sealed:
     return Sealed(name, Seal("c", 7, 4, "", "db1"), 1, lsn)
 
 
-def gathered(*seals: Sealed, ago_s: float = 0.0) -> Gathered:
-    return Gathered(seals, NOW - ago_s)
+def gathered(*seals: Sealed, ago_s: float = 0.0) -> CollectedSeals:
+    return CollectedSeals(seals, NOW - ago_s)
 
 
 BOTH = gathered(sealed("db2"), sealed("db3"))
@@ -125,7 +125,7 @@ def test_with_enough_seals_the_lease_is_taken_before_it_ends_and_without_them_no
 def test_seals_of_another_version_are_none() -> None:
     old = tuple(replace(s, seal=replace(s.seal, version=3)) for s in BOTH.seals)
 
-    assert rule(missing.but(gathered=Gathered(old, NOW))) == "campaign"
+    assert rule(missing.but(gathered=CollectedSeals(old, NOW))) == "campaign"
 
 
 def test_seals_do_not_make_up_for_a_primary_that_is_heard_again() -> None:
@@ -178,10 +178,10 @@ def test_one_that_is_ahead_and_does_not_claim_is_passed_over_where_the_rest_suff
     seals = (sealed("db2"), sealed("db3", 501), sealed("db4"))
     lease = replace(SUSPECTED, item=three)
 
-    assert rule(ready.but(lease=lease, gathered=Gathered(seals, NOW))) == "not-me"
-    assert rule(ready.but(lease=lease, gathered=Gathered(seals, NOW - 2 * TIMES.poll_s))) == "claim"
+    assert rule(ready.but(lease=lease, gathered=CollectedSeals(seals, NOW))) == "not-me"
+    assert rule(ready.but(lease=lease, gathered=CollectedSeals(seals, NOW - 2 * TIMES.poll_s))) == "claim"
     two_ahead = (sealed("db2"), sealed("db3", 501), sealed("db4", 501))
-    assert rule(ready.but(lease=lease, gathered=Gathered(two_ahead, NOW - 100))) == "not-me"
+    assert rule(ready.but(lease=lease, gathered=CollectedSeals(two_ahead, NOW - 100))) == "not-me"
 
 
 def test_who_must_not_be_primary_claims_by_no_seals() -> None:
@@ -193,7 +193,7 @@ def test_who_must_not_be_primary_claims_by_no_seals() -> None:
 
 
 def test_the_last_holder_comes_back_when_its_lease_ended_with_what_the_lease_named() -> None:
-    back = ready.but(me=DB1, others=(DB2, DB3), lease=EXPIRED, gathered=Gathered())
+    back = ready.but(me=DB1, others=(DB2, DB3), lease=EXPIRED, gathered=CollectedSeals())
     less = Server(ServerState.STANDBY, "s1", 1, 499, 499, standby_signal=True)
 
     assert rule(back) == "claim"
@@ -204,7 +204,7 @@ def test_the_last_holder_comes_back_when_its_lease_ended_with_what_the_lease_nam
 
 
 def test_what_the_last_holder_wrote_on_a_line_that_no_lease_named_does_not_count() -> None:
-    back = ready.but(me=DB1, others=(DB2, DB3), lease=EXPIRED, gathered=Gathered())
+    back = ready.but(me=DB1, others=(DB2, DB3), lease=EXPIRED, gathered=CollectedSeals())
     beyond = Server(ServerState.STANDBY, "s1", 2, 900, 900, history=(Fork(1, 499),))
 
     assert rule(back.but(server=replace(beyond, history=(Fork(1, 500),)))) == "claim"

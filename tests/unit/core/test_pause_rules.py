@@ -27,7 +27,7 @@ from tests.unit.core.test_rules_liveness import FULL, HUNG, STUCK, primary, succ
 from failover_agent.core import snapshot as a
 from failover_agent.core.failover.accepted_loss import refusal, waits_for
 from failover_agent.core.failover.pausing import why_not_write_here
-from failover_agent.core.failover.seals import Gathered, Seal, Sealed
+from failover_agent.core.failover.seals import CollectedSeals, Seal, Sealed
 from failover_agent.core.lease.promises import ActivePromise, Promise
 from failover_agent.core.model import Holder, LeaseItem, LeaseSeen, Server, SyncSet, Unknown
 from failover_agent.core.monitoring.problems import problems
@@ -75,7 +75,7 @@ def test_neither_do_seals_help_nor_are_they_gathered() -> None:
     times = missing.timings
     suspected = missing.but(lease=LeaseSeen(item, NOW - times.suspect_after_s, NOW), others=(DB1, DB3))
     seals = tuple(Sealed(n, Seal("c", 7, 4, "", "db1"), 1, 500) for n in ("db2", "db3"))
-    sealed = suspected.but(gathered=Gathered(seals, NOW - 10))
+    sealed = suspected.but(gathered=CollectedSeals(seals, NOW - 10))
 
     assert rule(resumed(suspected)) == "campaign"
     assert rule(resumed(sealed)) == "claim"

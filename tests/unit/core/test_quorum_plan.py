@@ -23,7 +23,7 @@ from failover_agent.core.replication.quorum import (
     ResendWrite,
     SetPostgres,
     Step,
-    SyncStanding,
+    SyncState,
     WriteItem,
     complaint,
     is_clear_of,
@@ -55,11 +55,11 @@ def item_of(wait: CommitQuorum, version: int = 1) -> SyncSet:
     return SyncSet(wait.members, wait.k, version)
 
 
-def settled(item: CommitQuorum, shown: CommitQuorum, wanted: CommitQuorum) -> SyncStanding:
-    return SyncStanding(item_of(item), False, shown, shown, None, CAUGHT_UP, wanted)
+def settled(item: CommitQuorum, shown: CommitQuorum, wanted: CommitQuorum) -> SyncState:
+    return SyncState(item_of(item), False, shown, shown, None, CAUGHT_UP, wanted)
 
 
-def after(at: SyncStanding, step: Step) -> Iterator[SyncStanding]:
+def after(at: SyncState, step: Step) -> Iterator[SyncState]:
     """Every state the world can be in once `step` was begun: a reload may be over or not."""
     if isinstance(step, WriteItem):
         yield replace(at, sync=step.sync)
@@ -68,7 +68,7 @@ def after(at: SyncStanding, step: Step) -> Iterator[SyncStanding]:
         yield replace(at, written=step.wait, shown=step.wait, barrier=Barrier(step.wait, END))
 
 
-def obeyed(at: SyncStanding) -> tuple[CommitQuorum, ...]:
+def obeyed(at: SyncState) -> tuple[CommitQuorum, ...]:
     """What commits may be acknowledged by at this moment."""
     assert isinstance(at.shown, CommitQuorum)
     assert isinstance(at.written, CommitQuorum)

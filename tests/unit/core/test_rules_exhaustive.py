@@ -36,7 +36,7 @@ from failover_agent.core import snapshot as a
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.failover.fencing import Fencing
 from failover_agent.core.failover.promotion import PromotionStatus
-from failover_agent.core.failover.seals import Gathered, Seal, Sealed
+from failover_agent.core.failover.seals import CollectedSeals, Seal, Sealed
 from failover_agent.core.lease.promises import ActivePromise, Promise
 from failover_agent.core.lease.reads import reads_until
 from failover_agent.core.model import (
@@ -133,8 +133,8 @@ REST: tuple[dict[str, object], ...] = (
     {"standing": PromotionStatus.ABANDONED},
     {"standing": PromotionStatus.UNJUDGED},
     {"failed_starts": 3},
-    {"gathered": Gathered(SEALS[:1])},
-    {"gathered": Gathered(SEALS, NOW - 10)},
+    {"gathered": CollectedSeals(SEALS[:1])},
+    {"gathered": CollectedSeals(SEALS, NOW - 10)},
     {"bootstrap_token": True},
     {"bootstrap_token": True, "me": DB1, "others": (DB2,), "heard": (report(DB2, ABSENT),)},
     {"adopts": "s1"},
@@ -170,7 +170,7 @@ NEEDS_THE_LEASE = (
     a.Init,
     a.FenceFirst,
     a.PublishIdentity,
-    a.LetClaim,
+    a.AllowClaim,
     a.Release,
     a.LeaveHungStorage,
     a.LeaveFullDisk,

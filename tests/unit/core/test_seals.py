@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from failover_agent.core.failover.seals import (
-    Heard,
+    HeartbeatAck,
     Seal,
     Sealed,
     counted,
@@ -254,8 +254,8 @@ def test_it_takes_k_of_them() -> None:
     assert until(100.0, 110.0, 105.0, k=2) == 106.5
 
 
-def heard(**at: float) -> dict[str, Heard]:
-    return {name: Heard(sent_at, SUSPECT_S) for name, sent_at in at.items()}
+def heard(**at: float) -> dict[str, HeartbeatAck]:
+    return {name: HeartbeatAck(sent_at, SUSPECT_S) for name, sent_at in at.items()}
 
 
 def test_the_gate_of_an_item_that_promises_nothing_is_open_as_long_as_the_lease() -> None:
@@ -290,7 +290,7 @@ def test_a_member_that_is_less_patient_than_the_item_is_counted_on_for_as_long_a
     one = ITEM.but(mode="quorum", sync=SyncSet(("b", "c"), 1, 7), suspect_after_s=SUSPECT_S)
 
     def bound(patience_s: float) -> float:
-        return unchallenged_until(one, 1000.0, 100.0, {"b": Heard(110.0, patience_s)}, TIMINGS)
+        return unchallenged_until(one, 1000.0, 100.0, {"b": HeartbeatAck(110.0, patience_s)}, TIMINGS)
 
     assert bound(SUSPECT_S) == bound(8.0) == 110.0 + REACH_S
     assert bound(1.5) == pytest.approx(110.0 + 1.5 - gate_margin_s(SUSPECT_S))

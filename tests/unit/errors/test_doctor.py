@@ -205,7 +205,7 @@ def port(authority: Authority) -> Iterator[int]:
         listeners.close()
 
 
-def greet(authority: Authority, port: int, name: str, behind_s: float = 0.0) -> inspect_host.Greeting:
+def greet(authority: Authority, port: int, name: str, behind_s: float = 0.0) -> inspect_host.PeerProbe:
     cert, key = authority.certificate("db1", "127.0.0.1")
     member = Member(name, "127.0.0.1", "a", "i-1")
     context = client_context(authority.ca, cert, key)

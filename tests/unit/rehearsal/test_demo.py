@@ -15,7 +15,7 @@ from rich.console import Console
 
 from rehearsal.cli import main
 from rehearsal.demos.demo import INTERRUPTED, beside, removing
-from rehearsal.demos.progress import Story
+from rehearsal.demos.progress import ProgressReport
 from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
 
@@ -36,13 +36,13 @@ class ClosedTerminal(StringIO):
         raise OSError(errno.EIO, "the terminal is gone")
 
 
-def story(heard: StringIO) -> Story:
-    return Story(Console(file=heard), EXPECTED)
+def story(heard: StringIO) -> ProgressReport:
+    return ProgressReport(Console(file=heard), EXPECTED)
 
 
 def test_a_log_gets_one_line_per_stage_even_where_colour_is_forced() -> None:
     heard = StringIO()
-    with Story(Console(file=heard, force_terminal=True, no_color=True, width=80), EXPECTED) as told:
+    with ProgressReport(Console(file=heard, force_terminal=True, no_color=True, width=80), EXPECTED) as told:
         told.begin("machines", "building 3 hosts")
         told.begin("agent", "installing the agents")
 

@@ -6,7 +6,7 @@ import json
 from typing import Any
 
 from rehearsal.clients.history import Ack
-from rehearsal.demos.scenario import Performance
+from rehearsal.demos.scenario import DemoResult
 from rehearsal.scenarios.steps import StepResult
 
 CUT_AT = 1_800_000_000.0
@@ -20,9 +20,9 @@ ACKS = [
 ]
 
 
-def performed(phases: dict[str, float] = PHASES, **more: Any) -> Performance:
+def performed(phases: dict[str, float] = PHASES, **more: Any) -> DemoResult:
     lost_power = StepResult("power_loss", 2.64, phases, acked=700, began_at=CUT_AT, **more)
-    return Performance(
+    return DemoResult(
         lost_power, StepResult("switchover", 0.57, acked=300), "db1", "db2", ACKS, {"agent": "0.1"}
     )
 

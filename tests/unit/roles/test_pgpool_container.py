@@ -1,4 +1,4 @@
-"""What an image of pgpool is built from, written with the inventory that docs/how-to/pgpool-for-rds.md shows."""
+"""The build context of the pgpool image, written with the inventory that the manual shows."""
 
 from __future__ import annotations
 

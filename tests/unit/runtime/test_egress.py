@@ -14,7 +14,7 @@ from failover_agent.core.model import NodeReport, PeerReport, Unknown
 from failover_agent.core.network.egress_report import problems, zones
 from failover_agent.core.network.nat import TURN_S, WELL_S
 from failover_agent.errors import NatInstanceDead, NoWayOut
-from failover_agent.runtime.egress.records import RepairNotes
+from failover_agent.runtime.egress.records import RepairRecords
 from failover_agent.runtime.egress.watch import LOOK_S, EgressWatch
 from failover_agent.runtime.journal import Journal
 
@@ -44,7 +44,7 @@ class Cluster:
         return EgressWatch(
             name,
             self.ways[name],
-            RepairNotes(self.store),
+            RepairRecords(self.store),
             kind="nat-instances",
             peers=Told(self, name),  # type: ignore[arg-type]  # it needs no more of them
             clock=self.clock,

@@ -19,7 +19,7 @@ from rehearsal.clients import load
 from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import ORDER_S, Cluster, ClusterSpec
 from rehearsal.demos.demo import KEPT, build, refuse_if_running
-from rehearsal.demos.progress import Story
+from rehearsal.demos.progress import ProgressReport
 from rehearsal.demos.scenario import read_versions
 from rehearsal.lab import Lab
 from rehearsal.scenarios.disturbances import DISTURBANCES, DisturbanceResult, disturb
@@ -125,7 +125,7 @@ def measure(asked: Request, json_file: Path | None, page_file: Path | None) -> b
 
 
 def _measure(cluster: Cluster, asked: Request, profile: str) -> Measured:
-    story = Story(Console(stderr=True))
+    story = ProgressReport(Console(stderr=True))
     busy = set(asked.only) & set(DISTURBANCES)
     connections = load.CONNECTIONS if busy else 0
     spec = ClusterSpec(
@@ -153,7 +153,9 @@ def _measure(cluster: Cluster, asked: Request, profile: str) -> Measured:
     )
 
 
-def read(cluster: Cluster, spec: ClusterSpec, name: str, runs: int, story: Story) -> Iterator[Reading]:
+def read(
+    cluster: Cluster, spec: ClusterSpec, name: str, runs: int, story: ProgressReport
+) -> Iterator[Reading]:
     """Run one of SERIES and yield its readings."""
     if name == "backups":
         story.say("loading data, then enabling backups")
@@ -166,7 +168,7 @@ def read(cluster: Cluster, spec: ClusterSpec, name: str, runs: int, story: Story
 
 
 def repeat(
-    cluster: Cluster, spec: ClusterSpec, asked: Request, story: Story
+    cluster: Cluster, spec: ClusterSpec, asked: Request, story: ProgressReport
 ) -> Iterator[StepResult | DisturbanceResult]:
     """Run the requested steps and disturbances, each time on a healthy cluster."""
     with Recorder(cluster.lab, cluster.app, cluster.nodes(), bool(asked.pooler)) as recorder:

@@ -21,7 +21,7 @@ from ec2_lab.model import LabPaths
 from rehearsal import frozen
 from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.demos import estimate, stages
-from rehearsal.demos.progress import Story
+from rehearsal.demos.progress import ProgressReport
 from rehearsal.demos.scenario import perform
 from rehearsal.demos.svg import as_svg
 from rehearsal.errors import BuildFailed, ClusterRunning, RehearsalError
@@ -84,7 +84,7 @@ def provide(cluster: Cluster, spec: ClusterSpec, fresh: bool, verbose: bool) -> 
     keep_durations(spec, story)
 
 
-def foretell(spec: ClusterSpec, afterwards: Iterable[str], verbose: bool) -> Story:
+def foretell(spec: ClusterSpec, afterwards: Iterable[str], verbose: bool) -> ProgressReport:
     """Print a time estimate for the build and the stages `afterwards`, and return the progress report."""
     return _foretell(spec, [*_building(spec), *afterwards], verbose)
 
@@ -93,7 +93,7 @@ def _building(spec: ClusterSpec) -> tuple[str, ...]:
     return (_first(spec), *stages.OF_PLAYBOOK)
 
 
-def _foretell(spec: ClusterSpec, planned: Iterable[str], verbose: bool) -> Story:
+def _foretell(spec: ClusterSpec, planned: Iterable[str], verbose: bool) -> ProgressReport:
     last = estimate.recall(DURATIONS, _kind(spec))
     loads = not _image(spec).is_dir()
     expected = estimate.expectation(planned, last)
@@ -101,15 +101,15 @@ def _foretell(spec: ClusterSpec, planned: Iterable[str], verbose: bool) -> Story
     console.print(
         estimate.foreword(sum(expected.values()), ran_here=bool(last), loads=loads), highlight=False
     )
-    return Story(console, expected, verbose)
+    return ProgressReport(console, expected, verbose)
 
 
-def keep_durations(spec: ClusterSpec, story: Story) -> None:
+def keep_durations(spec: ClusterSpec, story: ProgressReport) -> None:
     """Save the stage durations for the next run's estimate."""
     estimate.remember(DURATIONS, _kind(spec), story.taken())
 
 
-def start(lab: Lab, spec: ClusterSpec, story: Story) -> None:
+def start(lab: Lab, spec: ClusterSpec, story: ProgressReport) -> None:
     """Start the lab. Its output is shown only on failure or with --verbose."""
     stage = _first(spec)
     story.begin(stage, stages.words(stage, spec.nodes, ZONES))
@@ -122,7 +122,7 @@ def start(lab: Lab, spec: ClusterSpec, story: Story) -> None:
             raise
 
 
-def build(cluster: Cluster, spec: ClusterSpec, story: Story) -> None:
+def build(cluster: Cluster, spec: ClusterSpec, story: ProgressReport) -> None:
     """Run playbooks/site.yml and wait until the cluster is healthy."""
     KEPT.mkdir(parents=True, exist_ok=True)
     log = KEPT / f"{cluster.lab.name}-site.log"
@@ -149,7 +149,7 @@ def beside(json_file: Path | None) -> Path | None:
 
 
 @contextmanager
-def removing(lab: Lab, story: Story, only_if_interrupted: bool = False) -> Iterator[None]:
+def removing(lab: Lab, story: ProgressReport, only_if_interrupted: bool = False) -> Iterator[None]:
     """Remove the lab when the block ends; with `only_if_interrupted`, only on SIGINT, SIGHUP or SIGTERM."""
     interrupted = False
     with _handling(signal.default_int_handler, signal.SIGTERM, signal.SIGHUP):
@@ -164,7 +164,7 @@ def removing(lab: Lab, story: Story, only_if_interrupted: bool = False) -> Itera
         sys.exit(INTERRUPTED)
 
 
-def _remove(lab: Lab, story: Story, why: str) -> None:
+def _remove(lab: Lab, story: ProgressReport, why: str) -> None:
     # A second Ctrl-C would leave half of the lab behind.
     with _handling(signal.SIG_IGN, signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         try:

@@ -15,7 +15,7 @@ from rich.table import Table
 from rehearsal.demos.estimate import in_words, left_s
 
 
-class Story:
+class ProgressReport:
     """A progress report with one line per stage, stamped with the elapsed time.
 
     As a context manager it adds a progress bar on a terminal. In a pipe, each line shows the remaining time.
@@ -40,7 +40,7 @@ class Story:
             redirect_stdout=False,
         )
 
-    def __enter__(self) -> Story:
+    def __enter__(self) -> ProgressReport:
         if self._moves:
             self._live.start()
         return self

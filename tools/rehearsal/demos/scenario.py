@@ -10,7 +10,7 @@ from rehearsal.clients.history import Ack, longest_gap
 from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.demos.plot import BEFORE_S, Curve, Moment, as_text, curve, shown_after_s
-from rehearsal.demos.progress import Story
+from rehearsal.demos.progress import ProgressReport
 from rehearsal.lab import Lab
 from rehearsal.scenarios.steps import (
     ASYNC_WINDOW_S,
@@ -24,7 +24,7 @@ from rehearsal.waiting import wait_until
 
 
 @dataclass(frozen=True, slots=True)
-class Performance:
+class DemoResult:
     lost_power: StepResult
     handover: StepResult
     victim: str  # lost its power
@@ -76,7 +76,7 @@ class Performance:
         ]
 
 
-def perform(cluster: Cluster, spec: ClusterSpec, story: Story) -> Performance:
+def perform(cluster: Cluster, spec: ClusterSpec, story: ProgressReport) -> DemoResult:
     """Cut the primary's power, let it rejoin as a standby, then switch over."""
     with Recorder(cluster.lab, cluster.app, cluster.nodes()) as recorder, ThreadPoolExecutor(1) as beside:
         story.say("starting a client that writes up to 100 times a second")
@@ -93,10 +93,10 @@ def perform(cluster: Cluster, spec: ClusterSpec, story: Story) -> Performance:
         story.begin("handover", f"switching over from {successor} to {target}, as for planned maintenance")
         handover = switchover(run, to=target)
         story.say(f"{target} is the primary: clients waited {handover.outage_s:.1f} s")
-        return Performance(lost_power, handover, victim, successor, recorder.acks(), versions.result())
+        return DemoResult(lost_power, handover, victim, successor, recorder.acks(), versions.result())
 
 
-def cut_power(run: TestRun, victim: str, story: Story) -> tuple[StepResult, str]:
+def cut_power(run: TestRun, victim: str, story: ProgressReport) -> tuple[StepResult, str]:
     """Run `steps.power_loss` with the demo's messages, and also return the successor."""
     cluster, recorder = run.cluster, run.recorder
     story.begin("power loss", f"cutting the power of {victim}, the primary")

@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws import client as aws
-from failover_agent.adapters.bounded import Bounded, GaveUp
+from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.core.model import Unknown
 from failover_agent.core.network.nat import Nat, NatsSeen, Table
 from failover_agent.errors import RouteDidNotMove
@@ -43,7 +43,7 @@ class Ec2Egress:
         self._table_ids = list(table_ids)
         self._members = members
         self._timeout_s = request_timeout_s
-        self._bounded = Bounded("way-out", most=4)
+        self._bounded = TimeoutPool("way-out", most=4)
         self._answered_at = -PROVEN_S
 
     def _listened_to(self, client: Any) -> Any:
@@ -61,7 +61,7 @@ class Ec2Egress:
         url = self._client().meta.endpoint_url  # loading EC2's model is slow: keep it out of the timeout
         try:
             self._bounded.call(lambda: self._connect(url), self._timeout_s)
-        except (OSError, GaveUp, BotoCoreError):
+        except (OSError, CallTimedOut, BotoCoreError):
             return False
         return True
 
@@ -106,7 +106,7 @@ class Ec2Egress:
             raise RouteDidNotMove.about(
                 about, value=found.value, expected="EC2 to accept the change", hint=found.hint
             ) from error
-        except (BotoCoreError, GaveUp, OSError) as error:
+        except (BotoCoreError, CallTimedOut, OSError) as error:
             return aws.unknown(error, about=about, action="ec2:ReplaceRoute")
         return None
 
@@ -153,7 +153,7 @@ class Ec2Egress:
     def _ask(self, action: str, call: Callable[[Any], T]) -> T | Unknown:
         try:
             return self._bounded.call(lambda: call(self._client()), self._timeout_s * _SLOWER)
-        except (ClientError, BotoCoreError, GaveUp, OSError) as error:
+        except (ClientError, BotoCoreError, CallTimedOut, OSError) as error:
             return aws.unknown(error, about="the egress of each zone", action=f"ec2:{action}")
 
 

@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 from botocore.exceptions import BotoCoreError, ClientError, ParamValidationError
 
 from failover_agent.adapters.aws import client as aws
-from failover_agent.adapters.bounded import Bounded, GaveUp
+from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.core.model import Unknown
 from failover_agent.errors import (
     AgentError,
@@ -41,12 +41,12 @@ class _Ec2:
     def __init__(self, client: Callable[[], Any], request_timeout_s: float) -> None:
         self._client = functools.cache(client)  # created on first use: EC2's model is slow to load
         self._timeout_s = request_timeout_s * 4  # as for route tables
-        self._bounded = Bounded("fence")
+        self._bounded = TimeoutPool("fence")
 
     def read(self, about: str, action: str, call: Callable[[Any], T]) -> T | Unknown:
         try:
             return self._bounded.call(lambda: call(self._client()), self._timeout_s)
-        except (ClientError, BotoCoreError, GaveUp, OSError) as error:
+        except (ClientError, BotoCoreError, CallTimedOut, OSError) as error:
             return aws.unknown(error, about=about, action=f"ec2:{action}")
 
     def change(self, about: str, action: str, call: Callable[[Any], object]) -> Unknown | None:
@@ -64,7 +64,7 @@ class _Ec2:
             if isinstance(found, ApiThrottled | CredentialsMissing):
                 return Unknown(str(found.args[0]), cause=found)
             raise _refusal(about, found) from error
-        except (BotoCoreError, GaveUp, OSError) as error:
+        except (BotoCoreError, CallTimedOut, OSError) as error:
             return aws.unknown(error, about=about, action=f"ec2:{action}")
         return None
 

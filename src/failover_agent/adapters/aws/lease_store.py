@@ -24,7 +24,7 @@ from failover_agent.adapters.aws.lease_item import (
     from_attributes,
     to_attributes,
 )
-from failover_agent.adapters.bounded import Bounded, GaveUp
+from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.core.model import (
     LEASE_SCHEMA_VERSION,
     Absent,
@@ -49,7 +49,7 @@ class DynamoLeaseStore:
         self._table = table
         self._cluster = cluster
         self._timeout_s = request_timeout_s
-        self._bounded = Bounded("store")
+        self._bounded = TimeoutPool("store")
 
     def read(self) -> LeaseItem | Unknown | None:
         answer = self._ask(
@@ -164,7 +164,7 @@ class DynamoLeaseStore:
             if aws.code_of(error) == "ConditionalCheckFailedException":
                 raise _ConditionFailed(cast("Attributes | None", error.response.get("Item"))) from error
             return aws.unknown(error, about=about, action=right)
-        except (BotoCoreError, GaveUp, OSError) as error:
+        except (BotoCoreError, CallTimedOut, OSError) as error:
             return aws.unknown(error, about=about, action=right)
 
 

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws import client as aws
-from failover_agent.adapters.bounded import Bounded, GaveUp
+from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.core.model import Unknown
 from failover_agent.errors import AgentError, ApiRefused, RouteDidNotMove, RouteTableMissing, VipInsideVpc
 
@@ -45,7 +45,7 @@ class Ec2RouteTables:
         self._client = functools.cache(client)
         self._table_ids = tuple(table_ids)
         self._timeout_s = request_timeout_s * _SLOWER
-        self._bounded = Bounded("ec2")
+        self._bounded = TimeoutPool("ec2")
 
     def targets(self, vip: str) -> Mapping[str, str] | Unknown:
         if not self._table_ids:
@@ -130,7 +130,7 @@ class Ec2RouteTables:
             if refused and aws.code_of(error) not in _PASSING and not action.startswith("Describe"):
                 raise
             return aws.unknown(error, about=about, action=f"ec2:{action}")
-        except (BotoCoreError, GaveUp, OSError) as error:
+        except (BotoCoreError, CallTimedOut, OSError) as error:
             return aws.unknown(error, about=about, action=f"ec2:{action}")
 
 

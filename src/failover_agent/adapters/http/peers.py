@@ -15,7 +15,7 @@ import urllib3
 from urllib3 import BaseHTTPResponse
 from urllib3.exceptions import HTTPError, ProtocolError
 
-from failover_agent.adapters.bounded import Bounded, GaveUp
+from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.adapters.http import relay_json
 from failover_agent.core import requests
 from failover_agent.core.failover.seals import Seal, Sealed, counts_as_heard
@@ -72,7 +72,7 @@ class HttpPeers:
         self._timeout_s = request_timeout_s
         self._slow_s = _EC2_SLOWER * request_timeout_s
         self._answer_s = _TRIES * request_timeout_s
-        self._bounded = Bounded("peer")
+        self._bounded = TimeoutPool("peer")
         self._lock = threading.Lock()
         self._heard: dict[str, PeerReport] = {}
         self._why: dict[str, str] = {member.name: "not asked yet" for member in others}
@@ -235,7 +235,7 @@ class HttpPeers:
             if response.status != HTTPStatus.OK:
                 return Unknown(f"{name} answered with status {response.status}")
             report = decode_text(NodeReport, response.data)
-        except (HTTPError, GaveUp, ValueError, NotUnderstood) as error:
+        except (HTTPError, CallTimedOut, ValueError, NotUnderstood) as error:
             silence = NotListening if isinstance(error.__cause__, ConnectionRefusedError) else Unknown
             return silence(f"{type(error).__name__}: {error}")
         if report.name != name:
@@ -261,6 +261,6 @@ class HttpPeers:
             if again:
                 return self._post(name, path, body, timeout_s, again=False)
             return Unknown(f"{type(error).__name__}: {error}")
-        except (HTTPError, GaveUp, ValueError) as error:
+        except (HTTPError, CallTimedOut, ValueError) as error:
             return Unknown(f"{type(error).__name__}: {error}")
         return answer if isinstance(answer, dict) else Unknown("the response is not a JSON object")

@@ -31,7 +31,7 @@ class DummyAddresses:
     def __init__(self, interface: str = INTERFACE) -> None:
         self._interface = interface
         self._lock = threading.Lock()
-        self._news: rtnetlink.AddressNews | None = None
+        self._news: rtnetlink.AddressEvents | None = None
         self._found: dict[str, list[str]] | None = None  # as last listed
         self._found_at = 0.0
         self._has_no_dummy = False
@@ -80,7 +80,7 @@ class DummyAddresses:
         """Return the interfaces that have each address, considering only the dummy interface and lo."""
         with self._lock:
             try:
-                self._news = self._news or rtnetlink.AddressNews()
+                self._news = self._news or rtnetlink.AddressEvents()
                 changed = self._news.came()
             except OSError as error:
                 raise VipNotBound(f"cannot watch for address changes: {error}", hint=_HINT) from error

@@ -33,7 +33,7 @@ class Bound:
     is_global: bool  # its scope
 
 
-class AddressNews:
+class AddressEvents:
     """A subscription to link and address changes, which the kernel queues as they happen."""
 
     def __init__(self) -> None:

@@ -89,7 +89,7 @@ class Sealed:
 
 
 @dataclass(frozen=True, slots=True)
-class Gathered:
+class CollectedSeals:
     """The answers of the members of S to a node that wants to claim; empty if none was asked."""
 
     seals: tuple[Sealed, ...] = ()
@@ -97,7 +97,7 @@ class Gathered:
     why_not: tuple[tuple[str, str], ...] = ()  # name and reason of each member that did not seal
 
 
-NOTHING_GATHERED = Gathered()
+NOTHING_GATHERED = CollectedSeals()
 
 
 def ends(seal: Seal, item: LeaseItem) -> bool:
@@ -233,7 +233,7 @@ def _too_few(item: LeaseItem, seals: dict[str, Sealed]) -> str:
     )
 
 
-class Heard(NamedTuple):
+class HeartbeatAck(NamedTuple):
     """A member's answer that it heard the holder, and for how long it will not suspect it (F6)."""
 
     sent_at: float  # when the holder sent the heartbeat or request
@@ -259,7 +259,7 @@ def unchallenged_until(
     item: LeaseItem,
     valid_until: float,
     beat_sent: float,
-    answered: Mapping[str, Heard],
+    answered: Mapping[str, HeartbeatAck],
     timings: Timings,
     promised: Mapping[str, float] = MappingProxyType({}),
 ) -> float:
@@ -274,7 +274,7 @@ def unchallenged_until(
         return valid_until
     suspect_after_s = min(timings.suspect_after_s, item.suspect_after_s or math.inf)
     margin_s = gate_margin_s(suspect_after_s)
-    reach_s, nobody = suspect_after_s - margin_s, Heard(-math.inf, math.inf)
+    reach_s, nobody = suspect_after_s - margin_s, HeartbeatAck(-math.inf, math.inf)
     heard = [
         max(
             answered.get(m, nobody).as_early_as(suspect_after_s),

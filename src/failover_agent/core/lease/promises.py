@@ -60,7 +60,7 @@ class ActivePromise:
 
 
 @dataclass(frozen=True, slots=True)
-class MemberStanding:
+class MemberSyncState:
     """A member's knowledge of itself and of the lease when it is asked for a promise."""
 
     cluster: str
@@ -75,7 +75,7 @@ class MemberStanding:
 # The member's side
 
 
-def why_not_promise(asked: Promise, me: MemberStanding, given: ActivePromise | None) -> str:
+def why_not_promise(asked: Promise, me: MemberSyncState, given: ActivePromise | None) -> str:
     """Return why this member refuses to promise, or "" if it promises."""
     if asked.cluster != me.cluster:
         return f"it belongs to cluster {me.cluster}"

@@ -136,7 +136,7 @@ class Barrier:
 
 
 @dataclass(frozen=True, slots=True)
-class SyncStanding:
+class SyncState:
     """All inputs of `next_step`."""
 
     sync: SyncSet  # of the last accepted lease item
@@ -190,7 +190,7 @@ class InPlace:
 Step = ResendWrite | Recheck | SetPostgres | WriteItem | AwaitBarrier | InPlace
 
 
-def next_step(at: SyncStanding) -> Step:
+def next_step(at: SyncState) -> Step:
     """Return the next step towards `wanted`. The invariant holds even if no further step follows."""
     if at.unsettled:
         return ResendWrite()
@@ -215,12 +215,12 @@ def next_step(at: SyncStanding) -> Step:
     return _unseal(at) if at.sealed else InPlace()
 
 
-def _unseal(at: SyncStanding) -> Step:
+def _unseal(at: SyncState) -> Step:
     """Write a new version, the only way to end seals that no claim followed (F4)."""
     return WriteItem(SyncSet(at.sync.members, at.sync.k, at.sync.version + 1))
 
 
-def _tighten(at: SyncStanding, shown: CommitQuorum) -> Step:
+def _tighten(at: SyncState, shown: CommitQuorum) -> Step:
     """Bring the item in line with PostgreSQL once the new quorum has flushed all earlier commits."""
     if at.barrier is None or at.barrier.wait != shown:
         return SetPostgres(shown)
@@ -235,7 +235,7 @@ def behind_barrier(barrier: Barrier, flushed: Mapping[str, int]) -> tuple[str, .
     return tuple(name for name in barrier.wait.members if flushed.get(name, 0) < barrier.lsn)
 
 
-def is_clear_of(name: str, at: SyncStanding) -> bool:
+def is_clear_of(name: str, at: SyncState) -> bool:
     """True if nothing relies on `name` any more, so that its data directory may be modified (S5)."""
     if at.unsettled or isinstance(at.shown, Unknown) or isinstance(at.written, Unknown):
         return False

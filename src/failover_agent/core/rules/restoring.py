@@ -9,13 +9,13 @@ from failover_agent.core.facts import node as f
 from failover_agent.core.facts import restoring as r
 from failover_agent.core.rules import details as p
 from failover_agent.core.rules.rule import Rule, do
-from failover_agent.core.snapshot import FollowAgain, LetClaim, Release, Restore, StopPostgres
+from failover_agent.core.snapshot import AllowClaim, FollowAgain, Release, Restore, StopPostgres
 
 RESTORING = (
     Rule(
         "restore-names-standbys",
         when=(f.the_lease_is_mine, r.a_standby_is_locked_out),
-        then=lambda s: (LetClaim(r.locked_out_standbys(s)),),
+        then=lambda s: (AllowClaim(r.locked_out_standbys(s)),),
         because="this node claimed a new lease during a restore: listing the standbys that have all the old"
         " data, so that they can take over if the restore is canceled",
     ),

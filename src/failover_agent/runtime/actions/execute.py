@@ -50,7 +50,7 @@ class Executor:
             s.SwitchOver: lambda a: switch_over(context, a.order),
             s.StepDown: lambda _: step_down(context),
             s.Restore: lambda _: restore(context),
-            s.LetClaim: lambda action: let_claim(context, action.names),
+            s.AllowClaim: lambda action: let_claim(context, action.names),
             s.FollowAgain: lambda _: context.restores.leave(),
             s.LeaveHungStorage: lambda _: leave_hung_storage(context),
             s.LeaveFullDisk: lambda _: leave_full_disk(context),

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from failover_agent.core.model import LeaseItem
-from failover_agent.runtime.lease.keeper import Keeper
+from failover_agent.runtime.lease.keeper import LeaseKeeper
 
 
 class _Next(NamedTuple):
@@ -20,7 +20,7 @@ class _Next(NamedTuple):
 
 
 class TimelineNumbers:
-    def __init__(self, me: str, keeper: Keeper) -> None:
+    def __init__(self, me: str, keeper: LeaseKeeper) -> None:
         self._me, self._keeper = me, keeper
         self._next: _Next | None = None
 

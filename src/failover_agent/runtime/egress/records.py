@@ -12,7 +12,7 @@ PREFIX = "nat#"
 NO_REPAIR: Mapping[str, str] = {}  # records are emptied instead: a node's IAM role cannot delete them
 
 
-class RepairNotes:
+class RepairRecords:
     def __init__(self, store: LeaseStore) -> None:
         self._store = store
         self._read: Mapping[str, Mapping[str, str]] = {}

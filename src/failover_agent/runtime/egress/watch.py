@@ -29,7 +29,7 @@ from failover_agent.core.network.nat import (
 )
 from failover_agent.errors import AgentError
 from failover_agent.ports import Clock, Egress, Peers, StateFiles
-from failover_agent.runtime.egress.records import RepairNotes
+from failover_agent.runtime.egress.records import RepairRecords
 from failover_agent.runtime.journal import Journal
 
 TRY_S = 3.0  # between two probes while this node's egress works
@@ -66,7 +66,7 @@ class EgressWatch:
         self,
         me: str,
         way_out: Egress,
-        notes: RepairNotes,
+        notes: RepairRecords,
         *,
         kind: EgressKind,
         peers: Peers,

@@ -19,9 +19,9 @@ from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, FencePending, FenceRefused, RightMissing
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Fence
-from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceNote, FenceNotes
+from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceRecord, FenceRecords
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.lease.keeper import Keeper
+from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.threads import Workers
 
 ASK_AGAIN_S = 10.0  # before repeating a fence request that has had no visible effect
@@ -60,9 +60,9 @@ class Fencer:
         me: str,
         fencing: Fencing,
         fence: Fence,
-        notes: FenceNotes,
+        notes: FenceRecords,
         *,
-        keeper: Keeper,
+        keeper: LeaseKeeper,
         clock: Clock,
         workers: Workers,
         journal: Journal,
@@ -165,9 +165,9 @@ class Fencer:
 
     def _note(
         self, epoch: int, holder: Holder, state: str, how: str, before: tuple[tuple[str, str], ...]
-    ) -> FenceNote:
+    ) -> FenceRecord:
         wall = round(self._clock.wall())
-        return FenceNote(holder.name, holder.instance_id, state, how, self._me, epoch, wall, before)
+        return FenceRecord(holder.name, holder.instance_id, state, how, self._me, epoch, wall, before)
 
     def _leave_open(self, instance_id: str, why: str, *, refused: bool = False) -> None:
         with self._lock:
@@ -185,7 +185,7 @@ class Fencer:
         self._journal.phase("fenced", epoch)
         self._closed()
         old = self._notes.of(holder.name, holder.instance_id)
-        kept = old.before if isinstance(old, FenceNote) else ()
+        kept = old.before if isinstance(old, FenceRecord) else ()
         if not isinstance(old, Unknown):  # never overwrite undo data that could not be read
             self._notes.write(self._note(epoch, holder, FENCED, how, kept))
 

@@ -15,7 +15,7 @@ ASKED, FENCED, LET_BACK = "asked", "fenced", "lifted"  # as stored
 
 
 @dataclass(frozen=True, slots=True)
-class FenceNote:
+class FenceRecord:
     name: str
     instance_id: str
     state: str
@@ -26,12 +26,12 @@ class FenceNote:
     before: tuple[tuple[str, str], ...] = ()
 
 
-class FenceNotes:
+class FenceRecords:
     def __init__(self, store: LeaseStore, journal: Journal) -> None:
         self._store = store
         self._journal = journal
 
-    def write(self, note: FenceNote) -> Unknown | None:
+    def write(self, note: FenceRecord) -> Unknown | None:
         value = {
             "instance_id": note.instance_id,
             "state": note.state,
@@ -48,14 +48,14 @@ class FenceNotes:
             self._journal.resolved("recording a fence")
         return answer
 
-    def read(self) -> dict[str, FenceNote] | Unknown:
+    def read(self) -> dict[str, FenceRecord] | Unknown:
         """Return the fence records by node name."""
         where = "reading the fence records"
         found = self._store.notes(PREFIX)
         if isinstance(found, Unknown):
             self._journal.problem(where, found)
             return found
-        notes: dict[str, FenceNote] = {}
+        notes: dict[str, FenceRecord] = {}
         for key, value in found.items():
             try:
                 note = _decode(key.removeprefix(PREFIX), value)
@@ -65,7 +65,7 @@ class FenceNotes:
         self._journal.resolved(where)
         return notes
 
-    def of(self, name: str, instance_id: str) -> FenceNote | Unknown | None:
+    def of(self, name: str, instance_id: str) -> FenceRecord | Unknown | None:
         """Return the record for this instance, ignoring one for another instance with the same name."""
         notes = self.read()
         if isinstance(notes, Unknown):
@@ -74,8 +74,8 @@ class FenceNotes:
         return note if note is not None and note.instance_id == instance_id else None
 
 
-def _decode(name: str, value: Mapping[str, str]) -> FenceNote:
-    return FenceNote(
+def _decode(name: str, value: Mapping[str, str]) -> FenceRecord:
+    return FenceRecord(
         name,
         value["instance_id"],
         value["state"],

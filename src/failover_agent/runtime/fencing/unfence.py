@@ -15,9 +15,9 @@ from failover_agent.core.failover.fencing import Fencing
 from failover_agent.core.model import Member, Unknown
 from failover_agent.errors import AgentError, FenceRefused, NodeFenced
 from failover_agent.ports import Clock, Fence
-from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceNote, FenceNotes
+from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceRecord, FenceRecords
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.lease.keeper import Keeper
+from failover_agent.runtime.lease.keeper import LeaseKeeper
 
 LOOK_S = 10.0
 LATE_S = 900.0  # a request with no visible effect may still be executed within this time
@@ -28,10 +28,10 @@ class Unfencer:
         self,
         fencing: Fencing,
         fence: Fence,
-        notes: FenceNotes,
+        notes: FenceRecords,
         *,
         machines: Collection[str],
-        keeper: Keeper,
+        keeper: LeaseKeeper,
         promoted: Callable[[], int],
         stranded: Callable[[], bool],
         clock: Clock,
@@ -51,7 +51,7 @@ class Unfencer:
         self._clock = clock
         self._journal = journal
         self._look_at = 0.0
-        self.fenced: dict[str, FenceNote] = {}  # by node, as last read
+        self.fenced: dict[str, FenceRecord] = {}  # by node, as last read
 
     def round(self) -> None:
         """Refresh the list of fenced nodes every few seconds and, on a new primary, end their fences."""
@@ -73,7 +73,7 @@ class Unfencer:
         for note in tuple(self.fenced.values()) if self._stranded() else ():
             self._end_fence(note)
 
-    def _end_fence(self, note: FenceNote) -> None:
+    def _end_fence(self, note: FenceRecord) -> None:
         """Update the record from EC2's state: running again, fenced late, or still fenced."""
         where = f"unfencing {note.name}"
         try:
@@ -100,14 +100,14 @@ class Unfencer:
         notes = self._notes.read()
         if isinstance(notes, Unknown):
             raise _unsure(member, f"the fence record cannot be read from DynamoDB ({notes.why})")
-        note = notes.get(member.name) or FenceNote(member.name, member.instance_id, LET_BACK)
+        note = notes.get(member.name) or FenceRecord(member.name, member.instance_id, LET_BACK)
         done = self._fence.undo(note.instance_id, dict(note.before))
         if isinstance(done, Unknown):
             raise _unsure(member, f"EC2 did not answer ({done.why})")
         self._let_back(note, "a person")
         return {"ok": True, "node": member.name, "instance": note.instance_id}
 
-    def _let_back(self, note: FenceNote, by: str) -> None:
+    def _let_back(self, note: FenceRecord, by: str) -> None:
         self._notes.write(replace(note, state=LET_BACK))
         self.fenced.pop(note.name, None)
         self._journal.event("unfenced", node=note.name, instance=note.instance_id, by=by)

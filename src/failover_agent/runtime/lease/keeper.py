@@ -12,7 +12,7 @@ from dataclasses import replace
 from failover_agent.core.failover.seals import counts_as_heard
 from failover_agent.core.lease import lease_writes as writes
 from failover_agent.core.lease.heartbeats import Heartbeat, HeartbeatAnswer, heartbeats_flow
-from failover_agent.core.lease.promises import MemberStanding, Promise
+from failover_agent.core.lease.promises import MemberSyncState, Promise
 from failover_agent.core.model import (
     Absent,
     LeaseItem,
@@ -36,11 +36,11 @@ from failover_agent.runtime.lease import changes, release, resume
 from failover_agent.runtime.lease.failsafe import Failsafe
 from failover_agent.runtime.lease.gate import Gatekeeper
 from failover_agent.runtime.lease.promises import Promises
-from failover_agent.runtime.lease.saved import Identity, LeaseMemory, Pending
+from failover_agent.runtime.lease.saved import Identity, Pending, SavedLease
 from failover_agent.runtime.lease.state import LeaseState, SyncSetChange
 
 
-class Keeper:
+class LeaseKeeper:
     def __init__(
         self,
         identity: Identity,
@@ -68,7 +68,7 @@ class Keeper:
             store=store,
             gate=self._gate,
             clock=clock,
-            memory=LeaseMemory(notes, identity),
+            memory=SavedLease(notes, identity),
             fresh_token=fresh_token,
             journal=journal,
             changed=changed,
@@ -309,9 +309,9 @@ class Keeper:
         """
         lease = self._lease
 
-        def standing() -> MemberStanding:
+        def standing() -> MemberSyncState:
             holds, claiming = lease.mine is not None, lease.mine is None and lease.pending is not None
-            return MemberStanding(lease.id.cluster, holds, claiming, *seen())
+            return MemberSyncState(lease.id.cluster, holds, claiming, *seen())
 
         return self.promises.ask(asked, standing)
 

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from failover_agent.core.lease.promises import (
     ActivePromise,
-    MemberStanding,
+    MemberSyncState,
     Promise,
     binds,
     give,
@@ -34,7 +34,7 @@ class Promises:
         self._began = clock.now()
         self._given: ActivePromise | None = None
 
-    def ask(self, asked: Promise, standing: Callable[[], MemberStanding]) -> str:
+    def ask(self, asked: Promise, standing: Callable[[], MemberSyncState]) -> str:
         """Give the promise if possible. Return "", or the reason for refusing (P1)."""
         with self.lock:
             fresh = is_fresh_start(self._began, self._clock.now(), asked.ttl_s, None)

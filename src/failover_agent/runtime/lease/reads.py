@@ -17,7 +17,7 @@ _CANNOT = (
 )
 
 
-class Readers:
+class StandbyReadAccess:
     def __init__(self, gate: Gatekeeper, notes: StateFiles, boot_id: str, journal: Journal) -> None:
         self._gate = gate
         self._notes = notes

@@ -33,7 +33,7 @@ class Pending:
     first_sent: float
 
 
-class LeaseMemory:
+class SavedLease:
     def __init__(self, notes: StateFiles, identity: Identity) -> None:
         self._notes = notes
         self._id = identity

@@ -15,7 +15,7 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from failover_agent.core.failover.seals import Heard, unchallenged_until
+from failover_agent.core.failover.seals import HeartbeatAck, unchallenged_until
 from failover_agent.core.lease import lease_writes as writes
 from failover_agent.core.lease import near_miss
 from failover_agent.core.lease.heartbeats import HeartbeatAnswer, may_be_suspected_after_s
@@ -41,7 +41,7 @@ from failover_agent.errors import AgentError, CarriedByPromises
 from failover_agent.ports import Clock, LeaseStore
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.gate import Gatekeeper
-from failover_agent.runtime.lease.saved import Identity, LeaseMemory, Pending
+from failover_agent.runtime.lease.saved import Identity, Pending, SavedLease
 
 RETRY_S = 0.05  # between two attempts of an unanswered write
 CARRIED = "reaching DynamoDB"
@@ -67,7 +67,7 @@ class LeaseState:
         store: LeaseStore,
         gate: Gatekeeper,
         clock: Clock,
-        memory: LeaseMemory,
+        memory: SavedLease,
         fresh_token: Callable[[], str],
         journal: Journal,
         changed: Callable[[], None],
@@ -89,7 +89,7 @@ class LeaseState:
         self.retry_at = 0.0
         self.facts = Server(ServerState.ABSENT)  # as last observed
         self.renewals = Renewals()
-        self.answered: dict[str, Heard] = {}  # per member that has heard from this node
+        self.answered: dict[str, HeartbeatAck] = {}  # per member that has heard from this node
         self.heartbeats_answered: dict[str, float] = {}  # send time of each member's last answered one
         self.renewed: Callable[[], None] = lambda: None  # called after a successful write
         self.fenced: set[tuple[int, str]] = set()  # (epoch, instance) pairs to drop from the item
@@ -137,7 +137,7 @@ class LeaseState:
 
         Runs on the thread that receives the reply, so a renewal in progress does not hold up the gate.
         """
-        heard = Heard(sent_at, report.suspects_after_s or self.timings.suspect_after_s)
+        heard = HeartbeatAck(sent_at, report.suspects_after_s or self.timings.suspect_after_s)
         with self.gate.lock:
             before = self.answered.get(report.name)
             if before is None or before.sent_at < sent_at:

@@ -14,7 +14,7 @@ from failover_agent.errors import AgentError, FenceRefused
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Fence, Pacemaker
 from failover_agent.runtime.fencing.fence import A_PERSON
-from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceNote, FenceNotes
+from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceRecord, FenceRecords
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.pacemaker.requests import DONE, FAILED, Answer
 
@@ -32,7 +32,7 @@ class FenceForPacemaker:
         me: Member,
         others: Mapping[str, Member],
         fence: Fence,
-        notes: FenceNotes,
+        notes: FenceRecords,
         *,
         pacemaker: Pacemaker,
         decides: Callable[[], bool],
@@ -115,7 +115,7 @@ class FenceForPacemaker:
     def _done(self, member: Member, *, asked: bool) -> None:
         """Record the fence only if it was requested: an instance that an operator stopped stays stopped."""
         old = self._notes.of(member.name, member.instance_id)
-        if asked or (isinstance(old, FenceNote) and old.state == ASKED):
+        if asked or (isinstance(old, FenceRecord) and old.state == ASKED):
             self._note(member, FENCED)
 
     def _ask(self, member: Member) -> Unknown | None:
@@ -135,11 +135,11 @@ class FenceForPacemaker:
     def _note(self, member: Member, state: str) -> Unknown | None:
         """Record the fence for a later unfence. Only missing undo data delays it, not a DynamoDB outage."""
         old = self._notes.of(member.name, member.instance_id)
-        kept = dict(old.before) if isinstance(old, FenceNote) and old.state != LET_BACK else {}
+        kept = dict(old.before) if isinstance(old, FenceRecord) and old.state != LET_BACK else {}
         before = kept or self._fence.before(member.instance_id)
         if isinstance(before, Unknown):
             return before
         by, wall = self._me.name, round(self._clock.wall())
         undone_by = tuple(sorted(before.items()))
-        self._notes.write(FenceNote(member.name, member.instance_id, state, METHOD, by, 0, wall, undone_by))
+        self._notes.write(FenceRecord(member.name, member.instance_id, state, METHOD, by, 0, wall, undone_by))
         return None

@@ -22,7 +22,7 @@ from failover_agent.errors import AgentError, PacemakerUnable
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Pacemaker, Postgres, StateFiles
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.lease.keeper import Keeper
+from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.threads import Workers
 
 Verb = Literal["start", "stop", "promote", "demote", "monitor"]
@@ -67,7 +67,7 @@ class PacemakerRequests:
         notes: StateFiles,
         *,
         postgres: Postgres,
-        keeper: Keeper,
+        keeper: LeaseKeeper,
         clock: Clock,
         workers: Workers,
         journal: Journal,

@@ -14,7 +14,7 @@ import threading
 from collections.abc import Callable
 from functools import partial
 
-from failover_agent.core.failover.seals import Gathered, Seal, Sealed, counted
+from failover_agent.core.failover.seals import CollectedSeals, Seal, Sealed, counted
 from failover_agent.core.model import LeaseItem, LeaseSeen, Unknown
 from failover_agent.core.replication.quorum import seals_needed
 from failover_agent.errors import AgentError
@@ -26,7 +26,7 @@ from failover_agent.runtime.threads import Workers
 MISTAKE = "the request failed with an internal error; see the journal"
 
 
-class Campaign:
+class SealCollector:
     def __init__(
         self,
         me: str,
@@ -57,12 +57,12 @@ class Campaign:
 
     # Called by the loop
 
-    def gathered(self, lease: object) -> Gathered:
+    def gathered(self, lease: object) -> CollectedSeals:
         """Return the replies for the current item. A failed read of the lease discards nothing."""
         with self._lock:
             if lease is None or (isinstance(lease, LeaseSeen) and not self._is_for(lease.item)):
                 self._forget(None)
-            return Gathered(
+            return CollectedSeals(
                 tuple(self._seals.values()), self._enough_since, tuple(sorted(self._why_not.items()))
             )
 

@@ -12,8 +12,8 @@ import threading
 
 from failover_agent.core.model import PeerReport, Server, ServerState
 from failover_agent.ports import Clock, Peers
-from failover_agent.runtime.lease.keeper import Keeper
-from failover_agent.runtime.quorum.sync_set import Synchroniser
+from failover_agent.runtime.lease.keeper import LeaseKeeper
+from failover_agent.runtime.quorum.sync_set import SyncSetManager
 
 TURN_S = 30.0  # a permit expires unless it is renewed within this time
 ASKS_AGAIN_S = 5.0  # a refused node retries within this time
@@ -24,8 +24,8 @@ class RejoinPermit:
         self,
         me: str,
         others: tuple[str, ...],
-        keeper: Keeper,
-        synchroniser: Synchroniser,
+        keeper: LeaseKeeper,
+        synchroniser: SyncSetManager,
         peers: Peers,
         clock: Clock,
         request_timeout_s: float,

@@ -19,7 +19,7 @@ from failover_agent.core.replication.quorum import (
     SetPostgres,
     Step,
     SyncSeen,
-    SyncStanding,
+    SyncState,
     WriteItem,
     complaint,
     is_clear_of,
@@ -32,7 +32,7 @@ from failover_agent.errors import AgentError
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Postgres
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.lease.keeper import Keeper
+from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.lease.state import SyncSetChange
 
 MOMENT_S = 1e-6
@@ -43,10 +43,10 @@ MOST_STEPS = 8  # one change takes at most five (tests/unit/core/test_quorum_pla
 NOT_LOOKED = SyncProgress(False, "the first check of which standbys are streaming")
 
 
-class Synchroniser:
+class SyncSetManager:
     def __init__(
         self,
-        keeper: Keeper,
+        keeper: LeaseKeeper,
         postgres: Postgres,
         clock: Clock,
         journal: Journal,
@@ -64,7 +64,7 @@ class Synchroniser:
         self._leaving: set[str] = set()  # another thread may add to it at any time
         self._left_out: set[str] = set()  # `_leaving` as of the start of the last round
         self._barrier: Barrier | None = None
-        self._at: SyncStanding | None = None  # as last observed
+        self._at: SyncState | None = None  # as last observed
         self._failed_at = float("-inf")
         self._waits_for_nobody = False  # async mode: checked once, because only the agent changes it
 
@@ -188,9 +188,9 @@ class Synchroniser:
 
     def _standing(
         self, seen: Snapshot, mine: HeldLease, unsettled: bool, looked: SyncSeen, choice: Choice
-    ) -> SyncStanding:
+    ) -> SyncState:
         sync = mine.item.sync
-        return SyncStanding(
+        return SyncState(
             sync,
             unsettled,
             looked.shown,
@@ -202,7 +202,7 @@ class Synchroniser:
             looked.proved,
         )
 
-    def _complain(self, now: SyncStanding) -> None:
+    def _complain(self, now: SyncState) -> None:
         if isinstance(now.shown, Unknown) or not (why := complaint(now.sync, now.shown)):
             self._journal.resolved("the sync set")
         else:

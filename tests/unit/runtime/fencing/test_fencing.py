@@ -13,7 +13,7 @@ from failover_agent.core.failover.fencing import Fencing
 from failover_agent.core.model import ServerState
 from failover_agent.core.timings import PROFILES
 from failover_agent.errors import FencePending, NodeFenced
-from failover_agent.runtime.fencing.records import FENCED, FenceNote, FenceNotes
+from failover_agent.runtime.fencing.records import FENCED, FenceRecord, FenceRecords
 
 WAIT = Fencing("stop-instance", "wait")
 PROMOTE = Fencing("stop-instance", "promote", timeout_s=20.0)
@@ -283,9 +283,9 @@ def test_a_fenced_machine_that_was_replaced_or_whose_node_has_left_is_no_problem
     name: str, instance: str
 ) -> None:
     world = cluster("db1", "db2")
-    note = FenceNote(name, instance, FENCED, "stop-instance", "db1", epoch=1)
+    note = FenceRecord(name, instance, FENCED, "stop-instance", "db1", epoch=1)
     context = world.nodes["db1"].agent.context
-    assert FenceNotes(context.ports.store, context.journal).write(note) is None
+    assert FenceRecords(context.ports.store, context.journal).write(note) is None
     world.cloud.stopped.add(instance)  # a terminated machine looks the same for an hour
 
     world.run(30)

@@ -26,7 +26,7 @@ from failover_agent.core.model import (
 from failover_agent.core.timings import CLOCK_RATE_ERROR, PROFILES
 from failover_agent.errors import GateFailed
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.lease.keeper import Keeper
+from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.lease.saved import Identity
 
 BALANCED = PROFILES["balanced"]
@@ -89,7 +89,7 @@ class Setup:
         self.said: list[str] = []
         self.reasons: list[object] = []
         numbers = iter(range(1, 10_000))
-        self.keeper = Keeper(
+        self.keeper = LeaseKeeper(
             Identity("c", Holder("db1", "i-1", f"life {life}"), "boot"),
             timings,
             store=self.link,
@@ -106,7 +106,7 @@ class Setup:
         self.said.append(event)
         self.reasons.append(values.get("why"))
 
-    def hold(self) -> Keeper:
+    def hold(self) -> LeaseKeeper:
         self.keeper.claim(None)
         self.keeper.was_primary()
         self.keeper.serve(1)

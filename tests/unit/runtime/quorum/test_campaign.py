@@ -11,7 +11,7 @@ from tests.support.requests import give
 from tests.support.safety import assert_safe, serving
 from tests.support.world import World
 
-from failover_agent.core.failover.seals import Gathered, Seal
+from failover_agent.core.failover.seals import CollectedSeals, Seal
 from failover_agent.core.model import LeaseSeen, ServerState, Unknown
 from failover_agent.ports import Peers
 from failover_agent.runtime.observe import AHEAD_S
@@ -30,7 +30,7 @@ def last_reason(world: World, name: str) -> str:
     return next(str(v["because"]) for _, n, e, v in reversed(world.events) if (n, e) == (name, "decision"))
 
 
-def gathered(world: World, name: str) -> Gathered:
+def gathered(world: World, name: str) -> CollectedSeals:
     seen = world.nodes[name].agent.loop.seen
     assert seen is not None
     return seen.gathered

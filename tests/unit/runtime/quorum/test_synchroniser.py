@@ -23,7 +23,7 @@ from failover_agent.core.model import (
 )
 from failover_agent.core.replication.quorum import NOBODY, SyncSeen, complaint, of_item, waits
 from failover_agent.runtime.lease.state import SyncSetChange
-from failover_agent.runtime.quorum.sync_set import Synchroniser, is_on_line
+from failover_agent.runtime.quorum.sync_set import SyncSetManager, is_on_line
 
 LEAVE_AFTER_S = 5.0
 BOTH = waits(["db2", "db3"], 1)
@@ -46,7 +46,7 @@ class Holder:
         return self.synchroniser.progress
 
     @property
-    def synchroniser(self) -> Synchroniser:
+    def synchroniser(self) -> SyncSetManager:
         return self.world.nodes["db1"].agent.context.synchroniser
 
     @property

@@ -12,7 +12,7 @@ import psycopg
 from psycopg import errors as pg_errors
 from psycopg.rows import namedtuple_row
 
-from failover_agent.adapters.bounded import Bounded, GaveUp
+from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server.hot_standby_settings import held_column
@@ -61,7 +61,7 @@ class LocalSql:
     def __init__(self, plan: PostgresPlan) -> None:
         self._plan = plan
         self._look_at = LOOK.format(held=held_column(plan.version))
-        self._bounded = Bounded("postgres", most=4)
+        self._bounded = TimeoutPool("postgres", most=4)
         self._kept: psycopg.Connection[Any] | None = None  # for LOOK
         self._asked_again: psycopg.Connection[Any] | None = None
 
@@ -69,7 +69,7 @@ class LocalSql:
         """Return one row of LOOK. Raises GaveUp if the server hangs, psycopg.Error on an error."""
         try:
             return self._bounded.call(self._look, timeout_s)
-        except GaveUp:
+        except CallTimedOut:
             self._kept = None  # the hung worker closes it when it returns
             raise
 
@@ -139,7 +139,7 @@ class LocalSql:
     def _in_time(self, what: str, run: Callable[[], T], timeout_s: float) -> T:
         try:
             return self._bounded.call(run, timeout_s + CONNECT_TIMEOUT_S)
-        except GaveUp as error:
+        except CallTimedOut as error:
             raise PostgresFailed(
                 f"{what}: PostgreSQL gave {error}", hint="Check `journalctl -u primacy-postgresql`."
             ) from error

@@ -17,7 +17,7 @@ from pathlib import Path
 import psycopg
 
 from failover_agent.adapters.archive import FOR_REWIND
-from failover_agent.adapters.bounded import Bounded, GaveUp
+from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.adapters.linux import files, programs
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.access.logins import is_wrong_password, refused
@@ -83,8 +83,8 @@ def _have_a_record_written(plan: PostgresPlan, upstream: str) -> None:
         with psycopg.connect(source, connect_timeout=SOURCE_TIMEOUT_S, autocommit=True) as connection:
             connection.execute("SET synchronous_commit = off; SELECT pg_current_xact_id()")
 
-    with contextlib.suppress(psycopg.Error, GaveUp):
-        Bounded("rewound", most=1).call(commit, SOURCE_TIMEOUT_S)
+    with contextlib.suppress(psycopg.Error, CallTimedOut):
+        TimeoutPool("rewound", most=1).call(commit, SOURCE_TIMEOUT_S)
 
 
 def _source(plan: PostgresPlan, upstream: str) -> str:

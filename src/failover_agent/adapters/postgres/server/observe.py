@@ -10,7 +10,7 @@ from typing import Any
 
 import psycopg
 
-from failover_agent.adapters.bounded import GaveUp
+from failover_agent.adapters.bounded import CallTimedOut
 from failover_agent.adapters.postgres.access.sql import LocalSql, NotYet
 from failover_agent.adapters.postgres.data_dir import local_wal, on_disk
 from failover_agent.adapters.postgres.data_dir.interrupted import is_half_rewound
@@ -53,7 +53,7 @@ class ServerObserver:
             return self._at_rest()
         try:
             row = self._sql.look(LOOK_S)
-        except GaveUp:
+        except CallTimedOut:
             return self._silent("does not answer")
         except psycopg.Error as error:
             if self._postmaster.pid() is None:
