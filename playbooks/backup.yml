@@ -1,39 +1,39 @@
 ---
-# Switches the backups of a running cluster on, or off, as primacy_backup says. PostgreSQL must restart for it: the standbys do, one
-# after the other, then the primary hands over. Refuses a cluster that is not whole. Begun anew, it goes on with what is left.
+# Enables or disables backups on a healthy, running cluster, according to primacy_backup. This restarts PostgreSQL on one standby at a
+# time and then switches the primary over; an interrupted run resumes when you repeat it.
 #   ansible-playbook playbooks/backup.yml -i inventory/NAME
-- name: Learn what the region says
+- name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml
 
-- name: Refuse a cluster that is not whole
+- name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml
 
-- name: Refuse an outage that nobody accepted
+- name: Refuse an unconfirmed outage
   hosts: db:&up
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Is there another node that can take over meanwhile?
+    - name: Check that a standby can take over during the restart
       ansible.builtin.assert:
         that: groups['db'] | length > 1 or backup_without_standby | default(false) | bool
         quiet: true
         fail_msg: >-
-          NoStandby: {{ inventory_hostname }} is the only node; nobody serves while its PostgreSQL restarts. Nothing was changed.
-          HINT: add a node (primacy_node_count), or accept some seconds with -e backup_without_standby=true.
+          NoStandby: {{ inventory_hostname }} is the only node, so the database is unavailable while PostgreSQL restarts. Nothing was
+          changed. HINT: add a node (primacy_node_count), or accept a few seconds of downtime with -e backup_without_standby=true.
 
-- name: Make the bucket, and the nodes' rights to it
+- name: Create the backup bucket and grant the nodes access
   ansible.builtin.import_playbook: provision.yml
 
-- name: Set up the machines
+- name: Configure the hosts
   ansible.builtin.import_playbook: hosts.yml
 
-- name: Learn whose PostgreSQL must restart
+- name: Find the nodes that need a PostgreSQL restart
   hosts: db:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Learn it
+    - name: Check for a pending restart
       ansible.builtin.include_role:
         name: backup
         tasks_from: due
@@ -50,5 +50,5 @@
     rolling_role: backup
     rolling_tasks: restart
 
-- name: Verify that clients can write, and that WAL arrives in the bucket
+- name: Verify that clients can write and that WAL is archived
   ansible.builtin.import_playbook: prove.yml

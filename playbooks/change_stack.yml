@@ -1,49 +1,49 @@
 ---
-# Has a running cluster decide about failovers as ha_stack says: by Pacemaker, or by the agents alone. PostgreSQL goes on. While
-# it changes nobody is replaced. Refuses a cluster that is not whole. Begun anew, it goes on.
+# Moves failover control of a healthy cluster between the agents and Pacemaker, according to ha_stack. PostgreSQL keeps running, but there
+# is no failover during the change; an interrupted run resumes when you repeat it.
 #   ansible-playbook playbooks/change_stack.yml -i inventory/NAME
-- name: Let the inventory name another stack than the one that runs
+- name: Allow ha_stack to differ from the running cluster
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Let it
+    - name: Disable the stack check for this run
       ansible.builtin.set_fact:
         check_stack_may_differ: true
 
-- name: Learn what the region says
+- name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml
 
-# Also because a node that comes back later would have a Pacemaker that believes in what was before.
-- name: Refuse a cluster that is not whole
+# A node that returned later would run Pacemaker with an outdated configuration.
+- name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml
 
-- name: Hand the decision back to the agents, where they shall have it
+- name: Return failover control to the agents, if ha_stack asks for it
   hosts: db:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Is every node here?
+    - name: Check that every node takes part in this run
       ansible.builtin.assert:
         that: groups['db'] | difference(ansible_play_hosts) | length == 0
         quiet: true
         fail_msg: >-
-          NodesMissing: {{ groups['db'] | difference(ansible_play_hosts) | join(', ') }} would not hear who decides from now on.
-          Nothing was changed. HINT: start these machines in EC2, and leave --limit out.
+          NodesMissing: {{ groups['db'] | difference(ansible_play_hosts) | join(', ') }} would miss the change of stack. Nothing was
+          changed. HINT: start these instances in EC2, and do not use --limit.
       run_once: true
 
-    - name: Hand it back
+    - name: Return failover control to the agents
       ansible.builtin.include_role:
         name: pacemaker
         tasks_from: leave
       when: not primacy_has_pacemaker
 
-# Pacemaker needs rights, rules and perhaps a host of its own.
-- name: Make what the stack needs of the region
+# Pacemaker needs IAM permissions, security group rules and, with two nodes, a quorum host.
+- name: Create the AWS resources that the stack needs
   ansible.builtin.import_playbook: provision.yml
 
-- name: Set up the machines, and hand the decision to Pacemaker, where it shall have it
+- name: Configure the hosts, and hand failover control to Pacemaker if ha_stack asks for it
   ansible.builtin.import_playbook: hosts.yml
 
 - name: Verify that clients can write

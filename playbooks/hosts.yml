@@ -1,18 +1,20 @@
 ---
-- name: Learn what the region says
+# Installs and configures PostgreSQL, the agents, the poolers and the other software on provisioned instances. It is the second
+# part of site.yml.
+- name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml
 
-- name: Make the nodes' certificates
+- name: Issue the node certificates
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Make the nodes' certificates
+    - name: Issue the node certificates
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: nodes
 
-# The others' way to package mirrors leads through these.
+# First, because the other hosts reach the package mirrors through them.
 - name: Set up the NAT instances
   hosts: nat:&up
   any_errors_fatal: true
@@ -21,21 +23,21 @@
   vars:
     host_base__ahead: [nftables]
   pre_tasks: &arrive
-    - name: Wait until the host answers
+    - name: Wait for SSH
       ansible.builtin.wait_for_connection:
         timeout: 300
         sleep: 1
 
-    - name: Note the time
+    - name: Record the controller's time
       ansible.builtin.set_fact:
         preflight_asked_at_s: "{{ now().timestamp() }}"
-      run_once: true # for all of them
+      run_once: true # one value for all hosts
 
     - name: Gather facts
       ansible.builtin.setup:
         gather_subset: [min]
 
-    - name: Refuse a host whose clock is off
+    - name: Check the host's clock
       ansible.builtin.import_role:
         name: preflight
         tasks_from: clocks
@@ -49,8 +51,8 @@
     - role: host_base
     - role: nat_instance
 
-- name: Set up what nodes, poolers and application hosts have in common
-  hosts: ~^(db|pool|app|quorum)$:&up # a group that the inventory does not have is no reason for a warning
+- name: Configure the operating system on all other hosts
+  hosts: ~^(db|pool|app|quorum)$:&up # a regular expression avoids the warning about a missing group
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -58,32 +60,32 @@
     host_base__ahead: >-
       {{ (['python3-venv', 'nftables', 'conntrack'] if inventory_hostname in groups['db'] else []) + hosts_pooler }}
     host_base__masked_ahead: "{{ hosts_pooler | map('regex_replace', '$', '.service') }}"
-    # Not pgpool: some hosts' package sources have none that fits, and the role says so.
+    # pgpool is not installed ahead: some hosts have no suitable package, which its role reports.
     hosts_pooler: "{{ ['pgbouncer'] if primacy_pooler == 'pgbouncer' and inventory_hostname in primacy_pool_hosts else [] }}"
   pre_tasks: *arrive
   roles:
     - role: host_base
 
-- name: Begin to install the clients of the application hosts, which goes on while the nodes are set up
+- name: Start installing clients on the application hosts, in parallel with the nodes
   hosts: app:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Begin to install them
+    - name: Start installing the client packages
       ansible.builtin.include_role:
         name: app_host
         tasks_from: begin
 
-# Before anything of PostgreSQL's is touched: what units there are still are the old server's own.
-- name: Adopt the data that was named, and refuse any other
+# This runs before the role postgresql, while the old server still has its own systemd units.
+- name: Adopt the named data directory, and refuse any other
   hosts: db:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   roles:
     - role: adopt
-      when: restore_cluster | default('') == '' or inventory_hostname != postgresql_adopt_host # its data comes later
+      when: restore_cluster | default('') == '' or inventory_hostname != postgresql_adopt_host # restored below
 
 - name: Set up PostgreSQL on the database nodes
   hosts: db:&up
@@ -93,18 +95,18 @@
   roles:
     - role: postgresql
   post_tasks:
-    # Before PostgreSQL starts: it archives from its first segment on.
-    - name: Back the cluster up, or no longer
+    # Before PostgreSQL starts, so that archiving covers the first WAL segment.
+    - name: Enable or disable backups
       ansible.builtin.include_role:
         name: backup
         tasks_from: "{{ 'main' if primacy_backup | bool else 'retire' }}"
 
-    - name: Put the adopted data where the cluster has it
+    - name: Move the adopted data into place
       ansible.builtin.include_role:
         name: adopt
         tasks_from: place
 
-    - name: Bring the data of a lost or older cluster back
+    - name: Restore the data of another cluster
       ansible.builtin.include_role:
         name: restore
       when: restore_cluster | default('') != '' and inventory_hostname == postgresql_adopt_host and not ansible_check_mode
@@ -112,19 +114,19 @@
 - name: Set up the agents
   ansible.builtin.import_playbook: internal/agents.yml
 
-- name: Give two nodes under Pacemaker a third vote
+- name: Set up the quorum device of a two-node Pacemaker cluster
   hosts: ~^quorum$:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Set up the third vote
+    - name: Set up the quorum device
       ansible.builtin.include_role:
         name: pacemaker
         tasks_from: quorum
       when: primacy_has_pacemaker and groups['db'] | length == 2
 
-- name: Have Pacemaker decide who is primary, where it shall
+- name: Set up Pacemaker, if ha_stack asks for it
   hosts: db:&up
   any_errors_fatal: true
   become: true
@@ -135,7 +137,7 @@
         name: pacemaker
       when: primacy_has_pacemaker
 
-    - name: Hand it the decision
+    - name: Hand failover control to Pacemaker
       ansible.builtin.include_role:
         name: pacemaker
         tasks_from: decide
@@ -149,7 +151,7 @@
   roles:
     - role: primacy # for its settings
   tasks:
-    - name: Stop what the inventory no longer names
+    - name: Stop poolers that are no longer in the inventory
       ansible.builtin.include_role:
         name: pool_watch
         tasks_from: retire

@@ -1,8 +1,7 @@
 ---
-# pgpool-II as a container image, in front of Amazon RDS, Aurora, any PostgreSQL that others keep available, or a cluster of
-# ours (docs/how-to/pgpool-for-rds.md). Takes the settings of pgpool_rds.yml, touches no host, and writes the folder that the image is
-# built from.
-- name: Write what the image is built from
+# Writes the build context of a pgpool-II container image for Amazon RDS, Aurora, a Primacy cluster or any other highly available
+# PostgreSQL. It takes the settings of pgpool_rds.yml and touches no host (docs/how-to/pgpool-for-rds.md).
+- name: Prepare the container image
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
@@ -14,7 +13,7 @@
     primacy_pooler: pgpool
     pgpool_connections: "{{ pgpool_server_connections | default(100) }}"
   tasks:
-    - name: Is it said where the database is, and where clients find pgpool?
+    - name: Check that the database and the container are named
       ansible.builtin.assert:
         that:
           - (pgpool_container_name | default('') | length) > 0
@@ -25,16 +24,16 @@
         fail_msg: >-
           DatabaseNotNamed: pgpool_container_name is '{{ pgpool_container_name | default('') }}', pgpool_writer
           '{{ pgpool_writer | default('') }}', pgpool_readers {{ pgpool_readers | default([]) }}, pgpool_server_ca
-          '{{ pgpool_server_ca | default('') }}'. Expected are the name that clients connect to, the writer's name, a list of
-          `host` and `weight`, and the file of the authority that signed the databases' certificates. Nothing was written.
-          HINT: docs/how-to/pgpool-for-rds.md has an example.
+          '{{ pgpool_server_ca | default('') }}'. Expected the host name that clients connect to, the writer's host name, a list of `host`
+          and `weight`, and the CA file for the database servers' certificates. Nothing was written. HINT: docs/how-to/pgpool-for-rds.md
+          has an example.
 
-    - name: Make the authority and the certificate
+    - name: Create the CA and the certificate
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: poolers
 
-    - name: Write the folder
+    - name: Write the build context
       ansible.builtin.include_role:
         name: pgpool
         tasks_from: image

@@ -1,7 +1,7 @@
 ---
-# pgpool-II in front of Amazon RDS, Aurora or any PostgreSQL that others keep available (docs/how-to/pgpool-for-rds.md).
-# On hosts of the group pool. Needs no cluster of ours, and changes nothing on the databases.
-- name: Make the certificates that clients see
+# Installs pgpool-II on the hosts of the group `pool`, in front of Amazon RDS, Aurora or any other highly available PostgreSQL. It needs
+# no Primacy cluster and does not change the databases (docs/how-to/pgpool-for-rds.md).
+- name: Issue the pooler certificates
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
@@ -18,7 +18,7 @@
     primacy_pooler: pgpool
     pgpool_connections: "{{ pgpool_server_connections | default(100) }}"
   tasks:
-    - name: Is it said where the database is, and where pgpool shall run?
+    - name: Check that the database and the pooler hosts are named
       ansible.builtin.assert:
         that:
           - primacy_pool_hosts | length > 0
@@ -29,10 +29,10 @@
         fail_msg: >-
           DatabaseNotNamed: the group pool has {{ primacy_pool_hosts | length }} hosts, pgpool_writer is
           '{{ pgpool_writer | default('') }}', pgpool_readers {{ pgpool_readers | default([]) }}, pgpool_server_ca
-          '{{ pgpool_server_ca | default('') }}'. Expected are a host, a name, a list of `host` and `weight`, and the file of the
-          authority that signed the databases' certificates. Nothing was changed. HINT: docs/how-to/pgpool-for-rds.md has an example.
+          '{{ pgpool_server_ca | default('') }}'. Expected at least one host, the writer's host name, a list of `host` and `weight`, and
+          the CA file for the database servers' certificates. Nothing was changed. HINT: docs/how-to/pgpool-for-rds.md has an example.
 
-    - name: Make the authority and the hosts' certificates
+    - name: Create the CA and the host certificates
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: poolers

@@ -1,8 +1,8 @@
 ---
-# Poolers let clients in by the passwords of before until they are told. site.yml does that for the roles that the inventory
-# declares. After an ALTER ROLE by hand:
+# Updates the poolers after a manual ALTER ROLE; until then they accept the old password. site.yml does this for the roles that the
+# inventory declares.
 #   ansible-playbook playbooks/pool_passwords.yml -i inventory/NAME
-- name: Let the poolers know the roles' passwords
+- name: Update the passwords in the poolers
   hosts: ~^(db|pool)$:&up
   any_errors_fatal: true
   become: true
@@ -30,21 +30,21 @@
       register: pool_secrets
       changed_when: false
       check_mode: false
-      failed_when: false # a standby may be away
+      failed_when: false # a standby may be unavailable
       no_log: true
       when: primacy_pooler != 'none' and inventory_hostname in groups['db']
 
-    - name: Is there a primary to ask?
+    - name: Check that there is a primary
       ansible.builtin.assert:
         that: pool_primary | length > 0
         quiet: true
         fail_msg: >-
-          PrimaryMissing: no node serves as primary, so nobody knows the roles' passwords of now. Nothing was changed.
-          HINT: run this again when `failoverctl status` shows one.
+          PrimaryMissing: no node is primary, so the current passwords cannot be read. Nothing was changed. HINT: run this playbook again
+          when `failoverctl status` shows a primary.
       run_once: true
       when: primacy_pooler != 'none' and not ansible_check_mode
 
-    - name: Let the pooler know
+    - name: Update the pooler's passwords
       ansible.builtin.include_role:
         name: "{{ primacy_pooler }}"
         tasks_from: passwords

@@ -1,11 +1,13 @@
 ---
-- name: Wait until the agents have made a cluster
+# Waits for the cluster to form, applies the declared roles, databases, extensions and replication mode, and verifies WAL archiving
+# and the writer endpoint. It is the last part of site.yml.
+- name: Wait for the cluster to form
   hosts: db:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Wait for the nodes that copy the data
+    - name: Wait for nodes that are copying data
       ansible.builtin.import_role:
         name: failover_agent
         tasks_from: await_copies
@@ -21,27 +23,27 @@
         failover_agent__wait: {timeout_s: 45, nodes: "{{ ansible_play_hosts_all }}", routed: true}
       run_once: true
 
-    - name: Remember who is primary now
+    - name: Record the cluster's status
       ansible.builtin.set_fact:
         prove_cluster: "{{ failover_agent__wait_result.stdout | from_json }}"
 
-    - name: Verify that the agents know the nodes of the inventory
+    - name: Verify that the cluster's members match the inventory
       ansible.builtin.assert:
         that: prove_cluster.members | map(attribute='name') | sort == groups['db'] | sort
         quiet: true
       run_once: true
 
-    - name: Put it into a group of its own for the next play
+    - name: Group the nodes into primary and standbys
       ansible.builtin.group_by:
         key: prove_{{ 'primary' if inventory_hostname == prove_cluster.holder else 'standby' }}
       changed_when: false
 
-- name: Make the declared roles, databases and extensions on the node that is primary now
+- name: Create the declared roles, databases and extensions on the primary
   hosts: prove_primary
   any_errors_fatal: true
   become: true
   gather_facts: false
-  # Settings of postgresql.conf, roles and databases rule these sessions, too, where they say nothing themselves.
+  # Override defaults that these sessions would inherit from postgresql.conf, the role or the database.
   environment:
     PGOPTIONS: >-
       -c default_transaction_read_only=off -c default_transaction_isolation=read\ committed -c role=none
@@ -51,44 +53,44 @@
       login_user: postgres
       login_unix_socket: /run/postgresql
   tasks:
-    - name: Make what the inventory declares
+    - name: Create the declared objects
       ansible.builtin.include_role:
         name: postgresql
         tasks_from: objects
 
-- name: Let the poolers know the roles' passwords
+- name: Update the passwords in the poolers
   ansible.builtin.import_playbook: pool_passwords.yml
 
-- name: Have the cluster promise of commits what the inventory says
+- name: Apply the replication mode
   hosts: prove_primary
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Switch the mode if the lease names another
+    - name: Switch the mode if it differs from the inventory
       ansible.builtin.include_role:
         name: failover_agent
         tasks_from: mode
 
-- name: See WAL arrive in the archive
+- name: Verify WAL archiving
   hosts: prove_primary
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Make the cluster's place there
+    - name: Create the pgBackRest stanza and test archiving
       ansible.builtin.include_role:
         name: backup
         tasks_from: prepare
       when: primacy_backup | default(false) | bool
 
-- name: Verify that a client can write through the virtual address
+- name: Verify that a client can write through the virtual IP
   hosts: app:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Does the writer answer, and is it no standby?
+    - name: Check that the writer endpoint reaches a primary
       ansible.builtin.command: psql service=writer -XAtc "select pg_is_in_recovery()"
       register: prove_writer
       changed_when: false
@@ -97,26 +99,25 @@
       retries: 10
       delay: 1
       failed_when: prove_writer.stdout != 'f'
-      # A check run makes no roles, so on a new cluster there is nobody yet as whom a client could come.
+      # Check mode creates no roles, so a client could not log in to a new cluster.
       when: not ansible_check_mode
 
-- name: Remember the cluster on the controller
+- name: Record the cluster on the controller
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    # From now on no node is given the bootstrap token: without its lease this cluster is an
-    # alarm, never a reason to make an empty database.
+    # Once this file exists, no node receives the bootstrap token: a missing lease raises an alarm and never leads to initdb.
     - name: Record the system identifier
       ansible.builtin.copy:
         content: "{{ hostvars[groups['prove_primary'][0]].prove_cluster.system_identifier }}\n"
         dest: "{{ primacy_secrets_dir }}/system-identifier"
         mode: "0600"
 
-    - name: Name the nodes that are more than were asked for
+    - name: Report surplus nodes
       ansible.builtin.debug:
         msg: >-
-          primacy_node_count is {{ primacy_node_count }}, and {{ primacy_surplus | join(', ') }} go on as members: no node is
-          ended unasked. HINT: playbooks/shrink.yml takes them out and terminates their machines, their data volumes stay.
-          Or raise primacy_node_count again.
+          primacy_node_count is {{ primacy_node_count }}, but these nodes remain members, because none is terminated without confirmation:
+          {{ primacy_surplus | join(', ') }}. HINT: playbooks/shrink.yml removes them and terminates their instances; their data volumes
+          are kept. Or raise primacy_node_count again.
       when: primacy_surplus | length > 0

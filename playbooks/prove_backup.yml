@@ -1,60 +1,60 @@
 ---
-# Tries whether the backups work: restores them to a random second on a machine of its own, reads all that came back, and compares it
-# with what the cluster had then. Then the machine is ended, also after a failure. The cluster goes on meanwhile.
+# Tests the backups by restoring them to a random point in time on a temporary instance, reading all restored data and comparing it with
+# the cluster's restore markers. The cluster keeps running, and the instance is terminated even after a failure.
 #   ansible-playbook playbooks/prove_backup.yml -i inventory/NAME [-e "prove_backup_to='2026-12-24 16:05:00'"]
-- name: Look at the inventory
+- name: Check the inventory
   ansible.builtin.import_playbook: internal/check_inventory.yml
 
-- name: Name a moment
+- name: Choose the target time
   hosts: db:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Name it
+    - name: Ask the primary for a target time
       ansible.builtin.include_role:
         name: prove_backup
         tasks_from: begin
 
-- name: Make a machine
+- name: Create the test instance
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Make it
+    - name: Launch the test instance
       ansible.builtin.include_role:
         name: prove_backup
         tasks_from: machine
 
-- name: Restore on it
-  hosts: ~^proof$ # a group that is not there is no reason for a warning
+- name: Restore on the test instance
+  hosts: ~^proof$ # a regular expression avoids the warning about a missing group
   any_errors_fatal: true
   become: true
   gather_facts: false
-  ignore_unreachable: true # the machine must be ended all the same
+  ignore_unreachable: true # the instance must still be terminated
   tasks:
-    - name: Restore
+    - name: Restore and read the data
       ansible.builtin.include_role:
         name: prove_backup
         tasks_from: restore
 
-- name: End the machine
+- name: Remove the test instance
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: End it
+    - name: Terminate the test instance
       ansible.builtin.include_role:
         name: prove_backup
         tasks_from: end
 
-- name: Judge what came back
+- name: Evaluate the restore test
   hosts: db:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Judge it
+    - name: Compare the restored data with the cluster
       ansible.builtin.include_role:
         name: prove_backup
         tasks_from: judge

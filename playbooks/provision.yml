@@ -1,8 +1,9 @@
 ---
-- name: Look at the inventory
+# Validates the inventory, generates the secrets and creates the cluster's AWS resources. It is the first part of site.yml.
+- name: Check the inventory
   ansible.builtin.import_playbook: internal/check_inventory.yml
 
-- name: Make the network, the machines and the store
+- name: Create the network, the instances and the lease table
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
@@ -14,5 +15,5 @@
     - role: cluster_secrets
     - role: provision
   post_tasks:
-    - name: Read the inventory again
+    - name: Refresh the inventory
       ansible.builtin.meta: refresh_inventory

@@ -1,62 +1,62 @@
 ---
-# Takes Primacy away and leaves PostgreSQL running under a plain unit. Asks first.
-#   ansible-playbook playbooks/remove.yml -i inventory/NAME                       the whole cluster; its primary goes on alone
-#   … -e '{"remove_hosts": ["db3"]}'                                              only standbys; the cluster goes on
+# Removes Primacy from the hosts and leaves PostgreSQL running under a plain systemd unit. It asks for confirmation first.
+#   ansible-playbook playbooks/remove.yml -i inventory/NAME                       the whole cluster; the primary keeps running
+#   … -e '{"remove_hosts": ["db3"]}'                                              only these standbys
 #   … -e remove_confirm=CLUSTER -e remove_standbys=stop -e remove_vip=unbind -e remove_backup=stop
-- name: Refuse an inventory without the cluster
+- name: Check that there is a cluster to remove Primacy from
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Is there a node that runs?
+    - name: Check that a database node is running
       ansible.builtin.assert:
         that: groups['db'] | default([]) | intersect(groups['up'] | default([])) | length > 0
         quiet: true
         fail_msg: >-
-          NoMachines: the inventory has no database node that runs, so nothing was removed.
-          HINT: look at `ansible-inventory --graph`, the region, AWS_ENDPOINT_URL and your rights.
+          NoMachines: the inventory has no running database node, so nothing was removed. HINT: check `ansible-inventory --graph`, the
+          region, AWS_ENDPOINT_URL and your IAM permissions.
 
-    - name: Do the agents decide about failovers?
+    - name: Check that Pacemaker does not control failover
       ansible.builtin.assert:
         that: (primacy_secrets_dir ~ '/stack') is not file
         quiet: true
         fail_msg: >-
-          PacemakerDecides: Pacemaker would miss what is removed, and fence its node. Nothing was removed. HINT: set ha_stack to
+          PacemakerDecides: Pacemaker would treat the removal as a failure and fence the node. Nothing was removed. HINT: set ha_stack to
           agents and run playbooks/change_stack.yml first.
 
-- name: Look, ask, and refuse what would leave two writers
+- name: Ask for confirmation, and refuse a removal that would leave two writers
   hosts: db:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   vars_prompt:
     - name: remove_confirm
-      prompt: Type the cluster's name to take Primacy away from it
+      prompt: Type the cluster's name to remove Primacy from it
       private: false
   tasks:
-    - name: Look and refuse
+    - name: Inspect the cluster and check the request
       ansible.builtin.include_role:
         name: remove
         tasks_from: look
 
-- name: Take the standbys out
+- name: Remove Primacy from the standbys
   hosts: remove_standby
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Take the standby out
+    - name: Remove Primacy from the standby
       ansible.builtin.include_role:
         name: remove
         tasks_from: standby
 
-- name: Take the primary out
+- name: Remove Primacy from the primary
   hosts: remove_primary
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Take the primary out
+    - name: Remove Primacy from the primary
       ansible.builtin.include_role:
         name: remove
         tasks_from: primary

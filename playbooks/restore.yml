@@ -1,8 +1,8 @@
 ---
-# A new cluster with another's data, as it was at a moment: docs/how-to/backup-and-pitr.md.
-#   -e restore_cluster=NAME [-e restore_to=2026-12-24T16:05:00Z]
-# With `--tags plan` it says what it would do, and changes nothing.
-- name: See what can be restored
+# Creates a new cluster from the backups of another one, optionally at a point in time (docs/how-to/backup-and-pitr.md). With
+# `--tags plan` it only shows what it would restore.
+#   ansible-playbook playbooks/restore.yml -i inventory/NAME -e restore_cluster=NAME [-e restore_to=2026-12-24T16:05:00Z]
+- name: Plan the restore
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
@@ -10,29 +10,29 @@
   roles:
     - role: primacy # for its settings
   tasks:
-    - name: See what can be restored
+    - name: Plan the restore
       ansible.builtin.include_role:
         name: restore
         tasks_from: plan
         apply: {tags: plan}
 
-- name: Make the network, the machines and the store
+- name: Create the network, the instances and the lease table
   ansible.builtin.import_playbook: provision.yml
 
-- name: Let the nodes read the backups
+- name: Grant the nodes read access to the backups
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Let them
+    - name: Add the IAM policy for the restore
       ansible.builtin.include_role:
         name: restore
         tasks_from: rights
       vars:
         restore__rights: present
 
-# What was restored is adopted like the data of any server.
-- name: Set up the machines
+# The restored data is adopted like that of an existing server.
+- name: Configure the hosts
   ansible.builtin.import_playbook: hosts.yml
   vars:
     postgresql_adopt_host: "{{ groups['db'] | sort | first }}"
@@ -40,25 +40,25 @@
 - name: Verify that clients can write
   ansible.builtin.import_playbook: prove.yml
 
-- name: Take the right to read the backups back
+- name: Revoke read access to the backups
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Take it back
+    - name: Delete the IAM policy for the restore
       ansible.builtin.include_role:
         name: restore
         tasks_from: rights
       vars:
         restore__rights: absent
 
-- name: Tidy up
+- name: Clean up after the restore
   hosts: db:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Remove what only the restore needed
+    - name: Remove the restore's working files
       ansible.builtin.include_role:
         name: restore
         tasks_from: tidy

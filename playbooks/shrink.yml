@@ -1,81 +1,81 @@
 ---
-# Ends the nodes that are more than primacy_node_count asks for, one after the other. The primary hands over first; the
-# data volumes stay. Asks for the nodes' names. Begun anew, it goes on with what is left.
+# Removes the nodes beyond primacy_node_count one at a time, after a switchover if one is primary, and terminates their instances but
+# keeps the data volumes. It asks for the nodes' names first, and an interrupted run resumes when you repeat it.
 #   ansible-playbook playbooks/shrink.yml -i inventory/NAME
 #   … -e shrink_confirm=db4
-- name: Learn what the region says
+- name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml
 
-- name: Sort the nodes into those that stay and those that are too many
+- name: Find the surplus nodes
   hosts: db
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Put them into groups
+    - name: Group the nodes into remaining and surplus
       ansible.builtin.group_by:
         key: shrink_{{ 'surplus' if inventory_hostname in primacy_surplus else 'stays' }}
       changed_when: false
 
-# Only what this play puts into the group shrink_leaves is ended: with --limit, too, nobody leaves unasked.
-- name: Refuse what would leave no cluster, then ask
+# Only nodes that this play adds to shrink_leaves are removed, so --limit cannot bypass the confirmation.
+- name: Check the remaining nodes, and ask for confirmation
   hosts: shrink_stays:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Look, refuse and ask
+    - name: Check that the cluster can shrink
       ansible.builtin.include_role:
         name: scaling
         tasks_from: may_shrink
       when: primacy_surplus | length > 0
 
-# All of them first: else one that leaves would hand over to the next.
-- name: Let no node that leaves take over any more
+# Mark all of them first; otherwise one leaving node could switch over to the next.
+- name: Exclude the leaving nodes from failover
   hosts: shrink_leaves:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   serial: 1
   tasks:
-    - name: Let it stand back
+    - name: Set nofailover on the node
       ansible.builtin.include_role:
         name: scaling
         tasks_from: nofailover
       when: not ansible_check_mode
 
-- name: Take the nodes out of the cluster, one after the other
+- name: Remove the nodes from the cluster, one at a time
   hosts: shrink_leaves:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   serial: 1
   tasks:
-    - name: Take the node out
+    - name: Remove the node from the cluster
       ansible.builtin.include_role:
         name: scaling
         tasks_from: leave_cluster
       when: not ansible_check_mode
 
-- name: Terminate their machines
+- name: Terminate the instances of the removed nodes
   hosts: shrink_leaves
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Terminate the machine
+    - name: Terminate the instance
       ansible.builtin.include_role:
         name: scaling
         tasks_from: terminate_node
 
-- name: Read the inventory again
+- name: Refresh the inventory
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Read the inventory again
+    - name: Refresh the inventory
       ansible.builtin.meta: refresh_inventory
 
-# The other nodes' agents drop its slot, pg_hba.conf its right to replicate.
-- name: Have the other nodes forget them
+# The remaining agents drop the replication slots, and pg_hba.conf loses the replication entries.
+- name: Reconfigure the remaining hosts
   ansible.builtin.import_playbook: hosts.yml
 
 - name: Verify that clients can write

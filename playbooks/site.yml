@@ -1,9 +1,10 @@
 ---
-# From an empty VPC to a cluster that answers: run it again at any time, it changes only what differs.
-- name: Make the network, the machines and the store
+# Builds a cluster from an empty account, or brings an existing one in line with the inventory. It changes only what differs, so you can
+# run it again at any time.
+- name: Create the network, the instances and the lease table
   ansible.builtin.import_playbook: provision.yml
 
-- name: Set up the machines
+- name: Configure the hosts
   ansible.builtin.import_playbook: hosts.yml
 
 - name: Verify that clients can write

@@ -1,9 +1,9 @@
 ---
-# Removes the cluster from EC2, for good. Asks first; data volumes go only where they are named, secrets never. With backups it
-# keeps a last snapshot in the bucket, or stops before it has changed anything.
+# Permanently deletes the cluster from EC2 after asking for confirmation, but keeps the secrets and every data volume that you do not
+# name. With backups enabled it first takes a final backup, and deletes nothing if that fails.
 #   ansible-playbook playbooks/teardown.yml -i inventory/NAME
 #   … -e teardown_confirm=CLUSTER -e '{"teardown_data_volumes": ["vol-…"]}' -e teardown_final_snapshot=false
-- name: Ask, and refuse
+- name: Ask for confirmation and check the request
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
@@ -12,19 +12,19 @@
       region: "{{ primacy_region }}"
   vars_prompt:
     - name: teardown_confirm
-      prompt: Type the cluster's name to terminate its machines and remove its network
+      prompt: Type the cluster's name to terminate its instances and delete its network
       private: false
   tasks:
-    - name: Refuse without a yes, and volumes that are not the cluster's
+    - name: Check the confirmation and the named volumes
       ansible.builtin.include_role:
         name: teardown
         tasks_from: refuse
 
-    - name: Remember the yes
+    - name: Record the confirmation
       ansible.builtin.set_fact:
         teardown_confirm: "{{ teardown_confirm }}"
 
-- name: Keep a last snapshot
+- name: Take a final backup
   hosts: db:&up
   any_errors_fatal: true
   become: true
@@ -32,7 +32,7 @@
   roles:
     - role: primacy # for its settings
   tasks:
-    - name: Keep it
+    - name: Take the final backup on the primary
       ansible.builtin.include_role:
         name: teardown
         tasks_from: snapshot

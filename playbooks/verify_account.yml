@@ -1,27 +1,26 @@
 ---
-# Tries on your account what AWS's documents leave open and Primacy assumes. Needs no cluster, and touches none.
+# Tests in your AWS account the behaviours that Primacy assumes but AWS does not document. It neither needs nor touches a cluster.
 #   ansible-playbook playbooks/verify_account.yml -i inventory/NAME
 #   … -e verify_account_confirm=yes
-- name: Verify what is assumed of the account
+- name: Verify Primacy's assumptions about the account
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   vars_prompt:
     - name: verify_account_confirm
-      prompt: >-
-        This makes a VPC and one t3.nano for about five minutes, which costs less than 0.01 USD, and removes them again. Type yes
+      prompt: This creates a VPC and one t3.nano for about five minutes (less than 0.01 USD), then deletes them. Type yes to continue
       private: false
   tasks:
-    - name: Did a person say yes?
+    - name: Check the confirmation
       ansible.builtin.assert:
         that: verify_account_confirm | string | lower in ['yes', 'true']
         quiet: true
         fail_msg: >-
-          NotConfirmed: verify_account_confirm is '{{ verify_account_confirm }}', expected 'yes'. Nothing was made.
-          HINT: type yes, or say -e verify_account_confirm=yes.
+          NotConfirmed: verify_account_confirm is '{{ verify_account_confirm }}', expected 'yes'. Nothing was created. HINT: type yes, or
+          pass -e verify_account_confirm=yes.
 
-    # It removes what it made, also when it fails or is stopped; what a killed run left, the next one removes first.
-    - name: Try it
+    # The program cleans up even if it fails or is interrupted. If it is killed, the next run cleans up first.
+    - name: Run the account tests
       ansible.builtin.command:
         chdir: "{{ playbook_dir }}/../src"
         argv:
@@ -34,21 +33,21 @@
       register: verify_account_told
       changed_when: false
 
-    - name: Say what was found
+    - name: Report the results
       ansible.builtin.debug:
         msg: "{{ 'as assumed' if item.as_assumed else 'different' }}: {{ item.behaviour }} ({{ item.found }}){{
           '' if item.as_assumed else '. This means: ' ~ item.means }}."
       loop: "{{ verify_account_told.stdout | from_json }}"
       loop_control: {label: "{{ item.behaviour }}"}
 
-    - name: Is everything as assumed?
+    - name: Check that every assumption holds
       ansible.builtin.assert:
         that: verify_account_different | length == 0
         quiet: true
         fail_msg: >-
-          AccountDiffers: {{ verify_account_different | length }} of {{ verify_account_told.stdout | from_json | length }}
-          behaviours differ from what Primacy assumes: {{ verify_account_different | join('; ') }}. What was made for the test is
-          removed. HINT: the lines above say what each means.
+          AccountDiffers: {{ verify_account_different | length }} of {{ verify_account_told.stdout | from_json | length }} behaviours
+          differ from what Primacy assumes: {{ verify_account_different | join('; ') }}. The test resources were deleted. HINT: the output
+          above explains each difference.
       vars:
         verify_account_different: >-
           {{ verify_account_told.stdout | from_json | rejectattr('as_assumed') | map(attribute='behaviour') }}

@@ -1,11 +1,11 @@
 ---
-# Who is in the cluster, asked of EC2 itself. Nothing here says who is primary.
-# The endpoint comes from AWS_ENDPOINT_URL; without it this reads a real account.
+# Looks up the cluster's instances in EC2. The inventory never records which node is primary.
+# AWS_ENDPOINT_URL overrides the API endpoint; without it, this queries a real account.
 plugin: amazon.aws.aws_ec2
 regions: [eu-central-1]
 filters:
   tag:primacy:cluster: primacy
-  # A stopped node is away and still a member; only a terminated one is none.
+  # A stopped node is still a member; only a terminated one is not.
   instance-state-name: [pending, running, stopping, stopped]
 hostnames: ["tag:Name"]
 hostvars_prefix: ec2_

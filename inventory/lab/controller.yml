@@ -1,5 +1,5 @@
 ---
-# The machine the playbooks run on; it speaks to the API and makes the secrets.
+# The controller: the host that runs the playbooks, calls the AWS API and generates the secrets.
 all:
   hosts:
     localhost:

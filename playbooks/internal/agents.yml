@@ -1,6 +1,6 @@
 ---
-# Brings the agents' release and settings to all nodes at once, and restarts those that have to be restarted one after the
-# other: the standbys first, the holder of the lease last. The first failure ends it.
+# Installs the agent's release and settings on all nodes in parallel, then restarts the agents that need it one at a time: the standbys
+# first, the lease holder last. Stops at the first failure.
 - name: Install and configure the agents
   hosts: db:&up
   any_errors_fatal: true
@@ -31,13 +31,13 @@
     rolling_tasks: restart
     rolling_stops_postgresql: false
 
-- name: Verify that every node runs what was installed
+- name: Verify that every node runs the installed release
   hosts: db:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Verify it
+    - name: Verify the agent
       ansible.builtin.include_role:
         name: failover_agent
         tasks_from: verify

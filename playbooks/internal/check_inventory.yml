@@ -1,38 +1,36 @@
 ---
-# With the settings of our ansible.cfg the folder `secrets` in an inventory is no part of it. An installed collection may run
-# without them; new inventories have `.secrets`, which Ansible never reads.
-- name: Refuse an inventory that has secrets for hosts
+# Our ansible.cfg excludes an inventory's `secrets` directory, but an installed collection may run without that file. New inventories use
+# `.secrets`, which Ansible never reads.
+- name: Validate the inventory
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Do all hosts come from elsewhere than the secrets folder?
+    - name: Check that no host was read from the secrets directory
       ansible.builtin.assert:
         that: >-
           groups['all'] | map('extract', hostvars) | map(attribute='inventory_file', default='') | select('string')
           | select('match', (primacy_secrets_dir | regex_escape) ~ '/') | length == 0
         quiet: true
         fail_msg: >-
-          SecretsInInventory: Ansible took the files in {{ primacy_secrets_dir }} for a part of the inventory and the passwords
-          there for names of hosts. Nothing was changed.
-          HINT: export ANSIBLE_INVENTORY_IGNORE_REGEX='^secrets$', or write `ignore_patterns = ^secrets$` under [inventory] in
-          your ansible.cfg.
+          SecretsInInventory: Ansible read the files in {{ primacy_secrets_dir }} as inventory and took the passwords in them for host
+          names. Nothing was changed. HINT: export ANSIBLE_INVENTORY_IGNORE_REGEX='^secrets$', or add `ignore_patterns = ^secrets$` under
+          [inventory] in your ansible.cfg.
 
-    # `stack` is there while Pacemaker decides.
-    - name: Does the cluster that runs decide about failovers as the inventory says?
+    # The file `stack` exists while Pacemaker controls failover.
+    - name: Check that ha_stack matches the running cluster
       ansible.builtin.assert:
         that: >-
           check_stack_may_differ | default(false) or (primacy_secrets_dir ~ '/system-identifier') is not file
           or ((primacy_secrets_dir ~ '/stack') is file) == primacy_has_pacemaker
         quiet: true
         fail_msg: >-
-          StackDiffers: ha_stack is '{{ ha_stack | default('pgpool') }}', and in the running cluster
-          {{ 'the agents decide' if primacy_has_pacemaker else 'Pacemaker decides' }}. Nothing was changed.
-          HINT: ansible-playbook playbooks/change_stack.yml -i inventory/NAME changes it while PostgreSQL goes on. Or set ha_stack
-          back.
+          StackDiffers: ha_stack is '{{ ha_stack | default('pgpool') }}', but in the running cluster {{ 'the agents control' if
+          primacy_has_pacemaker else 'Pacemaker controls' }} failover. Nothing was changed. HINT: ansible-playbook
+          playbooks/change_stack.yml -i inventory/NAME changes the stack without stopping PostgreSQL. Or revert ha_stack.
 
-    # Once a run, and on the controller alone: roles that run later judge what they write once more.
-    - name: Can all that people declared work?
+    # Once per run, on the controller only. Later roles validate again what they write.
+    - name: Check the declared settings and database objects
       ansible.builtin.assert:
         that: check_problems | length == 0
         quiet: true
@@ -43,7 +41,7 @@
       vars:
         check_problems: "{{ hostvars | primacy.primacy.inventory_problems(['localhost'] + groups['db'] | default([])) }}"
 
-    - name: Remember that it was looked at
+    - name: Record that the inventory was checked
       ansible.builtin.set_fact:
         check_done: true
       when: check_done is not defined

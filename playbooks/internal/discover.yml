@@ -1,31 +1,30 @@
 ---
-- name: Look at the inventory
+- name: Check the inventory
   ansible.builtin.import_playbook: check_inventory.yml
 
-- name: Learn what the region says
+- name: Discover the cluster
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Is there a cluster to work on?
+    - name: Check that Primacy has not been removed from the cluster
       ansible.builtin.assert:
         that: (primacy_secrets_dir ~ '/removed') is not file
         quiet: true
         fail_msg: >-
-          ClusterRemoved: {{ primacy_secrets_dir }}/removed says: {{ lookup('ansible.builtin.file',
-          primacy_secrets_dir ~ '/removed', errors='ignore') | default('', true) }} The agents would find no lease and shut
-          what serves now. HINT: to begin again with its data, remove this file and `system-identifier` beside it and set
-          postgresql_adopt_host.
+          ClusterRemoved: {{ primacy_secrets_dir }}/removed says: {{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/removed',
+          errors='ignore') | default('', true) }} New agents would find no lease and cut off the running server. HINT: to build a new
+          cluster from its data, delete this file and `system-identifier` next to it, and set postgresql_adopt_host.
 
-    # What host_vars say of a node is known only now that it is there.
-    - name: Refuse standbys that replay late where nobody could take over
+    # A node's host_vars are only known once the node exists.
+    - name: Check the delayed standbys
       ansible.builtin.include_role:
         name: preflight
         tasks_from: late_replay
       when: >-
         groups['db'] | default([]) | map('extract', hostvars, 'postgresql_replay_delay_min') | select('defined') | list | length > 0
 
-    - name: Which tables carry clients' traffic?
+    - name: Look up the private route tables
       amazon.aws.ec2_vpc_route_table_info:
         region: "{{ primacy_region }}"
         filters:
@@ -34,19 +33,19 @@
       register: hosts_tables
       when: provision_route_table_ids is not defined
 
-    - name: Which do so in a VPC that was there already?
+    - name: Look up the route tables of an existing VPC
       ansible.builtin.include_role:
         name: provision
         tasks_from: named_tables
       when: provision_route_table_ids is not defined and primacy_vpc_id | default('') != ''
 
-    - name: Know all of them
+    - name: Record the route tables for the virtual IPs
       ansible.builtin.set_fact:
         provision_route_table_ids: >-
           {{ (hosts_tables.route_tables | map(attribute='id') | list + provision_named_table_ids | default([])) | unique | sort }}
       when: provision_route_table_ids is not defined
 
-    - name: Which network ACL lets nothing pass?
+    - name: Look up the fencing network ACL
       amazon.aws.ec2_vpc_nacl_info:
         region: "{{ primacy_region }}"
         filters:
@@ -55,29 +54,29 @@
       register: hosts_fence_acls
       when: primacy_fencing.method | default('none') == 'isolate'
 
-    - name: Know it
+    - name: Record the fencing network ACL
       ansible.builtin.set_fact:
         provision_fence_acl_id: "{{ hosts_fence_acls.nacls | map(attribute='nacl_id') | first | default('') }}"
       when: primacy_fencing.method | default('none') == 'isolate'
 
-    - name: Is there anything to set up?
+    - name: Check that the cluster has been provisioned
       ansible.builtin.assert:
         that:
           - hosts_nodes | length > 0
           - provision_route_table_ids | length > 0
         quiet: true
         fail_msg: >-
-          NoMachines: the inventory has {{ hosts_nodes | length }} running database nodes and
-          {{ provision_route_table_ids | length }} private route tables of the cluster '{{ primacy_cluster }}'.
-          HINT: run playbooks/provision.yml first, and look whether AWS_ENDPOINT_URL and the region are right.
+          NoMachines: found {{ hosts_nodes | length }} running database nodes and {{ provision_route_table_ids | length }} private route
+          tables for the cluster '{{ primacy_cluster }}'. HINT: run playbooks/provision.yml first, and check AWS_ENDPOINT_URL and the
+          region.
       vars:
         hosts_nodes: "{{ groups['db'] | default([]) | intersect(groups['up'] | default([])) }}"
 
-    - name: Name the members that are stopped
+    - name: Report stopped instances
       ansible.builtin.debug:
         msg: >-
-          {{ hosts_away | join(', ') }}: stopped, left as they are. They stay members.
-          HINT: start them in EC2 and run this again.
+          Skipping stopped instances, which remain members: {{ hosts_away | join(', ') }}. HINT: start them in EC2 and run this playbook
+          again.
       when: hosts_away | length > 0
       vars:
         hosts_away: "{{ groups['all'] | difference(groups['up'] | default([]) + ['localhost']) | sort }}"

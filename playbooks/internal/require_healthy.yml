@@ -1,6 +1,6 @@
 ---
 # Imported first by the playbooks that work node by node.
-- name: Refuse a cluster that is not healthy
+- name: Require a healthy cluster
   hosts: db:&up
   any_errors_fatal: true
   become: true

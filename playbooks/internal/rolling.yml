@@ -1,6 +1,6 @@
 ---
-# Runs a step on the group rolling_hosts, one node at a time, and stops at the first failure. roles/rolling names the variables.
-- name: Work on the standbys, one at a time
+# Runs a step on the group rolling_hosts, one node at a time, and stops at the first failure. See roles/rolling for the variables.
+- name: Run the step on the standbys, one at a time
   hosts: "{{ rolling_hosts | default('rolling') }}"
   any_errors_fatal: true
   become: true
@@ -9,7 +9,7 @@
   roles:
     - {role: rolling, when: not ansible_check_mode}
 
-- name: Work on the primary
+- name: Run the step on the primary
   hosts: "{{ rolling_hosts | default('rolling') }}_last"
   any_errors_fatal: true
   become: true

@@ -1,5 +1,5 @@
 #!/bin/sh
-# End the units that playbooks/remove.yml left beside a server, and name them; nothing where there are none.
+# Remove the helper units that playbooks/remove.yml installed, and print their names.
 for unit in primacy-vip.service primacy-backup.timer; do
     file=/etc/systemd/system/$unit
     [ -e "$file" ] || continue

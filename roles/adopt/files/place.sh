@@ -1,5 +1,5 @@
 #!/bin/sh
-# Bring the data directory FROM to TO: by its name on the same file system, else by a copy that gets its name when whole.
+# Move the data directory FROM to TO. Across file systems, copy it and rename the copy once it is complete.
 # usage: place.sh FROM TO
 set -eu
 from=$1 to=$2
@@ -11,7 +11,7 @@ if [ "$(stat -c %d "$from")" = "$(stat -c %d "$parent")" ]; then
 else
     rm -rf "$to.copying"
     cp -a -T "$from" "$to.copying"
-    # The tablespaces stay where they are, for the cluster. The original gets a copy of its own, and links to it.
+    # The cluster uses the tablespaces in place. The original data directory is relinked to a copy of them.
     for link in "$to.copying"/pg_tblspc/*; do
         [ -L "$link" ] || continue
         location=$(readlink "$link")

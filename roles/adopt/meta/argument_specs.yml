@@ -1,17 +1,17 @@
 ---
 argument_specs:
   main:
-    short_description: Make a server's data a cluster's first, or refuse data that was not named
+    short_description: Adoption of an existing server
     options: &options
-      adopt_host: {type: str, description: "The host whose data the cluster begins with; empty: none."}
-      adopt_data_dir: {type: raw, description: "True: what lies at postgresql_data_dir; or another path on that host."}
-      adopt_stop: {type: bool, description: "Whether its server may be stopped, by its own unit."}
+      adopt_host: {type: str, description: "The host whose data the cluster starts from. Empty: none."}
+      adopt_data_dir: {type: raw, description: "`true`: the data is in `postgresql_data_dir`. Otherwise its path on that host."}
+      adopt_stop: {type: bool, description: "Allow the existing server to be stopped through its systemd unit."}
       adopt_version: {type: int, description: "PostgreSQL's major version."}
-      adopt_place: {type: path, description: "Where the data directory has to be in the end."}
-      adopt_secrets_dir: {type: path, description: "Where the controller remembers the cluster."}
-      adopt_data_mount: {type: path, description: "Where the data volume is mounted."}
-      adopt_writable_paths: {type: list, elements: path, description: "Other folders in which there may be tablespaces."}
-      adopt_extension_packages: {type: list, elements: str, description: "Packages of extensions that every node gets."}
+      adopt_place: {type: path, description: "Final location of the data directory."}
+      adopt_secrets_dir: {type: path, description: "The secrets directory on the controller."}
+      adopt_data_mount: {type: path, description: "Mount point of the data volume."}
+      adopt_writable_paths: {type: list, elements: path, description: "Other directories that may contain tablespaces."}
+      adopt_extension_packages: {type: list, elements: str, description: "Extension packages that are installed on every node."}
   place:
-    short_description: Put the adopted data where the cluster has it
+    short_description: Relocation of the adopted data
     options: *options

@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: adopt
   author: The Primacy developers
-  description: Makes a single PostgreSQL server a cluster's first node
+  description: Adopts a standalone PostgreSQL server as the first node of a cluster
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

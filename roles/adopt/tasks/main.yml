@@ -1,6 +1,6 @@
 ---
-# Before the cluster exists: on the host named by adopt_host takes its data over, on every other refuses data.
-- name: Learn what PostgreSQL there is
+# Acts only before the cluster exists: adopts the data on adopt_host, and refuses existing data on any other host.
+- name: Look for existing PostgreSQL data and servers
   ansible.builtin.command:
     argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/inspect_server.py') }}",
            "{{ adopt__wish | to_json }}"]
@@ -19,7 +19,7 @@
       begun: "{{ adopt__begun != '' }}"
       stop: "{{ adopt_stop | bool }}"
 
-- name: Refuse data that nobody named
+- name: Refuse data that was not named for adoption
   ansible.builtin.include_tasks: refuse.yml
   when: not adopt__known and not adopt__here
 
@@ -27,7 +27,7 @@
   ansible.builtin.include_tasks: adopt.yml
   when: not adopt__known and adopt__here and not adopt__found.agent
 
-- name: End what remove.yml left beside a server, because an agent does both from now on
+- name: Remove the helper units of remove.yml, which the agent replaces
   ansible.builtin.command:
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'end_leftovers.sh') }}"]
   register: adopt__left

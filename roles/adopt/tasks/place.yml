@@ -1,6 +1,6 @@
 ---
-# After the data volume is mounted: else the data would lie under it.
-- name: Put the data where the cluster has it
+# Must run after the data volume is mounted, or the mount would hide the data.
+- name: Move the adopted data into place
   ansible.builtin.script:
     cmd: place.sh {{ adopt__path | quote }} {{ adopt_place | quote }}
     creates: "{{ adopt_place }}/PG_VERSION"

@@ -1,6 +1,6 @@
 ---
-# Every step may be done twice: a run that was cut short is taken up by the next.
-- name: Note what the server was configured by, for every node
+# Every step is idempotent, so the next run resumes an interrupted one.
+- name: Save the server's settings for all nodes
   ansible.builtin.copy:
     content: |
       # Carried over from {{ adopt__path }} on {{ inventory_hostname }}; declared settings win.
@@ -13,8 +13,8 @@
   become: false
   when: adopt__begun == ''
 
-# From here on a run that was interrupted is taken up again.
-- name: Note which system is adopted
+# This file marks the adoption as started.
+- name: Record the adopted system identifier
   ansible.builtin.copy:
     content: "{{ adopt__found.data.system_identifier }}"
     dest: "{{ adopt_secrets_dir }}/adopting"
@@ -22,14 +22,14 @@
   delegate_to: localhost
   become: false
 
-- name: Stop its server by its own unit, and keep it from starting again
+- name: Stop and disable the existing server's unit
   ansible.builtin.systemd_service:
     name: "{{ adopt__found.run.unit }}"
     state: stopped
     enabled: false
   when: adopt__found.run is not none and adopt__found.run.unit != ''
 
-- name: Stop its server, which has no unit
+- name: Stop the existing server with pg_ctl if it has no unit
   ansible.builtin.command:
     argv: [runuser, -u, postgres, --, "{{ adopt__bin_dir }}/pg_ctl", -D, "{{ adopt__path }}", -m, fast, -w, -t, "600", stop]
   changed_when: true

@@ -2,7 +2,7 @@
 adopt__bin_dir: "/usr/lib/postgresql/{{ adopt_version }}/bin"
 adopt__here: "{{ inventory_hostname == adopt_host }}"
 adopt__path: "{{ adopt_place if not adopt__here or adopt_data_dir is boolean else adopt_data_dir }}"
-# The controller knows this cluster: nothing is adopted any more, and data is what there has to be.
+# Once the controller has recorded the cluster, nothing is adopted and existing data is expected.
 adopt__known: "{{ (adopt_secrets_dir ~ '/system-identifier') is file }}"
 adopt__begun: "{{ lookup('ansible.builtin.file', adopt_secrets_dir ~ '/adopting') if (adopt_secrets_dir ~ '/adopting') is file else '' }}"
 adopt__found: "{{ adopt__inspected.stdout | from_json }}"

@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: app_host
   author: The Primacy developers
-  description: A host that uses a Primacy cluster as an application would
+  description: Client programs and connection services for a Primacy cluster
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

@@ -1,6 +1,6 @@
 ---
-# For a playbook that has other hosts to set up before the role runs: it will find the packages there, or wait for them.
-# What goes wrong here is done, and told, there.
+# Starts the installation early, while the playbook configures other hosts. packages.yml waits for it, and repeats it and reports the
+# error if it failed.
 - name: Mask the server that comes with pgbench
   file_set:
     entries: "{{ app_host__masks }}"

@@ -1,15 +1,15 @@
 ---
-# Leaves behind:
+# Installs:
 #   psql, pgbench, python3-psycopg
 #   /etc/primacy/ca.crt, /etc/primacy/app.pgpass
 #   /etc/postgresql-common/pg_service.conf        a service per endpoint: service=writer
-#   /etc/sysctl.d/70-primacy-client.conf          how soon TCP gives up a dead server
-- name: Install the clients
+#   /etc/sysctl.d/70-primacy-client.conf          the TCP retransmission limit
+- name: Install the client programs
   ansible.builtin.import_tasks: packages.yml
 
-- name: Tell them where to write
+- name: Configure the connection services
   ansible.builtin.import_tasks: service.yml
 
-- name: Verify it
+- name: Verify the client programs
   ansible.builtin.import_tasks: verify.yml
   when: not ansible_check_mode

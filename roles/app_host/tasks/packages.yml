@@ -7,4 +7,4 @@
   ansible.builtin.apt:
     name: "{{ app_host__packages }}"
     install_recommends: false
-    lock_timeout: 900 # tasks/begin.yml may have begun with it
+    lock_timeout: 900 # tasks/begin.yml may still hold the lock

@@ -1,5 +1,5 @@
 ---
-- name: Deliver the authority and the password, and write a service per endpoint
+- name: Install the CA certificate, the password file and a service per endpoint
   file_set:
     entries:
       - {path: /etc/primacy, state: directory}
@@ -12,11 +12,11 @@
         content: "{{ lookup('ansible.builtin.template', 'pg_service.conf.j2') }}"
   no_log: true
 
-- name: Have TCP give up a dead server in time
+- name: Limit TCP retransmissions to a dead server
   file_set:
     entries:
       - path: /etc/sysctl.d/70-primacy-client.conf
         content: |
           # Written by Primacy; docs/how-to/connect.md says what it is for.
           -net.ipv4.tcp_retries2 = {{ app_host_tcp_retries2 }}
-  notify: Apply how soon TCP gives up
+  notify: Apply the TCP retransmission limit

@@ -1,6 +1,6 @@
 ---
-# Whether somebody answers is for the playbook to verify, when there is a cluster.
-- name: Ask the clients
+# The playbook tests an actual connection later, once the cluster is up.
+- name: Inspect the client programs and services
   ansible.builtin.command:
     argv:
       - python3
@@ -20,7 +20,7 @@
   changed_when: false
   failed_when: false
 
-- name: Verify that the clients are there and know the services
+- name: Verify that the client programs and services are installed
   ansible.builtin.assert:
     that:
       - app_host__live.rc == 0
@@ -29,6 +29,6 @@
       - "'definition of service' in app_host__live.stdout_lines[4]"
     quiet: true
     fail_msg: >-
-      ClientsNotAsAsked: {{ inventory_hostname }} answers {{ app_host__live.stdout_lines | default([]) }}
+      ClientsNotAsAsked: {{ inventory_hostname }} reports {{ app_host__live.stdout_lines | default([]) }}
       {{ app_host__live.stderr | default('') }}. HINT: expected pgbench, psql, the services
-      {{ app_host_endpoints | map(attribute='name') | join(', ') }} and a password file of mode 0600.
+      {{ app_host_endpoints | map(attribute='name') | join(', ') }} and a password file with mode 0600.

@@ -1,15 +1,15 @@
 ---
 argument_specs:
   main:
-    short_description: Back up the cluster to S3
+    short_description: Backups
     options:
-      backup_cluster: {type: str, description: "The cluster's name; also pgBackRest's, which it calls a stanza."}
+      backup_cluster: {type: str, description: "The cluster's name, which is also the pgBackRest stanza."}
       backup_region: {type: str, description: "The bucket's region."}
       backup_bucket: {type: str, description: "The bucket's name."}
-      backup_kms_key: {type: str, description: "ARN of the key that S3 encrypts with; empty: S3's own."}
-      backup_s3_endpoint: {type: str, description: "Host, or host:port, of S3; empty: AWS's own."}
-      backup_s3_ca_file: {type: str, description: "The authority of its certificate, on the nodes; empty: those that hosts trust."}
-      backup_retention_days: {type: int, description: "For how many days every second can be restored."}
-      backup_window: {type: str, description: "Time of day, UTC, in which automatic backups begin."}
+      backup_kms_key: {type: str, description: "ARN of the KMS key for the backups. Empty: S3-managed keys."}
+      backup_s3_endpoint: {type: str, description: "Host or host:port of S3. Empty: the AWS default."}
+      backup_s3_ca_file: {type: str, description: "CA file for that endpoint, on the nodes. Empty: the system trust store."}
+      backup_retention_days: {type: int, description: "Length of the point-in-time recovery window, in days."}
+      backup_window: {type: str, description: "Time range (UTC) in which automatic backups start."}
       backup_data_dir: {type: path, description: "PostgreSQL's data directory."}
       backup_postgres_port: {type: int, description: "PostgreSQL's port."}

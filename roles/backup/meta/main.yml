@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: backup
   author: The Primacy developers
-  description: Backups and the archive of WAL in S3, by pgBackRest
+  description: Backups and WAL archiving to S3 with pgBackRest
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

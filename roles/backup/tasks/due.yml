@@ -1,6 +1,6 @@
 ---
-# archive_mode counts from the next start on.
-- name: Must PostgreSQL restart for its archive?
+# A change of archive_mode takes effect at the next start.
+- name: Check whether archive_mode needs a restart
   ansible.builtin.command:
     argv: "{{ backup__psql + [backup__pending] }}"
   register: backup__due

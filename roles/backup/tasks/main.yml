@@ -1,7 +1,7 @@
 ---
-# Leaves behind:
+# Installs:
 #   pgbackrest, /etc/pgbackrest.conf           the same on every node
-#   /etc/primacy/backup.json                   what failover-backup and failoverctl read
+#   /etc/primacy/backup.json                   read by failover-backup and failoverctl
 #   /run/pgbackrest, /run/primacy-backup       locks; metrics
 #   failover-backup.timer, failover-backup.service; failover-backup-ledger.timer and .service
 - name: Install pgBackRest
@@ -9,16 +9,16 @@
     name: pgbackrest
     install_recommends: false
 
-- name: Write its settings
+- name: Write the backup configuration
   file_set:
     entries: "{{ backup__files }}"
 
-- name: Write the units
+- name: Write the backup units
   file_set:
     entries: "{{ backup__units }}"
   register: backup__written
 
-- name: Look for due backups from now on, and note what is committed
+- name: Start the timers for backups and restore markers
   ansible.builtin.systemd_service:
     name: "{{ item }}"
     enabled: true

@@ -1,21 +1,21 @@
 ---
-# Runs on the node that is primary.
-- name: Does PostgreSQL archive?
+# Runs on the primary.
+- name: Read archive_mode
   ansible.builtin.command:
     argv: "{{ backup__psql + ['show archive_mode'] }}"
   register: backup__archives
   changed_when: false
   check_mode: false
 
-- name: Say what is missing
+- name: Report that archiving needs a restart
   ansible.builtin.debug:
     msg: >-
-      There are no backups yet: PostgreSQL archives only after a restart. HINT: playbooks/backup.yml restarts one node after the
-      other.
+      There are no backups yet: archiving starts only after a PostgreSQL restart. HINT: playbooks/backup.yml restarts the nodes one at a
+      time.
   when: backup__archives.stdout != 'on'
 
-# What failed before there was a stanza is tried again by PostgreSQL within a minute.
-- name: Make the cluster's place in the bucket, and see WAL arrive there
+# Within a minute, PostgreSQL retries the segments that it could not archive before the stanza existed.
+- name: Create the stanza and verify that WAL reaches the bucket
   ansible.builtin.command: runuser -u postgres -- failover-backup --prepare
   register: backup__prepared
   changed_when: "'stanza-made' in backup__prepared.stdout"

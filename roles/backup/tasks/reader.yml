@@ -1,11 +1,11 @@
 ---
-# For a restore: backups are read here, and none is made.
+# Configures pgBackRest for a restore only; this takes no backups.
 - name: Install pgBackRest
   ansible.builtin.apt:
     name: pgbackrest
     install_recommends: false
 
-- name: Write where the backups are
+- name: Write the repository configuration
   file_set:
     entries:
       - path: "{{ backup_reader_config }}"

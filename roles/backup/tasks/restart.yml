@@ -3,11 +3,11 @@
 - name: Check whether a restart is still due
   ansible.builtin.include_tasks: due.yml
 
-# Its agent starts it again. While failover is paused it does so in place.
+# The agent starts PostgreSQL again. While failover is paused, a primary restarts in place.
 - name: Restart a standby, or the only node
   when: backup__due.stdout == 't'
   block:
-    - name: Let the only node go on as the primary
+    - name: Pause failover so that the only node stays primary
       ansible.builtin.command: failoverctl pause
       changed_when: true
       when: groups['db'] | length == 1
@@ -34,7 +34,7 @@
     failover_agent__wait: {timeout_s: 300}
   when: groups['db'] | length == 1
 
-- name: End the pause
+- name: Resume failover
   ansible.builtin.command: failoverctl resume
   changed_when: true
   when: groups['db'] | length == 1

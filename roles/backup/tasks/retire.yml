@@ -1,6 +1,6 @@
 ---
-# The backups that are there stay, and so do pgBackRest and its settings, which a restore needs.
-- name: Make no more backups
+# Keeps the existing backups, and pgBackRest with its configuration, which a restore needs.
+- name: Disable automatic backups
   ansible.builtin.command:
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'retire.sh') }}"]
   register: backup__retired

@@ -14,7 +14,7 @@ backup__files:
     mode: "0640"
   - path: /etc/primacy/backup.json
     content: "{{ backup__settings | to_nice_json }}\n"
-  # PostgreSQL's unit is let write there, so it must be there first, after a reboot, too.
+  # PostgreSQL's unit lists the directory as writable, so it must exist before PostgreSQL starts, also after a reboot.
   - path: /etc/tmpfiles.d/primacy-backup.conf
     content: "{{ lookup('ansible.builtin.template', 'tmpfiles.conf.j2') }}"
   - {path: /run/pgbackrest, state: directory, owner: postgres, group: postgres, mode: "0750"}

@@ -1,21 +1,21 @@
 ---
-- name: Make the authority's key
+- name: Generate the CA key
   community.crypto.openssl_privatekey:
     path: "{{ cluster_secrets_dir }}/ca.key"
     type: ECC
     curve: secp256r1
     mode: "0600"
 
-- name: Is there a certificate of the authority already?
+- name: Check whether the CA certificate exists
   ansible.builtin.stat:
     path: "{{ cluster_secrets_dir }}/ca.crt"
     get_checksum: false
   register: cluster_secrets_ca
 
-- name: Make the authority's certificate
+- name: Create the CA certificate
   when: not cluster_secrets_ca.stat.exists and not ansible_check_mode
   block:
-    - name: Write the authority's request
+    - name: Create the CA's signing request
       community.crypto.openssl_csr_pipe:
         privatekey_path: "{{ cluster_secrets_dir }}/ca.key"
         common_name: "{{ cluster_secrets_cluster }} cluster authority"
@@ -25,7 +25,7 @@
         key_usage_critical: true
       register: cluster_secrets_ca_request
 
-    - name: Sign it with its own key
+    - name: Self-sign the CA certificate
       community.crypto.x509_certificate:
         path: "{{ cluster_secrets_dir }}/ca.crt"
         csr_content: "{{ cluster_secrets_ca_request.csr }}"

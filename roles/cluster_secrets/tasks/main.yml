@@ -1,5 +1,5 @@
 ---
-- name: Keep a folder that only we can read
+- name: Create the secrets directory
   ansible.builtin.file:
     path: "{{ cluster_secrets_dir }}/{{ item }}"
     state: directory
@@ -8,8 +8,8 @@
   loop_control: {label: "{{ cluster_secrets_dir }}/{{ item }}"}
   register: cluster_secrets_folders
 
-# The lookup makes a file once (0600) and reads it ever after. A check run must not make any.
-- name: Make the passwords and the bootstrap token
+# The lookup creates each file (0600) on first use and reads it afterwards. Check mode must not create any.
+- name: Generate the passwords and the bootstrap token
   ansible.builtin.set_fact:
     cluster_secrets_made: "{{ lookup('ansible.builtin.password', cluster_secrets_dir ~ '/' ~ item,
       length=32, chars=['ascii_letters', 'digits']) | length }}"
@@ -17,24 +17,24 @@
   when: not ansible_check_mode
   no_log: true
 
-# Corosync takes 128 characters at least.
-- name: Make Corosync's key
+# Corosync requires at least 128 characters.
+- name: Generate the Corosync key
   ansible.builtin.set_fact:
     cluster_secrets_made: "{{ lookup('ansible.builtin.password', cluster_secrets_dir ~ '/corosync-key',
       length=256, chars=['ascii_letters', 'digits']) | length }}"
   when: cluster_secrets_stack == 'pacemaker' and not ansible_check_mode
   no_log: true
 
-# The first check run has no folder to look into.
-- name: Make the keys
+# On a first run in check mode, the directory does not exist.
+- name: Generate the keys
   when: not (ansible_check_mode and cluster_secrets_folders is changed)
   block:
-    - name: Make the SSH key pair
+    - name: Generate the SSH key pair
       community.crypto.openssh_keypair:
         path: "{{ cluster_secrets_dir }}/ssh/id_ed25519"
         type: ed25519
         comment: "{{ cluster_secrets_cluster }}"
         mode: "0600"
 
-    - name: Make the cluster's certificate authority
+    - name: Create the cluster's CA
       ansible.builtin.include_tasks: authority.yml

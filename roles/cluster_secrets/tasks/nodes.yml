@@ -1,7 +1,7 @@
 ---
-# One certificate per node, for its PostgreSQL and its agent alike: its name, its address and
-# the virtual addresses, so that a client may ask for verify-full whichever way it came.
-- name: Make the keys and certificates that are missing, end soon or name other addresses
+# PostgreSQL and the agent share one certificate per node. It covers the node's name, its address and the virtual IPs, so that verify-full
+# works for each of them.
+- name: Issue certificates that are missing, expire soon or have outdated addresses
   ansible.builtin.command:
     argv: ["{{ ansible_playbook_python }}", "{{ role_path }}/../../src/primacy/controller/certify_nodes.py"]
     stdin: "{{ cluster_secrets_wish | to_json }}"
@@ -21,7 +21,7 @@
       {{- each.append(([member.address] + primacy_endpoints | map(attribute='vip') | list) | unique) -}}
       {%- endfor -%}
       {{ each }}
-    # By its name and address, and on a database node by the virtual addresses that may lead to it.
+    # A pooler's certificate covers its name and address and, on a database node, the virtual IPs.
     cluster_secrets_poolers: >-
       {%- set each = {} -%}
       {%- for host in primacy_hosts if host.name in primacy_pool_hosts -%}

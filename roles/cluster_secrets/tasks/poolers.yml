@@ -1,17 +1,17 @@
 ---
-# For poolers in front of a database that is no cluster of ours: an authority, and a certificate for each host.
-- name: Keep a folder that only we can read
+# Creates a CA and host certificates for poolers in front of an external database.
+- name: Create the secrets directory
   ansible.builtin.file:
     path: "{{ cluster_secrets_dir }}"
     state: directory
     mode: "0700"
   register: cluster_secrets_folders
 
-- name: Make what is missing
+- name: Create missing keys and certificates
   when: not (ansible_check_mode and cluster_secrets_folders is changed)
   block:
-    - name: Make the authority
+    - name: Create the CA
       ansible.builtin.include_tasks: authority.yml
 
-    - name: Make the certificates
+    - name: Issue the certificates
       ansible.builtin.include_tasks: nodes.yml

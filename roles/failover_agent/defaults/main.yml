@@ -2,15 +2,15 @@
 failover_agent_source: "{{ role_path | dirname | dirname }}"
 failover_agent_wheel_cache: "{{ lookup('ansible.builtin.env', 'XDG_CACHE_HOME') | default('~/.cache', true) | expanduser }}/primacy/wheels"
 failover_agent_pip_args: ""
-# False: whoever includes this role restarts the agents, one after the other (tasks/restart.yml).
+# false: the caller restarts the agents, one at a time (tasks/restart.yml).
 failover_agent_restart: true
 failover_agent_packages: [python3-venv, nftables, iproute2, conntrack, procps]
 
 failover_agent_cluster: "{{ primacy_cluster }}"
 failover_agent_node: "{{ inventory_hostname }}"
-# With three nodes a standby may be away and commits still wait for one; with two they would stop with it.
+# With three nodes, commits stay synchronous when one standby fails; with two, they would stall with the only standby.
 failover_agent_mode: "{{ primacy_mode | default('quorum' if failover_agent_members | length >= 3 else 'async', true) }}"
-# The one name that older agents know. Who decides in truth, the lease says (roles/pacemaker).
+# Older agents accept only this value. The lease records the stack that is actually in control (roles/pacemaker).
 failover_agent_stack: "{{ ha_stack | default('pgpool') | regex_replace('^(agents|pacemaker)$', 'pgpool') }}"
 failover_agent_profile: "{{ primacy_profile | default('balanced') }}"
 failover_agent_timings: {}
@@ -18,16 +18,16 @@ failover_agent_liveness: {}
 failover_agent_ballast_bytes: 268435456
 # {method: none | stop-instance | isolate, when_unanswered: promote | wait, timeout_s, undo: person | automatic}
 failover_agent_fencing: "{{ primacy_fencing | default({}) }}"
-failover_agent_fence_acl_id: "{{ primacy_fence_acl_id | default('') }}" # isolate: the network ACL that lets nothing pass
+failover_agent_fence_acl_id: "{{ primacy_fence_acl_id | default('') }}" # the deny-all network ACL for method isolate
 failover_agent_lag_limit_bytes: 16777216
-failover_agent_leave_after_s: 10 # a silent standby is no longer waited for at commits (quorum, strict)
+failover_agent_leave_after_s: 10 # commits stop waiting for an unreachable standby after this time (quorum, strict)
 failover_agent_priority: 0
 failover_agent_nofailover: false
 failover_agent_replay_delay_min: "{{ postgresql_replay_delay_min | default(0) }}"
 failover_agent_failsafe: "{{ primacy_failsafe | default(true) }}"
 failover_agent_relay: "{{ primacy_relay | default(true) }}"
 failover_agent_archive_accepts_repeats: "{{ primacy_backup | default(false) }}"
-# Where a node gets the data from that has none: quickest (of the two), backup or primary.
+# Source for a node that needs a full copy: backup, primary, or quickest (whichever is faster).
 failover_agent_copies_from: "{{ 'quickest' if primacy_backup | default(false) | bool else 'primary' }}"
 failover_agent_way_out: "{{ primacy_way_out | default('nat-instances') }}"
 failover_agent_instance: "{{ primacy_instance }}"
@@ -38,13 +38,13 @@ failover_agent_route_table_ids: "{{ primacy_route_table_ids }}"
 failover_agent_endpoints: "{{ primacy_endpoints }}"
 failover_agent_members: "{{ primacy_members }}"
 failover_agent_secrets_dir: "{{ primacy_secrets_dir }}"
-# Empty as soon as the controller knows the cluster.
+# Empty once the controller has recorded the cluster.
 failover_agent_bootstrap_token: "{{ primacy_bootstrap_token }}"
-failover_agent_watchdog_s: 60 # longer than a promotion (30 s) or a stop may hold the decision round
+failover_agent_watchdog_s: 60 # longer than a promotion (30 s) or a shutdown can block the decision loop
 
 failover_agent_postgres_version: "{{ postgresql_version | default(17) }}"
 failover_agent_data_mount: "{{ postgresql_data_mount | default('/srv/postgresql') }}"
-# Tablespaces among them are copied by the agent; a folder that is missing stops neither it nor PostgreSQL.
+# The agent copies tablespaces in these directories. A missing directory stops neither the agent nor PostgreSQL.
 failover_agent_writable_paths: "{{ postgresql_writable_paths | default([]) }}"
 failover_agent_data_dir: "{{ postgresql_data_dir | default(failover_agent_data_mount ~ '/' ~ failover_agent_postgres_version ~ '/main') }}"
 failover_agent_postgres_port: "{{ postgresql_port | default(5432) }}"

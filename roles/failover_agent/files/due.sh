@@ -1,6 +1,6 @@
 #!/bin/sh
-# Whether the agent runs with other files than are there now: "due: WHY", or nothing.
-systemctl --quiet is-active failover-agent.service || { echo "due: it does not run"; exit 0; }
-started=$(cat /run/failover-agent/started-with 2>/dev/null) || { echo "due: it does not say with what it was started"; exit 0; }
+# Print "due: REASON" if the agent needs a restart to pick up changed files, otherwise nothing.
+systemctl --quiet is-active failover-agent.service || { echo "due: the agent is not running"; exit 0; }
+started=$(cat /run/failover-agent/started-with 2>/dev/null) || { echo "due: the agent recorded no fingerprint at startup"; exit 0; }
 now=$(/opt/failover-agent/fingerprint) || exit 1
-[ "$started" = "$now" ] || echo "due: its release, its settings or its secrets have changed since it was started"
+[ "$started" = "$now" ] || echo "due: the agent's release, settings or secrets have changed since it started"

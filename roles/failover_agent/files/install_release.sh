@@ -1,6 +1,5 @@
 #!/bin/sh
-# Make a virtual environment in RELEASE_DIR with the wheel that lies there, and pack it for other nodes; or unpack what
-# another node packed.
+# Install the wheel into a virtual environment in RELEASE_DIR and pack it for other nodes, or unpack such an archive.
 # usage: install_release.sh RELEASE_DIR WHEEL [PIP_ARGUMENT…]
 #        install_release.sh RELEASE_DIR packed.tar.gz
 set -eu
@@ -9,13 +8,12 @@ shift 2
 cd "$release"
 
 install_wheel() {
-    # pip comes as a wheel with python3-venv, and Python runs it from there; a pip in every release takes longer to
-    # install than the agent.
+    # Run pip directly from the wheel that python3-venv ships: installing it would take longer than installing the agent.
     pip=$(ls /usr/share/python-wheels/pip-*.whl)
     rm -rf venv
     python3 -m venv --without-pip --symlinks venv
-    # Bytecode is made when a module is first imported: most of the SDK never is. What the agent imports is imported
-    # below: compiled at the first start of a release, it would cost seconds of the lease that the last one left.
+    # --no-compile, because most of the SDK is never imported. The imports below compile what the agent needs; doing so at its first
+    # start would use up seconds of the remaining lease.
     PYTHONPATH=$pip venv/bin/python -m pip install --quiet --disable-pip-version-check --no-input --no-cache-dir \
         --no-compile "$@" --constraint constraints.txt "./$brought"
     ln -sfn venv/bin bin
@@ -43,7 +41,7 @@ esac
 bin/failoverctl --help >/dev/null
 sync -f .
 touch .complete
-# Releases that are neither this one nor the one in use are of no use to anybody.
+# Delete every release except this one and the one in use.
 in_use=$(readlink -f ../../current || true)
 for other in ../*/; do
     other=$(readlink -f "$other")

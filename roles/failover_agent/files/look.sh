@@ -1,5 +1,5 @@
 #!/bin/sh
-# Whether RELEASE_DIR is installed whole, and what a release that was installed elsewhere must have been made for.
+# Print whether RELEASE_DIR is completely installed, then the platform that a prebuilt release must match.
 # usage: look.sh RELEASE_DIR
 [ -e "$1/.complete" ] && echo complete || echo missing
 . /etc/os-release

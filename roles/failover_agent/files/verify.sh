@@ -1,5 +1,5 @@
 #!/bin/sh
-# What is true on this host. Lines "problem: …" are faults.
+# Check the gate and the agent on this host. Prints a line "problem: …" for each fault.
 # usage: verify.sh RELEASE_DIR
 release=$1
 for unit in failover-gate.service failover-agent.service; do
@@ -11,8 +11,8 @@ for needed in $(systemctl show -P Requires primacy-postgresql.service); do
     [ "$needed" = failover-gate.service ] && gated=yes
 done
 [ "${gated:-}" = yes ] || echo "problem: PostgreSQL could start without the gate"
-# The interpreter in a release is a link out of it; what is mapped in from the release tells.
+# The interpreter is a symlink out of the release, so identify the release by the mapped files.
 pid=$(systemctl show -P MainPID failover-agent.service)
-tr '\0' ' ' <"/proc/$pid/cmdline" | grep -q failover-agent || echo "problem: the agent does not run"
-grep -q "$release/" "/proc/$pid/maps" || echo "problem: the agent runs another release than $release"
+tr '\0' ' ' <"/proc/$pid/cmdline" | grep -q failover-agent || echo "problem: the agent is not running"
+grep -q "$release/" "/proc/$pid/maps" || echo "problem: the agent runs a release other than $release"
 exit 0

@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: failover_agent
   author: The Primacy developers
-  description: The failover agent and the gate it keeps
+  description: The failover agent and its gate
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

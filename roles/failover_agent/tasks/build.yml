@@ -1,6 +1,6 @@
 ---
-# Named by its content: the same sources make the same release, whoever builds them.
-- name: Build the wheel on the controller, once per content
+# The release is named by a content hash, so the same sources give the same release on any controller.
+- name: Build the wheel on the controller unless it is cached
   ansible.builtin.command:
     argv:
       - "{{ ansible_playbook_python }}"

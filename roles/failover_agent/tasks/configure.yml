@@ -1,5 +1,5 @@
 ---
-- name: Hand it its passwords
+- name: Install the agent's passwords
   file_set:
     entries: "{{ failover_agent__secrets }}"
   no_log: true
@@ -13,15 +13,15 @@
         mode: "0600"
         validate: "{{ failover_agent__release_dir }}/bin/failoverctl --config %s check-config"
 
-- name: Ask the agent for the text of the gate
+- name: Generate the gate's nftables rules
   ansible.builtin.command:
     argv: ["{{ failover_agent__release_dir }}/bin/failoverctl", --config, "{{ failover_agent__config }}", gate-table]
   register: failover_agent__gate
   changed_when: false
   check_mode: false
 
-# Not loaded over a live gate here: that would shut it for a beat. The agent looks after its own.
-- name: Write the gate and the units
+# The rules are not loaded here: that would close an open gate until the next lease renewal. The agent maintains the live table.
+- name: Write the gate's rules and the systemd units
   file_set:
     entries:
       - path: /etc/failover-agent/gate.nft
@@ -34,8 +34,8 @@
         content: "{{ lookup('ansible.builtin.template', 'failover-agent.service.j2') }}"
   register: failover_agent__units
 
-# Before the agent has leave to begin with it.
-- name: Make the data to adopt ready
+# Must run before the agent receives the bootstrap token.
+- name: Prepare the adopted data
   ansible.builtin.command:
     argv:
       - "{{ failover_agent__release_dir }}/bin/failoverctl"
@@ -47,7 +47,7 @@
   changed_when: "'was made ready' in failover_agent__adopted.stdout"
   when: failover_agent__adopts != '' and not ansible_check_mode
 
-- name: Give it the right to begin a cluster while there is none, or take it back
+- name: Install the bootstrap token, or remove it once the cluster exists
   file_set:
     entries: ["{{ failover_agent__token }}"]
   no_log: true

@@ -1,6 +1,6 @@
 ---
-# Asked of the live system, so that a run that was interrupted before its restarts is made good by the next.
-- name: Does the agent run with other files than are there now?
+# Checks the running agent, so that the next run catches up on restarts that an interrupted run missed.
+- name: Check whether the agent's files have changed since it started
   ansible.builtin.command:
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'due.sh') }}"]
   register: failover_agent__due

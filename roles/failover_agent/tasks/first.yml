@@ -1,5 +1,5 @@
 ---
-- name: Bring the wheel
+- name: Copy the wheel to the node
   ansible.builtin.copy:
     src: "{{ failover_agent__wheel.wheel }}"
     dest: "{{ failover_agent__release_dir }}/"
@@ -13,15 +13,15 @@
     stdin: "{{ failover_agent__installer }}"
     creates: "{{ failover_agent__release_dir }}/.complete"
 
-# As the SSH user, who may read it: root's files would come through a module, as text.
-- name: Have the controller keep it
+# Without become: Ansible would transfer the file through a module, as text. The SSH user can read it.
+- name: Fetch the packed release into the controller's cache
   ansible.builtin.fetch:
     src: "{{ failover_agent__release_dir }}/packed.tar.gz"
     dest: "{{ failover_agent__packed }}.{{ failover_agent_instance.id }}"
     flat: true
   become: false
 
-- name: Give it its name, now that it is whole
+- name: Give the complete archive its final name
   ansible.builtin.command:
     argv: [mv, "{{ failover_agent__packed }}.{{ failover_agent_instance.id }}", "{{ failover_agent__packed }}"]
   delegate_to: localhost

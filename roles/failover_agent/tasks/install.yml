@@ -1,22 +1,22 @@
 ---
-- name: Install what the agent needs
+- name: Install the agent's dependencies
   ansible.builtin.apt:
     name: "{{ failover_agent_packages }}"
     install_recommends: false
 
-# `.complete` is the last thing written: an install that was interrupted begins anew.
-- name: Is the release there already?
+# `.complete` is written last, so an interrupted installation starts over.
+- name: Check whether the release is installed
   ansible.builtin.command:
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'look.sh') }}", look.sh, "{{ failover_agent__release_dir }}"]
   register: failover_agent__there
   changed_when: false
   check_mode: false
 
-- name: Install the release beside the one in use
+- name: Install the release next to the current one
   ansible.builtin.include_tasks: release.yml
   when: failover_agent__there.stdout_lines[0] == 'missing' and not ansible_check_mode
 
-- name: Put the release to use
+- name: Activate the release
   file_set:
     entries:
       - {path: "{{ failover_agent__home }}", state: directory}

@@ -1,33 +1,33 @@
 ---
-# Leaves behind:
-#   /opt/failover-agent/releases/…, current     the agent, one folder per release
+# Installs:
+#   /opt/failover-agent/releases/…, current     the agent, one directory per release
 #   /usr/local/bin/failoverctl, failover-agent
 #   /etc/failover-agent/agent.yml, gate.nft
-#   /etc/primacy/secrets                        passwords; the bootstrap token until there is a cluster
-#   failover-gate.service                       the shut gate, before there is a network
+#   /etc/primacy/secrets                        passwords; the bootstrap token until the cluster exists
+#   failover-gate.service                       closes the gate before the network starts
 #   failover-agent.service
 #
-# Never stops the gate and never touches PostgreSQL. An agent that runs is restarted (restart.yml) at the end, or, where
-# failover_agent_restart is false, by the caller: one node after the other.
+# Never stops the gate or touches PostgreSQL. A running agent is restarted at the end (restart.yml), unless failover_agent_restart is
+# false; then the caller restarts the agents one at a time.
 - name: Build the agent
   ansible.builtin.import_tasks: build.yml
 
 - name: Install the agent
   ansible.builtin.import_tasks: install.yml
 
-- name: Set the agent up
+- name: Set up the agent
   when: not (ansible_check_mode and failover_agent__links is changed)
   block:
-    - name: Configure it
+    - name: Configure the agent
       ansible.builtin.import_tasks: configure.yml
 
-    - name: Shut the gate, then start the agent
+    - name: Close the gate, then start the agent
       ansible.builtin.import_tasks: start.yml
 
-    - name: Restart an agent that runs with other files than these
+    - name: Restart the agent if its files have changed
       ansible.builtin.include_tasks: restart.yml
       when: failover_agent_restart | bool and not ansible_check_mode
 
-    - name: Verify it
+    - name: Verify the agent
       ansible.builtin.import_tasks: verify.yml
       when: failover_agent_restart | bool and not ansible_check_mode

@@ -1,7 +1,6 @@
 ---
-# PostgreSQL runs in a unit of its own, the gate lives in the kernel, the lease in the store: none of them notices, and the
-# next life of the agent goes on with the lease of this one (L2). Fails where the node is not as well after it
-# as it was before, so that no further agent is restarted.
+# A restart affects neither PostgreSQL (a separate unit), the gate (in the kernel) nor the lease (in DynamoDB), which the new process
+# resumes (L2). Fails if the node does not return to its previous state, so that no further agent is restarted.
 - name: Read the cluster's status before the restart
   ansible.builtin.command: failoverctl status --json
   register: failover_agent__before
@@ -19,14 +18,14 @@
       {{ failover_agent__was.members | default([]) | selectattr('name', 'equalto', failover_agent_node)
       | map(attribute='state') | first | default('') }}
   block:
-    # A restart would end it, and a clone begins anew.
+    # A restart would abort the job, and a clone would start over.
     - name: Wait for a clone or rewind
       ansible.builtin.include_tasks: await_copies.yml
       vars:
         failover_agent__awaited: ["{{ failover_agent_node }}"]
       when: failover_agent__state is match('(clone|rewind)')
 
-    - name: Wait until no long job runs here
+    - name: Wait until no clone, rewind or initdb is running
       ansible.builtin.command: failoverctl status --json
       register: failover_agent__busy
       changed_when: false
@@ -38,15 +37,15 @@
       delay: 1
       when: failover_agent__state is match('(clone|rewind|initdb)')
 
-    - name: Start the agent anew
+    - name: Restart failover-agent.service
       ansible.builtin.systemd_service:
         name: failover-agent.service
         state: restarted
         daemon_reload: true
 
-    # What ran or streamed before must again; what was no better than stopped need not be better now.
-    # A primary that lost its lease never will: the next task says so.
-    - name: Wait until this node is as well as before
+    # Only a node that was running or streaming has to return to that state. A primary that lost its lease never will; the next task
+    # reports that.
+    - name: Wait until the node is back in its previous state
       ansible.builtin.command: failoverctl status --json
       register: failover_agent__after
       changed_when: false
@@ -59,15 +58,15 @@
       retries: 60
       delay: 1
 
-    - name: Did it keep the lease that it had?
+    - name: Check that the lease has not moved
       ansible.builtin.assert:
         that: failover_agent__now.holder == failover_agent__was.holder and failover_agent__now.epoch == failover_agent__was.epoch
         quiet: true
         fail_msg: >-
-          LeaseMoved: before the agent of {{ failover_agent_node }} was restarted, {{ failover_agent__was.holder }} held the
-          lease in epoch {{ failover_agent__was.epoch }}, now {{ failover_agent__now.holder }} holds it in epoch
-          {{ failover_agent__now.epoch }}; no further agent is restarted.
-          HINT: `journalctl -u failover-agent` on both says why. Then run this again: only the others are left.
+          LeaseMoved: before the agent on {{ failover_agent_node }} was restarted, {{ failover_agent__was.holder }} held the lease in
+          epoch {{ failover_agent__was.epoch }}; now {{ failover_agent__now.holder }} holds it in epoch {{ failover_agent__now.epoch }}.
+          No further agent was restarted. HINT: check `journalctl -u failover-agent` on both nodes. Then run this playbook again to
+          restart the remaining agents.
       when: failover_agent__was.holder | default('') != ''
       vars:
         failover_agent__now: "{{ failover_agent__after.stdout | from_json }}"

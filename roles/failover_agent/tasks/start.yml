@@ -1,5 +1,5 @@
 ---
-- name: Shut the gate now and at every boot
+- name: Close the gate now and at every boot
   ansible.builtin.systemd_service:
     name: failover-gate.service
     enabled: true
@@ -7,7 +7,7 @@
     daemon_reload: "{{ failover_agent__units is changed }}"
   when: not (ansible_check_mode and failover_agent__units is changed)
 
-- name: Start the agent now and at every boot
+- name: Enable and start the agent
   ansible.builtin.systemd_service:
     name: failover-agent.service
     enabled: true

@@ -1,5 +1,5 @@
 ---
-- name: Ask the live system
+- name: Inspect the gate and the agent
   ansible.builtin.command:
     argv:
       - sh
@@ -11,12 +11,12 @@
   changed_when: false
   failed_when: false
 
-- name: Verify that the gate stands and this release of the agent runs
+- name: Verify that the gate is loaded and the agent runs this release
   ansible.builtin.assert:
     that:
       - failover_agent__live.rc == 0
       - "'problem:' not in failover_agent__live.stdout"
     quiet: true
     fail_msg: >-
-      AgentNotAsAsked: on {{ inventory_hostname }} {{ failover_agent__live.stdout_lines | default([]) | join('; ') }}
-      {{ failover_agent__live.stderr | default('') }}. HINT: `journalctl -u failover-agent` there says why.
+      AgentNotAsAsked: on {{ inventory_hostname }}: {{ failover_agent__live.stdout_lines | default([]) | join('; ') }}
+      {{ failover_agent__live.stderr | default('') }}. HINT: check `journalctl -u failover-agent` on that node.

@@ -3,14 +3,14 @@ failover_agent__home: /opt/failover-agent
 failover_agent__config: /etc/failover-agent/agent.yml
 failover_agent__release_dir: "{{ failover_agent__home }}/releases/{{ failover_agent__wheel.release }}"
 failover_agent__mount_unit: "{{ failover_agent_data_mount | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.mount"
-# {release, wheel, constraints, built}: what build_wheel.py says.
+# The output of build_wheel.py: {release, wheel, constraints, built}.
 failover_agent__wheel: "{{ failover_agent__built.stdout | from_json }}"
 failover_agent__installer: "{{ lookup('ansible.builtin.file', 'install_release.sh') }}"
-# What pip made of the wheel on a system like this node's, with these arguments.
+# The cached result of pip for this node's platform and these pip arguments.
 failover_agent__packed: >-
   {{ failover_agent__wheel.wheel | dirname }}/{{ failover_agent__there.stdout_lines[1] }}-{{
   (failover_agent_pip_args | hash('sha256'))[:8] }}.tar.gz
-# The first of the nodes like this one that lack the release.
+# The first node of this platform that lacks the release.
 failover_agent__first: >-
   {%- set alike = [] -%}
   {%- for name in ansible_play_hosts
@@ -68,8 +68,8 @@ failover_agent__ec2:
   region: "{{ failover_agent_region }}"
   endpoint_url: "{{ failover_agent_endpoint_urls.ec2 | default('') }}"
   route_table_ids: "{{ failover_agent_route_table_ids | sort }}"
-# Like every key that came after a42a8e5 it is left out where it is the default: an older agent, which a node may go back
-# to, refuses a file with a key that it does not know.
+# Like every key added after a42a8e5, leads_to is omitted at its default. An older agent rejects unknown keys, and a node may be rolled
+# back to one.
 failover_agent__endpoints: >-
   {%- set found = [] -%}
   {%- for item in failover_agent_endpoints -%}
@@ -84,7 +84,7 @@ failover_agent__archive: >-
   | combine({} if failover_agent_copies_from == 'primary' else {'copies_from': failover_agent_copies_from}) }}
 failover_agent__late: >-
   {{ {'replay_delay_min': failover_agent_replay_delay_min | int} if failover_agent_replay_delay_min | int else {} }}
-# Taken back as soon as the controller knows the cluster (L6).
+# Removed once the controller has recorded the cluster (L6).
 failover_agent__token:
   path: /etc/primacy/secrets/bootstrap-token
   state: "{{ 'file' if failover_agent_bootstrap_token else 'absent' }}"
@@ -98,7 +98,7 @@ failover_agent__secrets:
   - path: /etc/primacy/secrets/rewind
     content: "{{ lookup('ansible.builtin.file', failover_agent_secrets_dir ~ '/passwords/rewind') }}\n"
     mode: "0600"
-# The system that the token lets this node begin a cluster with; empty: none.
+# The system identifier that the token allows this node to adopt, or empty.
 failover_agent__adopts: >-
   {{ failover_agent_bootstrap_token.split(' ')[1] if failover_agent_bootstrap_token is match('adopt ') else '' }}
 failover_agent__wait_result: "{{ failover_agent__waited_old if failover_agent__waited.rc == 2 else failover_agent__waited }}"

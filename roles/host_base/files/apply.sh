@@ -1,5 +1,5 @@
 #!/bin/sh
-# Bring into force what was written anew; standard input names the files.
+# Apply changed configuration files, whose paths are read from standard input.
 # usage: apply.sh HOSTNAME MASKED_UNIT…
 set -eu
 changed=$(cat) name=$1
@@ -13,5 +13,5 @@ if has /etc/systemd/system/; then
     systemctl daemon-reload
     systemctl stop "$@"
 fi
-# Where it is not installed yet, it will start with these files.
+# If chrony is not installed yet, it reads these files when it first starts.
 if has '/etc/.*chrony' && systemctl --quiet is-active chrony.service; then systemctl restart chrony.service; fi

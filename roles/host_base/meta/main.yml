@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: host_base
   author: The Primacy developers
-  description: What every host of a Primacy cluster needs
+  description: Operating system settings for every host of a Primacy cluster
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

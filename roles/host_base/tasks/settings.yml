@@ -1,10 +1,10 @@
 ---
-# Before any package: what is masked does not get in the way of apt, and chrony starts with its time servers.
-- name: Write names, kernel settings, journal, time servers and masks
+# Runs before packages are installed, so that masked units cannot interfere with apt and chrony starts with its time servers.
+- name: Write host names, kernel parameters, journal settings, time servers and unit masks
   file_set:
     entries: "{{ host_base__files + (host_base__clock if host_base_time_servers else []) + host_base__masks }}"
   register: host_base__written
-  notify: Bring into force what was written anew
+  notify: Apply the changed host settings
 
-- name: Act on what changed
+- name: Run the pending handlers
   ansible.builtin.meta: flush_handlers

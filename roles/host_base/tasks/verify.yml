@@ -1,5 +1,5 @@
 ---
-- name: Look at the live host
+- name: Read the active host settings
   ansible.builtin.command:
     argv:
       - sh
@@ -11,7 +11,7 @@
   changed_when: false
   failed_when: false
 
-- name: Verify that the host has its name, its settings and no sleep
+- name: Verify the host name, the kernel parameters and that suspend is masked
   ansible.builtin.assert:
     that:
       - host_base__live.stdout_lines[0] == host_base_hostname
@@ -19,6 +19,6 @@
       - host_base__live.stdout_lines[-1] == 'masked'
     quiet: true
     fail_msg: >-
-      HostNotAsAsked: {{ inventory_hostname }} answers {{ host_base__live.stdout_lines }}.
-      HINT: expected are the name {{ host_base_hostname }}, its address,
-      tcp_keepalive_time {{ host_base_sysctls['net.ipv4.tcp_keepalive_time'] }} and a masked suspend.target.
+      HostNotAsAsked: {{ inventory_hostname }} reports {{ host_base__live.stdout_lines }}. HINT: expected the host name
+      {{ host_base_hostname }}, its address, tcp_keepalive_time {{ host_base_sysctls['net.ipv4.tcp_keepalive_time'] }} and a masked
+      suspend.target.

@@ -3,7 +3,7 @@ host_base__files:
   - {path: /etc/hostname, content: "{{ host_base_hostname }}\n"}
   - {path: /etc/hosts, content: "{{ lookup('ansible.builtin.template', 'hosts.j2') }}"}
   - {path: /etc/cloud/cloud.cfg.d, state: directory}
-  # Else cloud-init writes both again at every boot.
+  # Otherwise cloud-init overwrites both files at every boot.
   - path: /etc/cloud/cloud.cfg.d/99-primacy.cfg
     content: "preserve_hostname: true\nmanage_etc_hosts: false\n"
   - path: /etc/sysctl.d/60-primacy.conf
@@ -12,7 +12,7 @@ host_base__files:
   - path: /etc/systemd/journald.conf.d/60-primacy.conf
     content: "{{ lookup('ansible.builtin.template', 'journald.conf.j2') }}"
 host_base__clock:
-  # A container leaves the clock to its host.
+  # A container uses its host's clock.
   - {path: /etc/systemd/system/chrony.service.d, state: directory}
   - path: /etc/systemd/system/chrony.service.d/60-primacy.conf
     content: "[Unit]\nConditionVirtualization=!container\n"
@@ -22,9 +22,8 @@ host_base__clock:
   - {path: /etc/chrony/conf.d, state: directory}
   - path: /etc/chrony/conf.d/primacy.conf
     content: "{{ lookup('ansible.builtin.file', 'chrony.conf', rstrip=false) }}"
-# A host that slept believes in a lease that others have taken since (G4); an upgrade that
-# restarts a service of ours is an outage that nobody planned. host_base__masked_ahead: services of the packages that are
-# installed ahead, which other roles run in their own way.
+# After a suspend, a host could still trust a lease that another node has taken (G4). An automatic upgrade that restarts a service is an
+# unplanned outage. host_base__masked_ahead lists the packaged services that other roles replace with their own units.
 host_base__masks: >-
   {{ (host_base_masked_units + host_base__masked_ahead | default([])) | map('regex_replace', '^', '/etc/systemd/system/')
   | map('community.general.dict_kv', 'path') | map('combine', {'link': '/dev/null'}) }}

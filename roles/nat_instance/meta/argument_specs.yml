@@ -1,7 +1,7 @@
 ---
 argument_specs:
   main:
-    short_description: Make a host the way out for a VPC's private subnets
+    short_description: NAT instances
     options:
-      nat_instance_inside_cidrs: {type: list, elements: str, description: "Networks inside; what goes between them keeps its addresses."}
-      nat_instance_sysctls: {type: dict, description: "Kernel settings by name."}
+      nat_instance_inside_cidrs: {type: list, elements: str, description: "Internal networks. Traffic between them is not masqueraded."}
+      nat_instance_sysctls: {type: dict, description: "Kernel parameters, by name."}

@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: nat_instance
   author: The Primacy developers
-  description: The way out of a VPC's private subnets
+  description: NAT for the private subnets of a VPC
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

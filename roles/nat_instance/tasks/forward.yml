@@ -1,5 +1,5 @@
 ---
-- name: Write the kernel settings, the rules and the unit that loads them
+- name: Write the kernel parameters, the NAT rules and their unit
   file_set:
     entries:
       - path: /etc/sysctl.d/61-primacy-nat.conf
@@ -11,9 +11,9 @@
       - path: /etc/systemd/system/primacy-nat.service
         content: "{{ lookup('ansible.builtin.file', 'primacy-nat.service', rstrip=false) }}"
   register: nat_instance__files
-  notify: [Apply the forwarding settings, Load the rules]
+  notify: [Apply the forwarding settings, Load the NAT rules]
 
-- name: Load them now and at every boot
+- name: Load the NAT rules now and at every boot
   ansible.builtin.systemd_service:
     name: primacy-nat.service
     enabled: true

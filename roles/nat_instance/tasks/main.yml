@@ -1,24 +1,24 @@
 ---
-# Leaves behind:
+# Installs:
 #   /etc/sysctl.d/61-primacy-nat.conf
 #   /etc/primacy/nat.nft, loaded by primacy-nat.service before the network comes up
-- name: Install the tools
+- name: Install nftables
   ansible.builtin.apt:
     name: nftables
     install_recommends: false
 
-- name: Forward and hide
+- name: Configure forwarding and masquerading
   ansible.builtin.import_tasks: forward.yml
 
-- name: Act on what changed
+- name: Run the pending handlers
   ansible.builtin.meta: flush_handlers
 
-# Nothing else on this host writes its disk out: after a power loss soon afterwards nft was an empty file.
-- name: Have everything on the disk
+# Nothing else syncs this host's disk, and an early power loss can leave the nft binary empty.
+- name: Flush the file systems to disk
   ansible.builtin.command: sync
   changed_when: false
   when: not ansible_check_mode
 
-- name: Verify it
+- name: Verify the NAT configuration
   ansible.builtin.import_tasks: verify.yml
   when: not ansible_check_mode

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Take what voter.sh prints into the database of corosync-qdevice, unless it has just that. Says so, or nothing.
+# Import the output of voter.sh into the certificate database of corosync-qdevice. Prints nothing if it is up to date.
 set -eu
 {
     read -r digest
@@ -18,4 +18,4 @@ rm -rf nssdb
 corosync-qdevice-net-certutil -i -c "$work/ca.crt" >&2
 corosync-qdevice-net-certutil -m -c "$work/cluster.p12" >&2
 echo "$digest" >enrolled
-echo "took the certificate $digest"
+echo "imported the certificate $digest"

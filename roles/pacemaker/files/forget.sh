@@ -1,5 +1,5 @@
 #!/bin/sh
-# Remove from Pacemaker's configuration the nodes that are none of MEMBERS and are gone. Names them, or says nothing.
+# Remove departed nodes that are not among the MEMBERs from Pacemaker's configuration, and print their names.
 # usage: forget.sh "MEMBER…"
 crm_node --list | while read -r _id name state; do
     case " $1 " in *" $name "*) continue ;; esac

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Have Pacemaker keep its hands off everything, and wait until it does. Names the resources that are not ours.
+# Put Pacemaker into maintenance mode and wait until it is idle. Prints the resources that are not Primacy's.
 set -eu
-crm_attribute --type crm_config --name primacy-changes-stack --update true >&2 # decide.sh says what for
+crm_attribute --type crm_config --name primacy-changes-stack --update true >&2 # see decide.sh
 crm_attribute --type crm_config --name maintenance-mode --update true >&2
 crm_resource --wait --timeout=120 >&2
 crm_resource --list-raw | sed 's/:.*//' | sort -u | grep -vxE 'postgresql|writer|fence-primacy-.*|fence-aws' || true

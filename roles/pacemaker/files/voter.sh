@@ -1,6 +1,6 @@
 #!/bin/sh
-# Make the certificate by which the cluster's nodes ask corosync-qnetd, unless it is there. Prints three lines: a digest, the
-# authority's certificate, and the nodes' certificate with its key.
+# Create the nodes' client certificate for corosync-qnetd if it is missing. Prints three lines: a digest, the CA certificate, and
+# the client certificate with its key.
 # usage: voter.sh CLUSTER
 set -eu
 cluster=$1 database=/etc/corosync/qnetd/nssdb kept=/etc/corosync/qnetd/$1.p12
@@ -14,7 +14,7 @@ if [ ! -e "$kept" ]; then
     certutil -R -s "CN=$cluster" -o "$work/request" -d "$work" -f "$work/password" -z "$work/noise" >&2
     corosync-qnetd-certutil -s -c "$work/request" -n "$cluster" >&2
     certutil -A -n "QNet CA" -t CT,c,c -d "$work" -f "$work/password" -i "$database/qnetd-cacert.crt"
-    # The name by which corosync-qdevice looks for it.
+    # corosync-qdevice looks the certificate up by this nickname.
     certutil -A -n "Cluster Cert" -t u,u,u -d "$work" -f "$work/password" -i "$database/cluster-$cluster.crt"
     pk12util -d "$work" -k "$work/password" -o "$work/p12" -W "" -n "Cluster Cert" >&2
     mv "$work/p12" "$kept"

@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: pacemaker
   author: The Primacy developers
-  description: Pacemaker and Corosync, which decide who is primary
+  description: Failover under the control of Pacemaker and Corosync
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

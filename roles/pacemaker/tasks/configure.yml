@@ -1,5 +1,5 @@
 ---
-- name: Wait until all nodes that run know each other
+- name: Wait until all running nodes have joined Corosync
   ansible.builtin.command: crm_node --partition
   register: pacemaker__partition
   changed_when: false
@@ -9,7 +9,7 @@
   delay: 1
   run_once: true
 
-- name: Bring our part of the configuration to what is wanted
+- name: Update Primacy's part of the Pacemaker configuration
   ansible.builtin.command:
     argv: "{{ ['python3', '-c', lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/load_cib.py')]
       + (['--dry'] if ansible_check_mode else []) }}"
@@ -19,7 +19,7 @@
   check_mode: false
   run_once: true
 
-- name: Forget nodes that are no members any more
+- name: Remove former members from Pacemaker
   ansible.builtin.command:
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'forget.sh') }}", forget.sh, "{{ pacemaker__names | join(' ') }}"]
   register: pacemaker__forgotten

@@ -1,6 +1,6 @@
 ---
-# Hands the decision from the agents to Pacemaker, and does nothing where Pacemaker has it. Meanwhile nobody is replaced: the
-# primary serves on, and Pacemaker looks without touching anything until it has seen who is primary. Begun anew, it goes on.
+# Hands failover control from the agents to Pacemaker, unless it has it already. The primary keeps serving, but there is no failover until
+# Pacemaker has identified it and left maintenance mode. An interrupted run resumes.
 - name: Wait until there is a primary
   ansible.builtin.import_role:
     name: failover_agent
@@ -9,14 +9,14 @@
     failover_agent__wait: {timeout_s: 180, nodes: []}
   run_once: true
 
-- name: Was such a change begun?
+- name: Check for an unfinished change of stack
   ansible.builtin.command: crm_attribute --type crm_config --name primacy-changes-stack --query --quiet --default false
   register: pacemaker__begun
   changed_when: false
   check_mode: false
   run_once: true
 
-- name: Hand the decision to Pacemaker
+- name: Hand failover control to Pacemaker
   ansible.builtin.command:
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'decide.sh') }}", decide.sh, "{{ 'paused' if pacemaker__seen.paused else '' }}"]
   changed_when: true
@@ -25,7 +25,7 @@
   vars:
     pacemaker__seen: "{{ failover_agent__wait_result.stdout | from_json }}"
 
-- name: Remember on the controller who decides
+- name: Record the stack on the controller
   ansible.builtin.copy:
     content: "pacemaker\n"
     dest: "{{ pacemaker_secrets_dir }}/stack"

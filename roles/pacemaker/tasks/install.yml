@@ -1,15 +1,15 @@
 ---
-- name: Write settings and agents
+- name: Write the configuration and the resource agents
   file_set:
     entries: "{{ pacemaker__files }}"
   register: pacemaker__written
-  notify: Have Corosync read its settings anew
+  notify: Reload the Corosync configuration
 
-- name: Deliver the key
+- name: Install the Corosync key
   file_set:
     entries: ["{{ pacemaker__key }}"]
   no_log: true
-  # A check run makes no key, so it may find none to deliver.
+  # Check mode generates no key, so there may be none to install.
   when: not ansible_check_mode or (pacemaker_secrets_dir ~ '/corosync-key') is file
 
 - name: Install Pacemaker and Corosync
@@ -18,14 +18,14 @@
     install_recommends: false
   register: pacemaker__installed
 
-- name: Hold back upgrades, which would restart them
+- name: Hold the packages, because an upgrade would restart them
   ansible.builtin.dpkg_selections:
     name: "{{ item }}"
     selection: hold
   loop: [corosync, pacemaker]
   when: not (ansible_check_mode and pacemaker__installed is changed)
 
-- name: Start them now and at every boot
+- name: Enable and start Corosync and Pacemaker
   ansible.builtin.systemd_service:
     name: "{{ item }}"
     enabled: true

@@ -1,23 +1,23 @@
 ---
-# Leaves behind:
-#   corosync.service, pacemaker.service      held back from upgrades, which would restart them
+# Installs:
+#   corosync.service, pacemaker.service      packages held, because an upgrade would restart them
 #   /etc/corosync/corosync.conf, authkey
 #   ocf:primacy:postgresql, ocf:primacy:vpc_route, stonith:fence_primacy
-#                                            they ask the agent; a stop works without it (D7)
-#   corosync-qdevice.service                 with two nodes: it asks for the third vote (quorum.yml)
-#   Pacemaker's configuration, as far as it is ours
+#                                            they call the agent; stop also works without it (D7)
+#   corosync-qdevice.service                 with two nodes: the client of the quorum device (quorum.yml)
+#   Primacy's part of the Pacemaker configuration
 #
-# Never changes who is primary: Pacemaker keeps its hands off everything until decide.yml.
-- name: Refuse a host that cannot run it
+# Never changes the primary: Pacemaker stays in maintenance mode until decide.yml.
+- name: Check the requirements for Pacemaker
   ansible.builtin.import_tasks: refuse.yml
 
-- name: Install it with its settings
+- name: Install and configure Pacemaker
   ansible.builtin.import_tasks: install.yml
 
-- name: Act on what changed
+- name: Run the pending handlers
   ansible.builtin.meta: flush_handlers
 
-- name: Have a third vote with two nodes
+- name: Configure the quorum device client
   ansible.builtin.import_tasks: third_vote.yml
 
 - name: Configure the cluster

@@ -1,15 +1,15 @@
 ---
-# On the host of the group `quorum`. Leaves behind corosync-qnetd.service, which two nodes ask on port 5403.
-- name: Refuse a host that cannot run it
+# Runs on the host of the group `quorum`. Installs corosync-qnetd.service, which gives two nodes a third vote on port 5403.
+- name: Check the requirements for Pacemaker
   ansible.builtin.import_tasks: refuse.yml
 
-- name: Install the third vote
+- name: Install corosync-qnetd
   ansible.builtin.apt:
     name: corosync-qnetd
     install_recommends: false
   register: pacemaker__installed
 
-- name: Make its authority and the nodes' certificate
+- name: Create the quorum device's CA and the client certificate
   ansible.builtin.command:
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'voter.sh') }}", voter.sh, "{{ pacemaker_cluster }}"]
   register: pacemaker__voter
@@ -17,7 +17,7 @@
   no_log: true
   when: not ansible_check_mode
 
-- name: Start it now and at every boot
+- name: Enable and start corosync-qnetd
   ansible.builtin.systemd_service:
     name: corosync-qnetd.service
     enabled: true

@@ -1,25 +1,25 @@
 ---
-- name: Which release does the host run?
+- name: Read the operating system release
   ansible.builtin.command:
     argv: [sh, -c, '. /etc/os-release; echo "$ID $VERSION_ID"']
   register: pacemaker__release
   changed_when: false
   check_mode: false
 
-- name: Does it have Pacemaker 3?
+- name: Check that the release provides Pacemaker 3
   ansible.builtin.assert:
     that: pacemaker__release.stdout is match('debian') and pacemaker__release.stdout.split() | last is version('13', '>=')
     quiet: true
     fail_msg: >-
-      ReleaseTooOld: {{ inventory_hostname }} runs {{ pacemaker__release.stdout }}; ha_stack pacemaker needs Pacemaker 3, which
-      Debian has since 13. Nothing was changed on it. HINT: set ha_stack to agents, or replace the hosts one after the other by
-      machines with Debian 13 (docs/how-to/maintenance.md, "Replace a node").
+      ReleaseTooOld: {{ inventory_hostname }} runs {{ pacemaker__release.stdout }}, but ha_stack pacemaker needs Pacemaker 3, which
+      requires Debian 13 or later. Nothing was changed on this host. HINT: set ha_stack to agents, or replace the hosts one at a time with
+      Debian 13 instances (docs/how-to/maintenance.md, "Replace a node").
 
-- name: Have two nodes a host for their third vote?
+- name: Check that a two-node cluster has a quorum host
   ansible.builtin.assert:
-    that: not pacemaker__has_third_vote or pacemaker_quorum_address != '' or ansible_check_mode # which makes no host
+    that: not pacemaker__has_third_vote or pacemaker_quorum_address != '' or ansible_check_mode # check mode creates no host
     quiet: true
     fail_msg: >-
-      QuorumHostMissing: ha_stack is pacemaker and the cluster has 2 nodes, {{ pacemaker__names | join(' and ') }}; the group
-      quorum has no host, expected one in a third zone. If one node fails, the other cannot know whether it may go on.
-      Nothing was changed. HINT: run playbooks/provision.yml, which makes it; or set primacy_node_count to 3, or ha_stack to agents.
+      QuorumHostMissing: ha_stack is pacemaker with 2 nodes ({{ pacemaker__names | join(' and ') }}), but the group quorum is empty;
+      expected a host in a third zone. Without it, the surviving node cannot tell whether it may continue. Nothing was changed. HINT: run
+      playbooks/provision.yml to create the host, or set primacy_node_count to 3, or set ha_stack to agents.

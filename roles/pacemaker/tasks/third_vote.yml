@@ -1,24 +1,24 @@
 ---
-- name: Take the certificate by which the third vote is asked for
+- name: Import the client certificate for the quorum device
   ansible.builtin.command:
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'enrol.sh') }}"]
     stdin: "{{ pacemaker__credentials.stdout }}"
   register: pacemaker__enrolled
   changed_when: pacemaker__enrolled.stdout != ''
   no_log: true
-  # The third host may be stopped: then this node has the certificate, or gets it from a later run.
+  # If the quorum host is stopped, this node already has the certificate or gets it in a later run.
   when: pacemaker__has_third_vote and pacemaker__credentials.stdout is defined and not ansible_check_mode
   vars:
     pacemaker__credentials: "{{ hostvars[groups['quorum'] | default(['localhost']) | sort | first].pacemaker__voter | default({}) }}"
 
-- name: Ask for the third vote
+- name: Enable and start corosync-qdevice
   ansible.builtin.systemd_service:
     name: corosync-qdevice.service
     enabled: true
     state: "{{ 'restarted' if pacemaker__enrolled is changed else 'started' }}"
   when: pacemaker__has_third_vote and not (ansible_check_mode and pacemaker__installed is changed)
 
-- name: Did two nodes once have a third vote?
+- name: Check for a quorum device client that is no longer needed
   ansible.builtin.command:
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'look.sh') }}"]
   register: pacemaker__here
@@ -26,7 +26,7 @@
   check_mode: false
   when: not pacemaker__has_third_vote
 
-- name: Ask for it no more
+- name: Stop and disable corosync-qdevice
   ansible.builtin.systemd_service:
     name: corosync-qdevice.service
     enabled: false

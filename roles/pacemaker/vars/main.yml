@@ -1,6 +1,5 @@
 ---
-# When a node's silence means that it is lost; how long the third vote is waited for; how long Pacemaker waits for an agent
-# that restarts.
+# Corosync's token timeout, the timeout for the quorum device's vote, and how long Pacemaker waits for a restarting agent.
 pacemaker__timings: >-
   {{ {'fast': {'token_ms': 1000, 'vote_ms': 3000, 'silence_s': 20},
   'balanced': {'token_ms': 2000, 'vote_ms': 5000, 'silence_s': 30},
@@ -11,12 +10,12 @@ pacemaker__has_third_vote: "{{ pacemaker_members | length == 2 }}"
 pacemaker__packages: >-
   {{ ['corosync', 'pacemaker', 'pacemaker-cli-utils', 'fence-agents-aws', 'curl']
   + (['corosync-qdevice'] if pacemaker__has_third_vote else []) }}
-# Before the packages are installed, which start what they bring.
+# Written before the packages are installed, because installation starts their services.
 pacemaker__files:
   - {path: /etc/corosync, state: directory}
   - path: /etc/corosync/corosync.conf
     content: "{{ lookup('ansible.builtin.template', 'corosync.conf.j2') }}"
-  # Nobody logs in by a password, and no node has a vote for others.
+  # pcsd would allow password logins, and no node serves as a quorum device.
   - {path: /etc/systemd/system/pcsd.service, link: /dev/null}
   - {path: /etc/systemd/system/corosync-qnetd.service, link: /dev/null}
   - {path: /etc/systemd/system/pacemaker.service.d, state: directory}
@@ -43,7 +42,7 @@ pacemaker__teller: >-
   {{- before.append(name) -}}
   {%- endfor -%}
   {{ before | first | default('') }}
-# The first node with a Pacemaker that can be told.
+# The first node on which Pacemaker is running.
 pacemaker__speaker: >-
   {%- set able = [] -%}
   {%- for name in ansible_play_hosts if 'runs pacemaker.service' in hostvars[name].pacemaker__here.stdout | default('') -%}

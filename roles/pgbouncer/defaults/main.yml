@@ -1,7 +1,7 @@
 ---
 pgbouncer_port: "{{ primacy_pool_port }}"
 pgbouncer_secrets_dir: "{{ primacy_secrets_dir }}"
-# PostgreSQL's addresses: where it writes, and where it may read. Agents decide who is behind them.
+# The writer and reader virtual IPs. The agents decide which nodes they route to.
 pgbouncer_writer: "{{ primacy_endpoints | selectattr('name', 'equalto', 'writer') | map(attribute='vip') | first }}"
 pgbouncer_reader: "{{ primacy_endpoints | selectattr('name', 'equalto', 'reader') | map(attribute='vip') | first | default('') }}"
 pgbouncer_postgres_port: "{{ postgresql_port | default(5432) }}"

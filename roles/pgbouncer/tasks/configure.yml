@@ -1,19 +1,19 @@
 ---
-- name: Write settings and the unit
+- name: Write the PgBouncer configuration and unit
   file_set:
     entries: "{{ pgbouncer__files }}"
   register: pgbouncer__written
   notify: Reload or restart PgBouncer
 
-- name: Deliver the authority, the certificate and the key
+- name: Install the CA certificate, the host certificate and its key
   file_set:
     entries: "{{ pgbouncer__certificates }}"
   no_log: true
-  # A check run makes no certificates, so it may find none to deliver.
+  # Check mode issues no certificates, so there may be none to install.
   when: not ansible_check_mode or (pgbouncer_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') is file
   notify: Reload or restart PgBouncer
 
-- name: Start it now and at every boot
+- name: Enable and start PgBouncer
   ansible.builtin.systemd_service:
     name: primacy-pgbouncer.service
     enabled: true

@@ -1,20 +1,20 @@
 ---
-# Leaves behind:
+# Installs:
 #   the user pgbouncer; pgbouncer.service masked
 #   /etc/primacy/pgbouncer         settings, this host's certificate and key, the roles' SCRAM secrets; no password
-#   primacy-pgbouncer.service      clients come to port 9999
-#   primacy-pool-watch.service     ends what leads to a server that lost its address (role pool_watch)
+#   primacy-pgbouncer.service      listens on port 9999
+#   primacy-pool-watch.service     closes connections to a server that has lost its virtual IP (role pool_watch)
 - name: Mask the distribution's unit
   file_set:
     entries:
       - {path: /etc/systemd/system/pgbouncer.service, link: /dev/null}
 
-- name: Install PgBouncer, and psycopg for its watch
+- name: Install PgBouncer, and psycopg for the pool watch
   ansible.builtin.apt:
     name: [pgbouncer, python3-psycopg]
     install_recommends: false
 
-- name: Make a user of its own
+- name: Create the pgbouncer user
   ansible.builtin.user:
     name: pgbouncer
     system: true
@@ -22,13 +22,13 @@
     create_home: false
     shell: /usr/sbin/nologin
 
-- name: Configure and start it
+- name: Configure and start PgBouncer
   ansible.builtin.import_tasks: configure.yml
 
-- name: Act on what changed
+- name: Run the pending handlers
   ansible.builtin.meta: flush_handlers
 
-- name: Watch its addresses, and verify that it answers
+- name: Set up the pool watch and verify PgBouncer
   ansible.builtin.include_role:
     name: pool_watch
   vars:

@@ -1,5 +1,5 @@
 ---
-# Takes primacy_role_secrets, the text of userlist.txt.
+# Takes primacy_role_secrets, the contents of userlist.txt.
 - name: Write the roles' SCRAM secrets
   file_set:
     entries:
@@ -10,7 +10,7 @@
   no_log: true
   register: pgbouncer__secrets
 
-- name: Have PgBouncer read them
+- name: Reload PgBouncer
   ansible.builtin.systemd_service:
     name: primacy-pgbouncer.service
     state: reloaded

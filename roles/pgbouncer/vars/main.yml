@@ -1,15 +1,15 @@
 ---
 pgbouncer__folder: /etc/primacy/pgbouncer
 pgbouncer__run: /run/primacy-pgbouncer
-# Its file has no way to write other names.
+# pgbouncer.ini cannot express other database names.
 pgbouncer__reader_databases: "{{ pgbouncer_databases | select('match', '^[A-Za-z0-9_.-]+$') if pgbouncer_reader else [] }}"
-# To each database, and through the reader to each once more; both may lead to one server.
+# One pool per database, and a second one through the reader; both may connect to the same server.
 pgbouncer__pool_size: >-
   {{ pgbouncer_connections
   | primacy.primacy.pool_children(pgbouncer_poolers, pgbouncer_databases | length * (2 if pgbouncer_reader else 1)) }}
 pgbouncer__files:
   - {path: "{{ pgbouncer__folder }}", state: directory, group: pgbouncer, mode: "0750"}
-  # The roles' passwords follow when there is a primary to ask (tasks/passwords.yml).
+  # tasks/passwords.yml fills this file once there is a primary.
   - {path: "{{ pgbouncer__folder }}/userlist.txt", content: "", keep: true, group: pgbouncer, mode: "0640"}
   - path: "{{ pgbouncer__folder }}/pgbouncer.ini"
     content: "{{ lookup('ansible.builtin.template', 'pgbouncer.ini.j2') }}"

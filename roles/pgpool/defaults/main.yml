@@ -1,15 +1,15 @@
 ---
 pgpool_port: "{{ primacy_pool_port }}"
 pgpool_secrets_dir: "{{ primacy_secrets_dir }}"
-# PostgreSQL's addresses: where it writes, and where it may read. Agents decide who is behind them.
+# The writer and reader virtual IPs. The agents decide which nodes they route to.
 pgpool_writer: "{{ primacy_endpoints | selectattr('name', 'equalto', 'writer') | map(attribute='vip') | first }}"
 pgpool_readers: "{{ primacy_endpoints | selectattr('name', 'equalto', 'reader') | list }}"
-# What part of the reads the writer takes.
+# The writer's share of the reads.
 pgpool_writer_weight: "{{ 0 if pgpool_readers else 1 }}"
-# The authority that signed the servers' certificates.
+# The CA that signed the servers' certificates.
 pgpool_server_ca: "{{ pgpool_secrets_dir }}/ca.crt"
 pgpool_postgres_port: "{{ postgresql_port | default(5432) }}"
-# Who may come, as in pg_hba.conf.
+# Networks that clients may connect from, as in pg_hba.conf.
 pgpool_client_cidrs: "{{ postgresql_client_cidrs | default(primacy_client_cidrs) }}"
 pgpool_poolers: "{{ primacy_pool_hosts | length }}"
 pgpool_connections: "{{ primacy_pool_connections }}"
@@ -20,7 +20,7 @@ pgpool_waiting_clients: 1000
 pgpool_cached_for_s: 0
 pgpool_never_cached: []
 pgpool_settings: {}
-# Regular expressions. A statement that contains one goes to the writer, whatever it looks like: name views here that write.
+# Statements that match one of these regular expressions always go to the writer. Add views that write.
 pgpool_writer_patterns: [txid_current, pg_current_xact_id, regclass]
-# Where playbooks/pgpool_container.yml writes what an image is built from.
+# Directory in which playbooks/pgpool_container.yml writes the build context.
 pgpool_image_dir: "{{ inventory_dir }}/pgpool-image"

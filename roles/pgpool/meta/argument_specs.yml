@@ -1,58 +1,60 @@
 ---
 argument_specs:
   main:
-    short_description: Pool connections, and lead reads to a standby
+    short_description: pgpool-II
     options:
-      pgpool_port: {type: int, description: "Where clients connect."}
-      pgpool_secrets_dir: {type: path, description: "Where the controller keeps the authority and the hosts' certificates."}
-      pgpool_writer: {type: str, description: "The address that leads to the primary."}
+      pgpool_port: {type: int, description: "The port for client connections."}
+      pgpool_secrets_dir: {type: path, description: "The secrets directory on the controller, with the CA and the certificates."}
+      pgpool_writer:
+        type: str
+        description:
+          - >-
+            Host name or IP address of the primary, such as an RDS writer endpoint. Required by `pgpool_rds.yml` and
+            `pgpool_container.yml`; in a Primacy cluster it defaults to the writer's virtual IP.
+          - &restart Restarts pgpool one host at a time, which ends its sessions.
       pgpool_readers:
         type: list
         elements: dict
         description:
           - >-
-            The addresses that pgpool reads from, each with `host` and, where there are several, its `weight` (else 1). Each
-            costs every session one more connection. Empty: reads go to the writer, too.
-          - &restart Restarts pgpool on one host after the other, which ends its sessions.
-      pgpool_writer_weight: {type: int, description: "What part of the reads the writer takes, as the readers' weight says it."}
-      pgpool_server_ca: {type: path, description: "The file of the authority that signed the servers' certificates."}
-      pgpool_postgres_port: {type: int, description: "PostgreSQL's port there."}
+            Servers for reads, each with `host` and an optional `weight` (default 1). Each one adds a server connection to every session.
+            Empty: reads also go to the writer.
+          - *restart
+      pgpool_writer_weight: {type: int, description: "The writer's share of the reads, relative to the readers' weights."}
+      pgpool_server_ca: {type: path, description: "CA file for the database servers' certificates."}
+      pgpool_postgres_port: {type: int, description: "PostgreSQL's port at these addresses."}
       pgpool_client_cidrs: {type: list, elements: str, description: "Networks that clients may connect from."}
-      pgpool_poolers: {type: int, description: "How many hosts have a pgpool for these addresses."}
-      pgpool_connections: {type: int, description: "Connections that all of them together may open to one server."}
+      pgpool_poolers: {type: int, description: "Number of pgpool hosts for these addresses."}
+      pgpool_connections: {type: int, description: "Maximum connections from all poolers together to one server."}
       pgpool_max_pool:
         type: int
         description:
           - >-
-            How many pairs of user and database each child of pgpool keeps a connection for. Raise it if clients of
-            several take turns; then fewer are served at once.
+            Number of user and database pairs for which each pgpool child caches a connection. Raise it if clients alternate between
+            several pairs; fewer clients are then served at once.
           - *restart
-      pgpool_num_init_children: {type: int, description: "How many clients each pgpool serves at once. Further clients wait."}
+      pgpool_num_init_children: {type: int, description: "Number of clients that each pgpool serves at once. Others wait."}
       pgpool_waiting_clients:
         type: int
-        description: ["How many clients may wait on each host. Further ones get no answer.", *restart]
+        description: ["Maximum waiting clients per host. Further clients get no response.", *restart]
       pgpool_writer_patterns:
         type: list
         elements: str
         description:
-          - >-
-            Regular expressions. A statement that contains one goes to the primary, whatever it looks like. Add the names of
-            views that write.
+          - Statements that match one of these regular expressions always go to the primary. Add the names of views that write.
           - *restart
       pgpool_cached_for_s:
         type: int
         description:
           - >-
-            For how many seconds pgpool answers a read that it had before by itself. Only for an application that may see
-            data that old. 0: never.
+            Seconds for which pgpool answers a repeated read from its query cache. Use it only if the application tolerates data that
+            stale. 0: no cache.
           - *restart
       pgpool_never_cached:
         type: list
         elements: str
-        description:
-          - "Tables whose reads are always answered by PostgreSQL. Regular expressions are possible."
-          - *restart
+        description: ["Tables that are excluded from the query cache. Regular expressions are allowed.", *restart]
       pgpool_settings:
         type: dict
-        description: ["Further settings of pgpool, by name. Those that the role depends on are refused.", *restart]
-      pgpool_image_dir: {type: path, description: "Where `pgpool_container.yml` writes what a container image is built from."}
+        description: ["Additional pgpool settings, by name. Settings that the role depends on are rejected.", *restart]
+      pgpool_image_dir: {type: path, description: "Directory in which `pgpool_container.yml` writes the build context."}

@@ -1,20 +1,20 @@
 ---
-- name: Write settings, who may come in, and the unit
+- name: Write the pgpool configuration, pool_hba.conf and the unit
   file_set:
     entries: "{{ pgpool__files }}"
   register: pgpool__written
   notify: Reload or restart pgpool
 
-- name: Deliver the authority, the certificate and the key
+- name: Install the CA certificate, the host certificate and its key
   file_set:
     entries: "{{ pgpool__certificates }}"
   no_log: true
-  # A check run makes no certificates, so it may find none to deliver.
+  # Check mode issues no certificates, so there may be none to install.
   when: not ansible_check_mode or (pgpool_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') is file
   register: pgpool__delivered
   notify: Reload or restart pgpool
 
-- name: Start it now and at every boot
+- name: Enable and start pgpool
   ansible.builtin.systemd_service:
     name: primacy-pgpool.service
     enabled: true

@@ -1,17 +1,17 @@
 ---
-# Writes what a container image is built from into pgpool_image_dir: the files of a host, without its certificate and key.
-- name: Write the recipe
+# Writes the build context into pgpool_image_dir: the same files as on a host, except the certificate and key.
+- name: Write the Dockerfile
   file_set:
     root: "{{ pgpool_image_dir }}"
     entries:
       - path: /Dockerfile
         content: "{{ lookup('ansible.builtin.template', 'Dockerfile.j2') }}"
 
-- name: Write what pgpool has on a host
+- name: Write pgpool's files for the image
   file_set:
     root: "{{ pgpool_image_dir }}/root"
     entries: "{{ pgpool__files + pgpool__image_files }}"
 
-- name: Write what its watch has on a host
+- name: Write the pool watch's files for the image
   ansible.builtin.import_tasks: watch.yml
   vars: {pgpool__watch_tasks: image}

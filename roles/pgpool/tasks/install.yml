@@ -9,7 +9,7 @@
     name: [pgpool2, nftables]
     install_recommends: false
 
-- name: Make a user of its own
+- name: Create the pgpool user
   ansible.builtin.user:
     name: pgpool
     system: true

@@ -1,38 +1,38 @@
 ---
-# Leaves behind:
+# Installs:
 #   the user pgpool; pgpool2.service masked
 #   /etc/primacy/pgpool            settings, this host's certificate and key; no password
-#   primacy-pgpool.service         clients come to port 9999
-#   primacy-pool-watch.service     ends what leads to a server that lost its address (role pool_watch)
+#   primacy-pgpool.service         listens on port 9999
+#   primacy-pool-watch.service     closes connections to a server that has lost its virtual IP (role pool_watch)
 #
-# Does nothing where Debian has no pgpool-II 4.6, and says so.
-- name: Which pgpool-II can be installed here?
+# If Debian does not provide pgpool-II 4.6, the role only reports that.
+- name: Look up the available pgpool-II version
   ansible.builtin.command:
     argv: [sh, -c, "apt-cache policy pgpool2 | sed -n 's/^ *Candidate: //p'"]
   register: pgpool__candidate
   changed_when: false
   check_mode: false
 
-- name: Say that this host runs without
+- name: Report that this host gets no pooler
   ansible.builtin.debug:
     msg: >-
-      PoolerMissing: {{ inventory_hostname }} has no pooler: its package sources offer pgpool-II
-      {{ pgpool__candidate.stdout.split('-')[0] or '(none)' }}, expected 4.6 or later. HINT: Debian 13 has it. Or set primacy_pooler to
-      pgbouncer, or to none.
+      PoolerMissing: {{ inventory_hostname }} runs without a pooler: its package sources offer pgpool-II
+      {{ pgpool__candidate.stdout.split('-')[0] or '(none)' }}, expected 4.6 or later. HINT: use Debian 13, or set primacy_pooler to
+      pgbouncer or none.
   when: not pgpool__is_there
 
-- name: Set pgpool up
+- name: Set up pgpool
   when: pgpool__is_there
   block:
-    - name: Install it without starting it
+    - name: Install pgpool without starting it
       ansible.builtin.import_tasks: install.yml
 
-    - name: Configure and start it
+    - name: Configure and start pgpool
       ansible.builtin.import_tasks: configure.yml
 
-    - name: Act on what changed
+    - name: Run the pending handlers
       ansible.builtin.meta: flush_handlers
 
-    - name: Watch its addresses, and verify that it answers
+    - name: Set up the pool watch and verify pgpool
       ansible.builtin.import_tasks: watch.yml
       vars: {pgpool__watch_tasks: main}

@@ -1,6 +1,6 @@
 ---
-# Takes primacy_role_secrets, the text of PgBouncer's userlist.txt.
-- name: Close connections that were opened with passwords of before
+# Takes primacy_role_secrets, in the format of PgBouncer's userlist.txt.
+- name: Close connections that were opened with old passwords
   ansible.builtin.command:
     argv:
       - sh

@@ -1,6 +1,6 @@
 ---
-# Takes pgpool__watch_tasks: which part of the role pool_watch.
-- name: Look after its addresses
+# Takes pgpool__watch_tasks, the task file of the role pool_watch to run.
+- name: Set up the pool watch for pgpool
   ansible.builtin.include_role:
     name: pool_watch
     tasks_from: "{{ pgpool__watch_tasks }}"

@@ -11,11 +11,11 @@ pgpool__files:
     content: "{{ lookup('ansible.builtin.template', 'pool_hba.conf.j2') }}"
     group: pgpool
     mode: "0640"
-  # Nobody may order anything: the agents decide.
+  # Empty, so that no PCP command is accepted: the agents control failover.
   - {path: "{{ pgpool__folder }}/pcp.conf", content: "", group: pgpool, mode: "0640"}
   - path: /etc/systemd/system/primacy-pgpool.service
     content: "{{ lookup('ansible.builtin.template', 'primacy-pgpool.service.j2') }}"
-# Of a container alone. It is given certificate and key when it starts.
+# For the container only. It receives its certificate and key at startup.
 pgpool__image_files:
   - path: /usr/local/bin/pgpool-container
     content: "{{ lookup('ansible.builtin.file', 'pgpool-container', rstrip=false) }}"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Stop and disable every pooler of ours but the one that stays, and say which.
+# Stop and disable Primacy's poolers except the named one, and print their units.
 # usage: retire.sh pgpool|pgbouncer|none
 for pooler in pgpool pgbouncer; do
     unit=primacy-$pooler.service

@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: pool_watch
   author: The Primacy developers
-  description: Ends a pooler's connections to a server that lost its address
+  description: Closes a pooler's connections to a server that has lost its virtual IP
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

@@ -1,21 +1,21 @@
 ---
-# Leaves behind:
+# Installs:
 #   /usr/local/lib/primacy, /usr/local/bin/failover-pool-watch
 #   primacy-pool-watch.service
-#   /etc/primacy/pool-watch.password     where PgBouncer's clients wait during a switchover
-- name: Write the watch and its unit
+#   /etc/primacy/pool-watch.password     only if PgBouncer's clients are to wait during a switchover
+- name: Write the pool watch and its unit
   file_set:
     entries: "{{ pool_watch__files + pool_watch__units }}"
   register: pool_watch__written
 
-- name: Write the password by which it logs in
+- name: Write the pool watch's password
   file_set:
     entries: "{{ pool_watch__passwords }}"
   no_log: true
   register: pool_watch__login
 
-# A restart ends nobody's session.
-- name: Run it now and at every boot
+# Restarting the watch does not affect sessions.
+- name: Enable and start the pool watch
   ansible.builtin.systemd_service:
     name: primacy-pool-watch.service
     enabled: true
@@ -23,6 +23,6 @@
     daemon_reload: "{{ pool_watch__written is changed }}"
   when: not (ansible_check_mode and pool_watch__written is changed)
 
-- name: Verify it
+- name: Verify the pooler and the pool watch
   ansible.builtin.import_tasks: verify.yml
   when: not ansible_check_mode

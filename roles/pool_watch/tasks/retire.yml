@@ -1,6 +1,6 @@
 ---
-# Another pooler would find its port taken. Its packages stay.
-- name: Stop the poolers that this host no longer has
+# A previous pooler would keep the port from its replacement. Its packages stay installed.
+- name: Stop poolers that are no longer configured on this host
   ansible.builtin.command:
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'retire.sh') }}", retire.sh, "{{ pool_watch__stays }}"]
   register: pool_watch__retired

@@ -1,5 +1,5 @@
 ---
-- name: Ask the live system
+- name: Inspect the pooler and the pool watch
   ansible.builtin.command:
     argv:
       - sh
@@ -12,12 +12,12 @@
   changed_when: false
   failed_when: false
 
-- name: Verify that the pooler answers and is watched
+- name: Verify that the pooler is listening and the pool watch is running
   ansible.builtin.assert:
     that:
       - pool_watch__live.rc == 0
       - "'problem:' not in pool_watch__live.stdout"
     quiet: true
     fail_msg: >-
-      PoolerNotAsAsked: on {{ inventory_hostname }} {{ pool_watch__live.stdout_lines | default([]) | join('; ') }}
-      {{ pool_watch__live.stderr | default('') }}. HINT: `journalctl -u primacy-{{ pool_watch_pooler }}` there says why.
+      PoolerNotAsAsked: on {{ inventory_hostname }}: {{ pool_watch__live.stdout_lines | default([]) | join('; ') }}
+      {{ pool_watch__live.stderr | default('') }}. HINT: check `journalctl -u primacy-{{ pool_watch_pooler }}` on that host.

@@ -1,6 +1,6 @@
 ---
 pool_watch__folder: /usr/local/lib/primacy
-# Of the agent's package, which a host without an agent does not have: what the watch imports, and nothing else.
+# Only the modules that the watch imports. They are copied because a pooler host may have no agent.
 pool_watch__sources:
   - failover_agent/__init__.py
   - failover_agent/adapters/__init__.py
@@ -26,7 +26,7 @@ pool_watch__files: >-
   'content': lookup('ansible.builtin.file', role_path ~ '/../../src/' ~ source, rstrip=false)}) -}}
   {%- endfor -%}
   {{ entries }}
-# A run of hosts.yml alone may come before provision.yml has made it.
+# The file may be missing if hosts.yml runs before provision.yml has generated it.
 pool_watch__pauses: "{{ pool_watch_password_file != '' and pool_watch_password_file is file }}"
 pool_watch__password: /etc/primacy/pool-watch.password
 pool_watch__passwords:

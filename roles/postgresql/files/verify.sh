@@ -1,6 +1,6 @@
 #!/bin/sh
-# What is true on this host. Lines "problem: …" are faults, "restart: …" names a setting that waits, "lower: …" one
-# that waits and becomes lower, of those that no standby may have lower than the primary runs with.
+# Check PostgreSQL on this host. Prints "problem: …" for a fault, "restart: …" for a setting that needs a restart, and "lower: …"
+# for a pending decrease of a setting that must be at least as high on a standby as on the primary.
 # usage: verify.sh DATA_MOUNT BIN_DIR PORT
 mount=$1 bin=$2 port=$3
 mountpoint -q "$mount" || echo "problem: $mount is not a mount point"
@@ -10,9 +10,9 @@ done
 systemctl cat primacy-postgresql.service >/dev/null || echo "problem: primacy-postgresql.service is missing"
 [ "$(systemctl is-enabled primacy-postgresql.service)" = static ] || echo "problem: primacy-postgresql.service starts at boot"
 systemctl --quiet is-active primacy-postgresql.service || exit 0
-# A hot standby refuses what is serializable by default.
+# A hot standby rejects serializable transactions, which may be the configured default.
 export PGOPTIONS='-c default_transaction_isolation=read\ committed -c role=none'
-"$bin/psql" -X -A -t -h /run/postgresql -p "$port" -U postgres -d postgres <<'SQL' || echo "problem: PostgreSQL runs and does not answer"
+"$bin/psql" -X -A -t -h /run/postgresql -p "$port" -U postgres -d postgres <<'SQL' || echo "problem: PostgreSQL is running but does not respond"
 set statement_timeout = '5s';
 select 'problem: ' || sourcefile || ' line ' || sourceline || ': ' || name || ': ' || error from pg_file_settings where error is not null and error <> 'setting could not be applied';
 select 'problem: pg_hba.conf line ' || line_number || ': ' || error from pg_hba_file_rules where error is not null;

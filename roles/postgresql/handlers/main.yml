@@ -1,7 +1,6 @@
 ---
-# Never a restart: a server that runs reads its files again, one that does not will find them. The module's
-# `reloaded` would start a stopped server, which only the agent may.
-- name: Reload PostgreSQL where it runs # noqa: command-instead-of-module
+# Never restarts PostgreSQL. The systemd module's `reloaded` would start a stopped server, which only the agent may do.
+- name: Reload PostgreSQL if it is running # noqa: command-instead-of-module
   ansible.builtin.shell:
     cmd: systemctl --quiet is-active primacy-postgresql.service || exit 0; systemctl reload primacy-postgresql.service && echo reloaded
   register: postgresql__reload

@@ -1,5 +1,5 @@
 ---
-- name: Deliver the authority, the certificate and the key
+- name: Install the CA certificate, the node certificate and its key
   file_set:
     entries:
       - {path: /etc/primacy, state: directory}
@@ -14,11 +14,11 @@
         group: postgres
         mode: "0600"
   no_log: true
-  # A check run makes no certificates, so it may find none to deliver.
+  # Check mode issues no certificates, so there may be none to install.
   when: not ansible_check_mode or (postgresql_secrets_dir ~ '/nodes/' ~ inventory_hostname ~ '.crt') is file
-  notify: Reload PostgreSQL where it runs
+  notify: Reload PostgreSQL if it is running
 
-- name: Write the units of the server and of the mount
+- name: Write the units for PostgreSQL and the data volume
   file_set:
     entries:
       - path: "/etc/systemd/system/{{ postgresql__mount_unit }}"

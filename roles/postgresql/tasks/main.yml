@@ -1,20 +1,20 @@
 ---
-# Leaves behind:
-#   packages, held; postgresql.service and postgresql@.service masked; no cluster of Debian's
-#   /srv/postgresql                      the data volume, mounted; the agent makes the data directory in it
-#   /etc/primacy/tls                     the authority, this node's certificate and key
+# Installs:
+#   packages, held; postgresql.service and postgresql@.service masked; no default Debian cluster
+#   /srv/postgresql                      the data volume, mounted; the agent creates the data directory in it
+#   /etc/primacy/tls                     the CA certificate, this node's certificate and key
 #   /etc/primacy/postgresql              postgresql.conf, pg_hba.conf, pg_ident.conf; agent.conf is the agent's
-#   primacy-postgresql.service           not enabled, starts only with the agent's word
+#   primacy-postgresql.service           not enabled, starts only with the agent's permission
 #
-# Never starts, stops or restarts PostgreSQL and never formats a volume that holds anything.
+# Never starts, stops or restarts PostgreSQL, and never formats a volume that contains data.
 - name: Install PostgreSQL without starting it
   ansible.builtin.import_tasks: packages.yml
 
-- name: Have the locales of the declared databases
+- name: Install the locales of the declared databases
   ansible.builtin.include_tasks: locales.yml
   when: postgresql__locales | length > 0
 
-- name: Deliver certificates and units
+- name: Install the certificates and units
   ansible.builtin.import_tasks: configure.yml
 
 - name: Configure the server
@@ -23,9 +23,9 @@
 - name: Mount the data volume
   ansible.builtin.import_tasks: volume.yml
 
-- name: Act on what changed
+- name: Run the pending handlers
   ansible.builtin.meta: flush_handlers
 
-- name: Verify it
+- name: Verify the PostgreSQL installation
   ansible.builtin.import_tasks: verify.yml
   when: not ansible_check_mode

@@ -1,12 +1,12 @@
 ---
-# What people declared, on the node that is primary now. The standbys receive it. Nothing is ever dropped.
-- name: Refuse passwords that are not there
+# Runs on the primary; the standbys receive the objects through replication. Nothing is ever dropped.
+- name: Check that every password file exists
   ansible.builtin.assert:
     that: postgresql__missing_passwords | length == 0
     quiet: true
     fail_msg: >-
-      RoleRefused: {{ postgresql__missing_passwords | join(', ') }} in postgresql_roles: there is no such password_file in
-      {{ postgresql_secrets_dir }}/passwords. HINT: playbooks/provision.yml makes it.
+      RoleRefused: postgresql_roles names a password_file that is missing from {{ postgresql_secrets_dir }}/passwords:
+      {{ postgresql__missing_passwords | join(', ') }}. HINT: run playbooks/provision.yml to generate it.
   vars:
     postgresql__missing_passwords: >-
       {%- set missing = [] -%}
@@ -16,8 +16,8 @@
       {%- endfor -%}
       {{ missing }}
 
-# The module hides the passwords, and names what it cannot make.
-- name: Make the roles and databases
+# The module hides the passwords and reports any object that it cannot create.
+- name: Create the roles and databases
   declared_objects:
     port: "{{ postgresql_port }}"
     roles: "{{ postgresql__all_roles | primacy.primacy.roles_declared }}"
@@ -31,7 +31,7 @@
     databases: "{{ postgresql_databases | primacy.primacy.databases_declared(postgresql_version) }}"
     away: "{{ groups['db'] | default([]) | difference(groups['up'] | default(groups['db'] | default([]))) }}"
 
-- name: Make the extensions
+- name: Create the extensions
   community.postgresql.postgresql_ext:
     name: "{{ item.name }}"
     login_db: "{{ item.database }}"

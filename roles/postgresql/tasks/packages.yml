@@ -4,32 +4,31 @@
     that: postgresql_data_volume_id is match('^vol-')
     quiet: true
     fail_msg: >-
-      DataVolumeMissing: {{ inventory_hostname }} has the data volume '{{ postgresql_data_volume_id }}', expected vol-….
-      HINT: run the provisioning again; the volume hangs on /dev/sdf.
+      DataVolumeMissing: the data volume of {{ inventory_hostname }} is '{{ postgresql_data_volume_id }}', expected vol-…. HINT: run
+      playbooks/provision.yml again; the volume must be attached as /dev/sdf.
 
-- name: Refuse settings that are not for people to change
+- name: Refuse settings that Primacy manages
   ansible.builtin.assert:
     that: postgresql_settings | default({}, true) | map('lower') | intersect(postgresql__own_settings) | length == 0
     quiet: true
     fail_msg: >-
-      SettingNotYours: postgresql_settings names
-      {{ postgresql_settings | default({}, true) | map('lower') | intersect(postgresql__own_settings) | join(', ') }},
-      which the role or the agent sets. HINT: leave them out; where there is a variable for one
-      (postgresql_port, postgresql_version), set that.
+      SettingNotYours: postgresql_settings contains {{ postgresql_settings | default({}, true) | map('lower') |
+      intersect(postgresql__own_settings) | join(', ') }}, which the role or the agent manages. HINT: remove these settings, and use the
+      dedicated variable where there is one (postgresql_port, postgresql_version).
 
-- name: Refuse slots without a bound
+- name: Refuse unlimited WAL retention by replication slots
   ansible.builtin.assert:
     that:
       - postgresql_max_slot_wal_keep_size | primacy.primacy.pg_size is match('^[1-9][0-9]*(kB|MB|GB|TB)$')
       - postgresql_wal_level in ['replica', 'logical']
     quiet: true
     fail_msg: >-
-      SlotsUnbounded: postgresql_max_slot_wal_keep_size is {{ postgresql_max_slot_wal_keep_size }} and
-      postgresql_wal_level is {{ postgresql_wal_level }}, expected a size such as 2GB, and replica or logical.
-      HINT: a member that stays away keeps WAL on every node up to this size; without a bound it would fill the disks.
+      SlotsUnbounded: postgresql_max_slot_wal_keep_size is {{ postgresql_max_slot_wal_keep_size }} and postgresql_wal_level is
+      {{ postgresql_wal_level }}; expected a size such as 2GB, and replica or logical. HINT: set a limit. Every node retains this much WAL
+      for an unavailable member, and without a limit the disks would fill up.
 
-# Debian would make a cluster at install and start it at boot; both are the agent's to decide (N1).
-- name: Mask the distribution's way of making and starting a cluster
+# Debian would create a cluster at installation and start it at boot. Only the agent may do either (N1).
+- name: Keep Debian from creating or starting a PostgreSQL cluster
   file_set:
     entries:
       - {path: /etc/systemd/system/postgresql.service, link: /dev/null}
@@ -46,7 +45,7 @@
     name: "{{ postgresql__packages + ['python3-psycopg'] + (postgresql_extension_packages or []) }}"
     install_recommends: false
 
-- name: Hold its version
+- name: Hold the PostgreSQL packages
   ansible.builtin.command:
     argv: "{{ ['apt-mark', 'hold'] + postgresql__held }}"
   register: postgresql__hold

@@ -1,5 +1,5 @@
 ---
-- name: Have a server of its own try the new settings
+- name: Test the new settings on a temporary server
   ansible.builtin.command:
     argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/try_server.py') }}"]
     stdin: "{{ postgresql__wish | to_json }}"
@@ -14,21 +14,21 @@
       files: "{{ postgresql__files }}"
       writable_paths: "{{ postgresql_writable_paths or [] }}"
 
-# No node has them yet: the play ends here for all.
-- name: Would PostgreSQL start with them?
+# A failure ends the play for all nodes, before any of them has the new settings.
+- name: Check that PostgreSQL starts with the new settings
   ansible.builtin.assert:
     that: postgresql__tried.rc == 0 and (postgresql__tried.stdout | from_json) | length == 0
     quiet: true
     fail_msg: >-
-      SettingsRefused: PostgreSQL {{ postgresql_version }} on {{ inventory_hostname }} does not start with the settings of the
-      inventory: {{ postgresql__tried.stdout | from_json | join('; ') if postgresql__tried.rc == 0 else postgresql__tried.stderr }}.
-      Nothing was written. HINT: correct postgresql_settings or postgresql_hba_entries; the library of an extension comes with a
-      package in postgresql_extension_packages.
+      SettingsRefused: PostgreSQL {{ postgresql_version }} on {{ inventory_hostname }} does not start with the inventory's settings:
+      {{ postgresql__tried.stdout | from_json | join('; ') if postgresql__tried.rc == 0 else postgresql__tried.stderr }}. Nothing was
+      written. HINT: correct postgresql_settings or postgresql_hba_entries. If an extension's library is missing, add its package to
+      postgresql_extension_packages.
 
-- name: Write the server's settings and who may come in as whom
+- name: Write postgresql.conf, pg_hba.conf and pg_ident.conf
   file_set:
     entries: "{{ postgresql__settings_folder + postgresql__settings_files }}"
-  notify: Reload PostgreSQL where it runs
+  notify: Reload PostgreSQL if it is running
   vars:
     postgresql__settings_folder:
       - {path: "{{ postgresql__config_dir }}", state: directory, group: postgres, mode: "0750"}

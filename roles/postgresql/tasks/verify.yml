@@ -1,5 +1,5 @@
 ---
-- name: Ask the live system
+- name: Inspect the PostgreSQL installation
   ansible.builtin.command:
     argv:
       - sh
@@ -13,30 +13,29 @@
   changed_when: false
   failed_when: false
 
-- name: Verify that the volume is mounted and nothing but the agent starts PostgreSQL
+- name: Verify that the volume is mounted and only the agent can start PostgreSQL
   ansible.builtin.assert:
     that:
       - postgresql__live.rc == 0
       - "'problem:' not in postgresql__live.stdout"
     quiet: true
     fail_msg: >-
-      PostgresqlNotAsAsked: on {{ inventory_hostname }} {{ postgresql__live.stdout_lines | default([]) | join('; ') }}
-      {{ postgresql__live.stderr | default('') }}. HINT: `journalctl -u primacy-postgresql` there names the file and the line.
+      PostgresqlNotAsAsked: on {{ inventory_hostname }}: {{ postgresql__live.stdout_lines | default([]) | join('; ') }}
+      {{ postgresql__live.stderr | default('') }}. HINT: `journalctl -u primacy-postgresql` on that node shows the file and line.
 
-- name: Name what waits for a restart
+- name: Report settings that need a restart
   ansible.builtin.debug:
     msg: >-
-      {{ inventory_hostname }}: {{ postgresql__live.stdout_lines | select('match', 'restart:') | join(', ')
-      | replace('restart: ', '') }} will take effect when PostgreSQL is restarted;
-      nothing was restarted. HINT: the standbys first, one by one, then switch over; see 'Change a PostgreSQL setting'
-      in docs/how-to/maintenance.md.
+      {{ inventory_hostname }}: a PostgreSQL restart is needed to apply {{ postgresql__live.stdout_lines | select('match', 'restart:') |
+      join(', ') | replace('restart: ', '') }}. Nothing was restarted. HINT: restart the standbys one at a time, then switch over; see
+      'Change a PostgreSQL setting' in docs/how-to/maintenance.md.
   when: "'restart:' in postgresql__live.stdout | default('')"
 
-# A standby that is restarted before comes up as the primary runs: no harm, and nothing won.
-- name: Name what becomes lower when the primary is restarted
+# Restarting a standby first is harmless but useless: it starts with the primary's current value.
+- name: Report decreases that need a restart of the primary first
   ansible.builtin.debug:
     msg: >-
-      {{ inventory_hostname }}: {{ postgresql__live.stdout_lines | select('match', 'lower:') | join(', ')
-      | replace('lower: ', '') }} will become lower when the primary was restarted in place, and then this node;
-      nothing was restarted. HINT: 'Raise or lower max_connections' in docs/how-to/maintenance.md has the commands.
+      {{ inventory_hostname }}: to lower {{ postgresql__live.stdout_lines | select('match', 'lower:') | join(', ') | replace('lower: ',
+      '') }}, restart the primary in place and then this node. Nothing was restarted. HINT: see 'Raise or lower max_connections' in
+      docs/how-to/maintenance.md for the commands.
   when: "'lower:' in postgresql__live.stdout | default('')"

@@ -1,6 +1,6 @@
 ---
 # Without `force` the module refuses a device that holds another file system.
-- name: Make a file system on the data volume if it has none
+- name: Create a file system on the data volume if it has none
   community.general.filesystem:
     dev: "{{ postgresql_data_device }}"
     fstype: ext4
@@ -13,8 +13,8 @@
     daemon_reload: "{{ postgresql__units is changed }}"
   when: not (ansible_check_mode and postgresql__units is changed)
 
-# The folder of the version lies on the volume: where it is missing, so is the volume.
-- name: Give the data volume to PostgreSQL
+# The version directory is on the volume, so its absence shows that the volume is not mounted.
+- name: Give the postgres user ownership of the data volume
   file_set:
     entries:
       - {path: "{{ postgresql_data_mount }}", state: directory, owner: postgres, group: postgres, mode: "0700"}

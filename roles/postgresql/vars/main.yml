@@ -1,11 +1,11 @@
 ---
 postgresql__bin_dir: "/usr/lib/postgresql/{{ postgresql_version }}/bin"
 postgresql__config_dir: /etc/primacy/postgresql
-# Of the agent: program, its socket for PostgreSQL, the file, the command.
+# The agent's wrapper: program, socket, WAL file, wrapped command.
 postgresql__wal_program: "/usr/local/bin/failover-{} /run/postgresql/.failover-agent %f {}"
 postgresql__archive_command: "{{ postgresql_backup_commands.archive | default(postgresql_archive_command | trim) }}"
 postgresql__restore_command: "{{ postgresql_backup_commands.restore | default(postgresql_restore_command | trim) }}"
-# Safety or the agent's work depends on them.
+# Settings that safety or the agent depends on.
 postgresql__own_settings:
   - allow_alter_system
   - archive_command
@@ -40,7 +40,7 @@ postgresql__own_settings:
   - wal_level
   - wal_log_hints
 postgresql__packages: ["postgresql-{{ postgresql_version }}", "postgresql-client-{{ postgresql_version }}"]
-# Held: a new minor version restarts the server, which is for people to plan (N1).
+# A minor upgrade restarts the server, so an operator has to schedule it (N1).
 postgresql__held: "{{ postgresql__packages + ['postgresql-common'] }}"
 # systemd names a mount after its path: /srv/postgresql → srv-postgresql.mount.
 postgresql__mount_unit: "{{ postgresql_data_mount | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.mount"

@@ -10,7 +10,7 @@ preflight_poolers: "{{ groups['pool'] | default([]) | length or preflight_node_c
 preflight_backup_retention_days: "{{ primacy_backup_retention_days }}"
 preflight_backup_window: "{{ primacy_backup_window }}"
 preflight_archive_commands: "{{ [postgresql_archive_command | default('', true), postgresql_restore_command | default('', true)] }}"
-preflight_mode: "{{ primacy_mode | default('quorum', true) }}" # the default follows the number of nodes; both exist
+preflight_mode: "{{ primacy_mode | default('quorum', true) }}" # the real default depends on the node count; both are valid
 preflight_profile: "{{ primacy_profile | default('balanced') }}"
 preflight_timings: "{{ failover_agent_timings | default({}) }}"
 preflight_postgres_version: "{{ postgresql_version | default(17) | int }}"
@@ -18,11 +18,11 @@ preflight_cluster: "{{ primacy_cluster }}"
 preflight_node_count: "{{ primacy_node_count | default(2) | int }}"
 preflight_azs: "{{ primacy_azs }}"
 preflight_vpc_cidr: "{{ primacy_vpc_cidr }}"
-# Of subnets that are to be made.
+# Only subnets that will be created.
 preflight_subnet_cidrs: >-
   {{ ([] if preflight_private_subnet_ids else primacy_private_cidrs)
   + ([] if preflight_public_subnet_ids or not preflight_needs_public_subnets else primacy_public_cidrs) }}
-# In a VPC that is there already a NAT gateway may be, too; then the account tells.
+# An existing VPC may already have a NAT gateway; the account check finds out.
 preflight_needs_public_subnets: >-
   {{ preflight_way_out == 'nat-instances' or (preflight_way_out == 'nat-gateway' and not preflight_vpc_id) }}
 preflight_vpc_id: "{{ primacy_vpc_id | default('') }}"
@@ -36,7 +36,7 @@ preflight_backup_bucket: "{{ primacy_backup_bucket | default('create') }}"
 preflight_backup_copy_region: "{{ primacy_backup_copy_region | default('') }}"
 preflight_backup_copy_kms_key: "{{ primacy_backup_copy_kms_key | default('') }}"
 preflight_backup_kms_key: "{{ primacy_backup_kms_key | default('') }}"
-# A node that is yet to be made has only what the inventory says of all.
+# A node that does not exist yet has only the group variables.
 preflight_replay_delays: >-
   {%- set found = {} -%}
   {%- for name in range(1, preflight_node_count | int + 1) | map('regex_replace', '^', 'db') | list | union(groups['db'] | default([])) -%}
@@ -53,12 +53,12 @@ preflight_never_primary: >-
 preflight_endpoints: "{{ primacy_endpoints }}"
 preflight_instance_types: "{{ {'quorum': 't3.nano'} | combine(primacy_instance_types | default({})) }}"
 
-# Whether AWS is asked, too: for quotas, instance types, the image and the caller's rights.
+# Also check the AWS account: quotas, instance types, the AMI and the caller's IAM permissions.
 preflight_asks_the_account: true
 preflight_region: "{{ primacy_region | default('') }}"
 preflight_kms_key: "{{ primacy_kms_key | default('') }}"
 preflight_table: "{{ primacy_store_table | default('primacy') }}"
-# What `provision` would make, where it is part of the play.
+# The instances that `provision` plans, if that role is in the play.
 preflight_machines: "{{ provision_machines | default([]) }}"
 preflight_image_owner: "{{ provision_image_owner | default('136693071363') }}"
 preflight_image_name: "{{ provision_image_name | default('debian-13-amd64-*') }}"

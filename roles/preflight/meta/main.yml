@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: preflight
   author: The Primacy developers
-  description: Refuses an inventory that cannot work
+  description: Validates the inventory and the AWS account before anything is changed
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

@@ -1,6 +1,6 @@
 ---
-# One process for all of it: each module of amazon.aws takes a second to load the SDK.
-- name: Ask the account whether it can run this
+# One process runs all checks, because each amazon.aws module takes a second to load the SDK.
+- name: Inspect the controller and the AWS account
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
     argv: ["{{ ansible_playbook_python }}", -m, primacy.preflight]
@@ -9,7 +9,7 @@
   changed_when: false
   check_mode: false
   vars:
-    primacy_instance: {id: i-0} # for the inventory's ProxyCommand, which names one
+    primacy_instance: {id: i-0} # a placeholder for the inventory's ProxyCommand
     preflight_wish:
       region: "{{ preflight_region }}"
       cluster: "{{ preflight_cluster }}"
@@ -32,14 +32,14 @@
         way_out: "{{ preflight_way_out }}"
       ssh_arguments: "{{ ansible_ssh_common_args | default('') }}"
 
-- name: Say what AWS did not tell
+- name: Report the checks that AWS did not answer
   ansible.builtin.debug:
     msg: "{{ preflight_unknown | map('dict2items') | map('map', attribute='value') | map('join', ': ') | list }}"
   when: preflight_unknown | length > 0
   vars:
     preflight_unknown: "{{ (preflight_told.stdout | from_json).unknown }}"
 
-- name: Can this controller and its account run the cluster?
+- name: Check that the controller and the account can run the cluster
   ansible.builtin.assert:
     that: preflight_problems | length == 0
     quiet: true
@@ -48,6 +48,6 @@
       {{ one.error }}: {{ one.object }}: {{ one.value }}; expected {{ one.expected }}.
       HINT: {{ one.remedy }}
       {% endfor %}
-      Nothing was made.
+      Nothing was created.
   vars:
     preflight_problems: "{{ (preflight_told.stdout | from_json).problems }}"

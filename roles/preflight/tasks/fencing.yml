@@ -1,5 +1,5 @@
 ---
-- name: Is the fencing one that exists?
+- name: Check the fencing settings
   ansible.builtin.assert:
     that:
       - preflight_fencing.keys() | difference(['method', 'when_unanswered', 'timeout_s', 'undo']) | length == 0
@@ -9,39 +9,38 @@
       - (preflight_fencing.timeout_s | default(60)) is number and preflight_fencing.timeout_s | default(60) > 0
     quiet: true
     fail_msg: >-
-      FencingMissing: primacy_fencing is {{ preflight_fencing }}, expected method none, stop-instance or isolate,
-      when_unanswered promote or wait, undo person or automatic, timeout_s in seconds.
-      HINT: see docs/concepts/fencing.md; without primacy_fencing nobody is fenced, and the gate alone keeps one writer.
+      FencingMissing: primacy_fencing is {{ preflight_fencing }}; expected method none, stop-instance or isolate, when_unanswered promote
+      or wait, undo person or automatic, and timeout_s in seconds. HINT: see docs/concepts/fencing.md. Without primacy_fencing no node is
+      fenced, and the gate alone prevents a second writer.
 
-# A network ACL is a subnet's. app1 stands in the last zone, and the NAT instances have subnets of their own.
-- name: Has every node a subnet of its own, where its subnet is to be cut off?
+# A network ACL applies to a whole subnet. app1 is in the last zone, and NAT instances have their own subnets.
+- name: Check that isolation has a separate subnet for every node
   ansible.builtin.assert:
     that: preflight_fencing.method | default('none') != 'isolate' or preflight_node_count | int < preflight_azs | length
     quiet: true
     fail_msg: >-
-      IsolateNeedsSubnets: primacy_fencing.method is isolate with {{ preflight_node_count }} nodes in
-      {{ preflight_azs | length }} zones ({{ preflight_azs | join(', ') }}); a network ACL cuts off a whole subnet, so
-      it takes a zone per node and one more, which app1 is in.
-      HINT: use stop-instance, or name more zones and their subnets.
+      IsolateNeedsSubnets: primacy_fencing.method is isolate with {{ preflight_node_count }} nodes in {{ preflight_azs | length }} zones
+      ({{ preflight_azs | join(', ') }}). A network ACL isolates an entire subnet, so this needs one zone per node and another for app1.
+      HINT: use stop-instance, or add zones and their subnets.
 
-- name: Is every node alone in its subnet, where its subnet is to be cut off?
+- name: Check that isolation is not combined with interface endpoints
   ansible.builtin.assert:
     that: preflight_fencing.method | default('none') != 'isolate' or preflight_way_out != 'endpoints'
     quiet: true
     fail_msg: >-
-      IsolateNeedsNoEndpoint: primacy_fencing has method isolate and primacy_way_out is endpoints, which do not work together:
-      the interface endpoint has an interface in each node's subnet, and a subnet with anything else in it is never cut off.
-      HINT: use method stop-instance, or another way out.
+      IsolateNeedsNoEndpoint: the primacy_fencing method isolate does not work with primacy_way_out endpoints. The interface endpoint has
+      a network interface in each node's subnet, and a subnet that contains anything but the node is never isolated. HINT: use method
+      stop-instance, or change primacy_way_out.
 
-- name: Is somebody there to let back who was cut off?
+- name: Check that isolation is undone by an operator
   ansible.builtin.assert:
     that: preflight_fencing.method | default('none') != 'isolate' or preflight_fencing.undo | default('person') == 'person'
     quiet: true
     fail_msg: >-
-      IsolateNeedsAPerson: primacy_fencing has method isolate and undo automatic, which do not work together: an isolated
-      node cannot report that it is healthy. HINT: use undo person, or method stop-instance.
+      IsolateNeedsAPerson: primacy_fencing combines method isolate with undo automatic, but an isolated node cannot report that it is
+      healthy. HINT: use undo person, or method stop-instance.
 
-- name: Does Pacemaker get the fencing that it needs?
+- name: Check that Pacemaker has the fencing it needs
   ansible.builtin.assert:
     that:
       - preflight_fencing.method | default('none') == 'stop-instance'
@@ -50,16 +49,16 @@
     quiet: true
     fail_msg: >-
       PacemakerNeedsFencing: primacy_fencing is {{ preflight_fencing }} and ha_stack is pacemaker; expected method stop-instance,
-      when_unanswered wait and undo automatic. Pacemaker promotes nobody before the lost node's machine is off, and counts on its
-      return. HINT: leave primacy_fencing out, or set ha_stack to agents.
+      when_unanswered wait and undo automatic. Pacemaker promotes no node until the failed instance has stopped, and expects that instance
+      to return. HINT: remove primacy_fencing, or set ha_stack to agents.
   when: preflight_stack == 'pacemaker'
 
-- name: Is there a zone for the third vote of two nodes?
+- name: Check that a two-node Pacemaker cluster has a zone for its quorum host
   ansible.builtin.assert:
     that: preflight_azs | unique | length >= 3 or groups['quorum'] | default([]) | length > 0
     quiet: true
     fail_msg: >-
-      QuorumHostMissing: ha_stack is pacemaker with 2 nodes, and primacy_azs names {{ preflight_azs | unique | length }} zones
-      ({{ preflight_azs | join(', ') }}), expected 3: if one node fails, the other goes on by the vote of a small host in a third
-      zone. HINT: name a third zone and its subnets, or set primacy_node_count to 3, or ha_stack to agents.
+      QuorumHostMissing: ha_stack is pacemaker with 2 nodes, but primacy_azs has {{ preflight_azs | unique | length }} zones
+      ({{ preflight_azs | join(', ') }}), expected 3. If one node fails, the other needs the vote of a small host in a third zone.
+      HINT: add a third zone and its subnets, or set primacy_node_count to 3, or set ha_stack to agents.
   when: preflight_stack == 'pacemaker' and preflight_node_count | int == 2

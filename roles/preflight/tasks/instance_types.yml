@@ -1,11 +1,10 @@
 ---
-# Provisioning makes machines of these types and never changes one that exists, because EC2 would have to stop it.
-- name: Name the machines of another type than the inventory's
+# Provisioning never changes the type of an existing instance, because EC2 would have to stop it.
+- name: Report instances whose type differs from the inventory
   ansible.builtin.debug:
     msg: >-
-      InstanceTypesDiffer: {{ preflight_other_types | join(', ') }}. These machines keep their types.
-      HINT: ansible-playbook playbooks/change_instance_type.yml -i inventory/NAME changes them one by one, with a switchover
-      before the last node.
+      InstanceTypesDiffer: {{ preflight_other_types | join(', ') }}. These instances keep their current types. HINT: ansible-playbook
+      playbooks/change_instance_type.yml -i inventory/NAME changes them one at a time, with a switchover before the last node.
   when: preflight_other_types | length > 0
   vars:
     preflight_other_types: >-

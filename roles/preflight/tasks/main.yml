@@ -1,36 +1,36 @@
 ---
-# Nothing is changed here; what is refused is refused by name, with both values and a way out.
-- name: Refuse choices that do not exist
+# Changes nothing. Each failure names the error, the actual and the expected value, and a remedy.
+- name: Check the basic settings
   ansible.builtin.include_tasks: choices.yml
 
-- name: Refuse timings and versions that cannot work
+- name: Check the timings and the PostgreSQL version
   ansible.builtin.include_tasks: timings.yml
 
-- name: Refuse a fencing that cannot work
+- name: Check the fencing configuration
   ansible.builtin.include_tasks: fencing.yml
 
-- name: Refuse a pooler that cannot work
+- name: Check the pooler configuration
   ansible.builtin.include_tasks: pooling.yml
 
-- name: Refuse names that cannot be carried
+- name: Check the cluster name and the endpoints
   ansible.builtin.include_tasks: names.yml
 
-- name: Refuse backups that cannot work
+- name: Check the backup configuration
   ansible.builtin.include_tasks: backup.yml
   when: preflight_backup | bool
 
-- name: Refuse standbys that replay late where nobody could take over
+- name: Check the delayed standbys
   ansible.builtin.include_tasks: late_replay.yml
 
-- name: Refuse ids that do not belong together
+- name: Check the IDs of existing network resources
   ansible.builtin.include_tasks: named_network.yml
 
-- name: Refuse networks that cannot work
+- name: Check the network layout
   ansible.builtin.include_tasks: network.yml
 
-- name: Name instance types that differ from the inventory's
+- name: Compare the instance types with the inventory
   ansible.builtin.include_tasks: instance_types.yml
 
-- name: Refuse what the account cannot run
+- name: Check the AWS account
   ansible.builtin.include_tasks: account.yml
   when: preflight_asks_the_account | bool

@@ -1,12 +1,12 @@
 ---
-# Whether they exist, and fit, the account knows.
-- name: Is every id one?
+# Checks only the form; account.yml checks that the resources exist and are suitable.
+- name: Check the format of every ID
   ansible.builtin.assert:
     that: item.id is match(item.kind ~ '-[0-9a-f]{8,}$')
     quiet: true
     fail_msg: >-
-      BadId: {{ item.setting }} names '{{ item.id }}', expected an id that begins with {{ item.kind }}-.
-      HINT: aws ec2 describe-{{ {'vpc': 'vpcs', 'subnet': 'subnets', 'rtb': 'route-tables'}[item.kind] }} lists them.
+      BadId: {{ item.setting }} contains '{{ item.id }}', expected an ID that starts with {{ item.kind }}-. HINT: aws ec2
+      describe-{{ {'vpc': 'vpcs', 'subnet': 'subnets', 'rtb': 'route-tables'}[item.kind] }} lists the IDs.
   loop: >-
     {%- set ids = [] -%}
     {%- for setting, kind, named in [('primacy_vpc_id', 'vpc', [preflight_vpc_id] | select | list),
@@ -20,21 +20,21 @@
     {{ ids }}
   loop_control: {label: "{{ item.id }}"}
 
-- name: Is the VPC named, too?
+- name: Check that existing subnets and route tables come with their VPC
   ansible.builtin.assert:
     that: preflight_vpc_id != '' or preflight_ids | length == 0
     quiet: true
     fail_msg: >-
-      VpcNotNamed: {{ preflight_ids | join(', ') }} are named, and primacy_vpc_id is not.
-      HINT: set primacy_vpc_id to the VPC that they are in.
+      VpcNotNamed: the inventory names {{ preflight_ids | join(', ') }}, but primacy_vpc_id is not set. HINT: set primacy_vpc_id to the
+      VPC that contains them.
   vars:
     preflight_ids: "{{ preflight_private_subnet_ids + preflight_public_subnet_ids + preflight_shared_route_table_ids }}"
 
-- name: Has every zone a subnet of its own?
+- name: Check that there is one existing subnet per zone
   ansible.builtin.assert:
     that: item | length == 0 or (item | length == preflight_azs | length and item | unique | length == item | length)
     quiet: true
     fail_msg: >-
-      SubnetsNotPerZone: {{ item | join(', ') }} are {{ item | unique | length }} subnets for {{ preflight_azs | length }}
-      zones. HINT: name one for each zone, in the order of primacy_azs, or none.
+      SubnetsNotPerZone: found {{ item | unique | length }} distinct subnets ({{ item | join(', ') }}) for {{ preflight_azs | length }}
+      zones. HINT: list one subnet per zone, in the order of primacy_azs, or none.
   loop: ["{{ preflight_private_subnet_ids }}", "{{ preflight_public_subnet_ids }}"]

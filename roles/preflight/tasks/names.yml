@@ -1,25 +1,24 @@
 ---
-# The cluster's name becomes the partition key of its lease, a tag, and part of the names of roles and groups.
-- name: Is the cluster's name one that everything can carry?
+# The cluster's name is used as the lease's partition key, in tags, and in the names of IAM roles and security groups.
+- name: Check the cluster name
   ansible.builtin.assert:
     that: preflight_cluster is match('^[a-z0-9][a-z0-9-]{0,39}$')
     quiet: true
     fail_msg: >-
-      BadClusterName: primacy_cluster is '{{ preflight_cluster }}'; possible are 1 to 40 small letters, digits and
-      hyphens, not beginning with a hyphen.
-      HINT: two clusters in one region need two names, they may share the store's table.
+      BadClusterName: primacy_cluster is '{{ preflight_cluster }}'; expected 1 to 40 lowercase letters, digits and hyphens, not starting
+      with a hyphen. HINT: clusters in one region need different names, but can share the lease table.
 
-- name: Is every endpoint's name one that the agent takes?
+- name: Check the endpoint names
   ansible.builtin.assert:
     that: item.name is match('^[a-z0-9][a-z0-9-]{0,62}$')
     quiet: true
     fail_msg: >-
-      BadEndpointName: primacy_endpoints names '{{ item.name }}'; possible are small letters, digits and hyphens.
-      HINT: the first is usually called writer.
+      BadEndpointName: primacy_endpoints contains the name '{{ item.name }}'; expected lowercase letters, digits and hyphens. HINT: the
+      first endpoint is usually called writer.
   loop: "{{ preflight_endpoints }}"
   loop_control: {label: "{{ item.name }}"}
 
-- name: Has every endpoint a name and an address of its own?
+- name: Check that endpoint names and addresses are unique
   ansible.builtin.assert:
     that: preflight_endpoints | map(attribute=item) | unique | length == preflight_endpoints | length
     quiet: true
@@ -28,18 +27,17 @@
       HINT: two endpoints cannot share one {{ item }}.
   loop: [name, vip]
 
-- name: Does every endpoint lead to something that exists?
+- name: Check the target of every endpoint
   ansible.builtin.assert:
     that: item.leads_to | default('primary') in ['primary', 'reader', 'pool']
     quiet: true
     fail_msg: >-
-      EndpointTargetUnknown: the endpoint '{{ item.name }}' has leads_to '{{ item.leads_to | default('primary') }}'; there are
-      'primary', 'reader' and 'pool'.
-      HINT: a reader's endpoint leads to standbys, a pool's to a node whose pooler is well.
+      EndpointTargetUnknown: the endpoint '{{ item.name }}' has leads_to '{{ item.leads_to | default('primary') }}'; expected 'primary',
+      'reader' or 'pool'. HINT: reader routes to standbys, and pool to a node with a healthy pooler.
   loop: "{{ preflight_endpoints }}"
   loop_control: {label: "{{ item.name }}"}
 
-- name: Are the nodes of every endpoint nodes of this cluster?
+- name: Check that endpoints list only nodes of this cluster
   ansible.builtin.assert:
     that:
       - item.nodes | length > 0
@@ -48,9 +46,9 @@
       - item.leads_to | default('primary') != 'primary'
     quiet: true
     fail_msg: >-
-      EndpointNodesUnfit: the endpoint '{{ item.name }}', which leads to '{{ item.leads_to | default('primary') }}', has the nodes
-      [{{ item.nodes | join(', ') }}]; the cluster has {{ preflight_nodes | join(', ') }}.
-      HINT: name some of these, each once, or leave `nodes` out. An endpoint of the primary follows it to any node.
+      EndpointNodesUnfit: the endpoint '{{ item.name }}' (leads_to '{{ item.leads_to | default('primary') }}') lists the nodes
+      [{{ item.nodes | join(', ') }}]; the cluster has {{ preflight_nodes | join(', ') }}. HINT: list some of these, each once, or remove
+      `nodes`. An endpoint for the primary takes no `nodes`: it follows the primary.
   loop: "{{ preflight_endpoints | selectattr('nodes', 'defined') }}"
   loop_control: {label: "{{ item.name }}"}
   vars:

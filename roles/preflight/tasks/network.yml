@@ -1,48 +1,45 @@
 ---
-- name: Is every network written as one?
+- name: Check the syntax of addresses and CIDR blocks
   ansible.builtin.assert:
     that: (item | string) is match('^\d+\.\d+\.\d+\.\d+(/\d+)?$') and item | primacy.primacy.cidr_is_valid
     quiet: true
-    fail_msg: >-
-      BadNetwork: '{{ item }}' is not an IPv4 address or network.
-      HINT: write 10.0.0.0/16, without host bits.
+    fail_msg: "BadNetwork: '{{ item }}' is not an IPv4 address or CIDR block. HINT: use the form 10.0.0.0/16, without host bits."
   loop: "{{ [preflight_vpc_cidr] + preflight_subnet_cidrs + preflight_endpoints | map(attribute='vip') }}"
   loop_control: {label: "{{ item }}"}
 
-- name: Are there enough zones for the nodes?
+- name: Check that there are enough zones
   ansible.builtin.assert:
     that:
       - preflight_azs | unique | length == preflight_azs | length
       - preflight_azs | length >= [2, preflight_node_count | int] | min
     quiet: true
     fail_msg: >-
-      TooFewZones: primacy_azs names {{ preflight_azs | unique | length }} zones ({{ preflight_azs | join(', ') }}),
-      {{ preflight_node_count }} nodes need {{ [2, preflight_node_count | int] | min }} different ones.
-      HINT: nodes in one zone die together.
+      TooFewZones: primacy_azs has {{ preflight_azs | unique | length }} distinct zones ({{ preflight_azs | join(', ') }}), but
+      {{ preflight_node_count }} nodes need {{ [2, preflight_node_count | int] | min }}. HINT: list different zones, each once; nodes in
+      the same zone fail together.
 
-- name: Has every zone its subnets?
+- name: Check that every zone has its subnets
   ansible.builtin.assert:
     that: preflight_subnet_cidrs | length == preflight_wanted
     quiet: true
     fail_msg: >-
-      SubnetsMissing: primacy_private_cidrs and primacy_public_cidrs name {{ preflight_subnet_cidrs | length }}
-      networks, {{ preflight_azs | length }} zones need {{ preflight_wanted }}.
-      HINT: give one of each per zone, in the zones' order.
+      SubnetsMissing: primacy_private_cidrs and primacy_public_cidrs contain {{ preflight_subnet_cidrs | length }} CIDR blocks, but
+      {{ preflight_azs | length }} zones need {{ preflight_wanted }}. HINT: list one of each per zone, in the order of primacy_azs.
   vars:
     preflight_wanted: >-
       {{ ((0 if preflight_private_subnet_ids else 1)
       + (0 if preflight_public_subnet_ids or not preflight_needs_public_subnets else 1)) * preflight_azs | length }}
 
-- name: Does every subnet lie inside the VPC?
+- name: Check that every subnet is inside the VPC
   ansible.builtin.assert:
     that: item | primacy.primacy.cidr_within(preflight_vpc_cidr)
     quiet: true
     fail_msg: >-
-      SubnetOutsideVpc: the subnet {{ item }} does not lie inside the VPC's network {{ preflight_vpc_cidr }}.
-      HINT: change primacy_private_cidrs or primacy_public_cidrs.
+      SubnetOutsideVpc: the subnet {{ item }} is not inside the VPC's CIDR block {{ preflight_vpc_cidr }}. HINT: change
+      primacy_private_cidrs or primacy_public_cidrs.
   loop: "{{ preflight_subnet_cidrs }}"
 
-- name: Are the subnets apart?
+- name: Check that the subnets do not overlap
   ansible.builtin.assert:
     that: preflight_subnet_cidrs | primacy.primacy.cidr_clashes | length == 0
     quiet: true
@@ -50,21 +47,20 @@
       SubnetsOverlap: {{ preflight_subnet_cidrs | primacy.primacy.cidr_clashes | join('; ') }} overlap.
       HINT: change primacy_private_cidrs or primacy_public_cidrs.
 
-# AWS routes an address inside the VPC's network to the VPC itself; only one outside can be moved by
-# a route (Amazon VPC User Guide, "Subnet route tables").
-- name: Does every virtual address lie outside the VPC?
+# AWS routes addresses inside the VPC's CIDR block locally. Only an address outside it can be moved with a route (Amazon VPC User Guide,
+# "Subnet route tables").
+- name: Check that every virtual IP is outside the VPC
   ansible.builtin.assert:
     that: not item.vip | primacy.primacy.cidr_overlaps(preflight_vpc_cidr)
     quiet: true
     fail_msg: >-
-      VirtualIpInsideVpc: the endpoint '{{ item.name }}' has the address {{ item.vip }},
-      which lies inside the VPC's network {{ preflight_vpc_cidr }}.
-      HINT: choose an address that nothing near the VPC uses, 172.16.52.1 for example.
+      VirtualIpInsideVpc: the endpoint '{{ item.name }}' has the address {{ item.vip }}, which is inside the VPC's CIDR block
+      {{ preflight_vpc_cidr }}. HINT: choose an address that neither the VPC nor a connected network uses, such as 172.16.52.1.
   loop: "{{ preflight_endpoints }}"
   loop_control: {label: "{{ item.name }}"}
 
 # "169.254.168.0/22 … not forwarded" (same page).
-- name: Is every virtual address one that a VPC forwards?
+- name: Check that no virtual IP is link-local
   ansible.builtin.assert:
     that: not item.vip | primacy.primacy.cidr_overlaps('169.254.0.0/16')
     quiet: true

@@ -1,39 +1,39 @@
 ---
-- name: Is the pooler one that exists?
+- name: Check primacy_pooler
   ansible.builtin.assert:
     that: preflight_pooler in ['pgpool', 'pgbouncer', 'none']
     quiet: true
     fail_msg: >-
-      PoolerUnknown: primacy_pooler is '{{ preflight_pooler }}'; there are 'pgpool', 'pgbouncer' and 'none'.
-      HINT: docs/how-to/pooling.md says which to take.
+      PoolerUnknown: primacy_pooler is '{{ preflight_pooler }}'; expected 'pgpool', 'pgbouncer' or 'none'. HINT: docs/how-to/pooling.md
+      compares them.
 
-- name: Is the pooler's port free?
+- name: Check that the pooler's port is free
   ansible.builtin.assert:
     that: preflight_pooler == 'none' or preflight_pool_port | int not in preflight_other_ports | map('int')
     quiet: true
     fail_msg: >-
-      PoolPortTaken: primacy_pool_port is {{ preflight_pool_port }}, which PostgreSQL, its replication or the agents use
-      ({{ preflight_other_ports | join(', ') }}). HINT: leave it out for 9999.
+      PoolPortTaken: primacy_pool_port is {{ preflight_pool_port }}, which is used by SSH, PostgreSQL, replication or the agents
+      ({{ preflight_other_ports | join(', ') }}). HINT: remove the setting to use 9999.
 
-- name: Does the pool's address lead to a pooler?
+- name: Check that the pool endpoint has poolers to route to
   ansible.builtin.assert:
     that: preflight_pooler != 'none' and groups['pool'] | default([]) | length == 0
     quiet: true
     fail_msg: >-
-      PoolLeadsNowhere: the endpoint '{{ preflight_endpoints | selectattr('leads_to', 'defined')
-      | selectattr('leads_to', 'equalto', 'pool') | map(attribute='name') | first }}' leads to poolers on database nodes, and {{
-      'primacy_pooler is none' if preflight_pooler == 'none' else 'the hosts of the group pool have them' }}.
-      HINT: leave primacy_vip_pool out, or have poolers on the nodes.
+      PoolLeadsNowhere: the endpoint '{{ preflight_endpoints | selectattr('leads_to', 'defined') | selectattr('leads_to', 'equalto',
+      'pool') | map(attribute='name') | first }}' routes to poolers on the database nodes, but {{ 'primacy_pooler is none' if
+      preflight_pooler == 'none' else 'the poolers run on the hosts of the group pool' }}. HINT: remove primacy_vip_pool, or run the
+      poolers on the nodes.
   when: >-
     preflight_endpoints | selectattr('leads_to', 'defined') | selectattr('leads_to', 'equalto', 'pool') | length > 0
 
-# PostgreSQL keeps 10 for superusers; agents, backups and people need some, too.
-- name: Do the pools fit into PostgreSQL's connections?
+# PostgreSQL reserves 10 connections for superusers; agents, backups and operators need some as well.
+- name: Check that the pools fit within max_connections
   ansible.builtin.assert:
     that: preflight_pool_connections | int in range(preflight_poolers | int, preflight_max_connections | int - 20 + 1)
     quiet: true
     fail_msg: >-
-      PoolsDoNotFit: primacy_pool_connections is {{ preflight_pool_connections }}, expected {{ preflight_poolers }} (one for each
-      pooler) to {{ preflight_max_connections | int - 20 }}: postgresql_max_connections is {{ preflight_max_connections }}, of
-      which 20 are for superusers and agents. HINT: leave primacy_pool_connections out, or raise postgresql_max_connections.
+      PoolsDoNotFit: primacy_pool_connections is {{ preflight_pool_connections }}, expected {{ preflight_poolers }} (one per pooler) to
+      {{ preflight_max_connections | int - 20 }}: postgresql_max_connections is {{ preflight_max_connections }}, of which 20 are reserved
+      for superusers and agents. HINT: remove primacy_pool_connections, or raise postgresql_max_connections.
   when: preflight_pooler != 'none'

@@ -15,14 +15,12 @@
     quiet: true
     fail_msg: >-
       TimingsImpossible: the profile '{{ preflight_profile }}' with failover_agent_timings {{ preflight_timings }}:
-      {{ preflight__timings.stdout }}.
-      HINT: take a whole profile, or make the sum fit.
+      {{ preflight__timings.stdout }}. HINT: use the profile without overrides, or adjust the timings until the sum fits.
 
-- name: Is the version of PostgreSQL one that this project installs?
+- name: Check that the PostgreSQL version is supported
   ansible.builtin.assert:
     that: preflight_postgres_version | int in range(13, 19)
     quiet: true
     fail_msg: >-
-      PostgresVersionMissing: postgresql_version is {{ preflight_postgres_version }}, possible are 13 to 18, as far as the
-      hosts' package sources have them (Debian 13: 17).
-      HINT: leave postgresql_version out for the default.
+      PostgresVersionMissing: postgresql_version is {{ preflight_postgres_version }}, expected 13 to 18, if the hosts' package sources
+      provide it (Debian 13 has 17). HINT: remove postgresql_version to use the default.

@@ -1,215 +1,185 @@
 ---
-# The settings of the inventory that no role has as its own: what each means, and what a change does where that does
-# not follow from who reads it. docs/reference/settings.md is made from here. Nothing has tasks of this name.
+# Inventory settings that belong to no single role. A second description item gives the effect of a change, where that does not follow
+# from the role that reads the setting. docs/reference/settings.md is generated from this file; the entry point has no tasks.
 argument_specs:
   inventory:
-    short_description: The cluster
+    short_description: Cluster
     options:
       primacy_cluster:
         type: str
-        description:
-          - "The cluster's name: in the tags and names of its machines, and in its lease."
-          - Only for a new cluster.
+        description: ["The cluster's name, used in resource names, tags and the lease.", "Only for a new cluster."]
       primacy_region: {type: str, description: ["The AWS region.", Only for a new cluster.]}
       primacy_azs:
         type: list
         elements: str
-        description: ["Availability zones. Nodes are spread over them in this order.", Only add at the end.]
-      primacy_vpc_cidr: {type: str, description: ["The VPC's network.", Only for a new cluster.]}
+        description: ["Availability Zones, in the order in which nodes are placed.", "Only append to the list."]
+      primacy_vpc_cidr: {type: str, description: ["The VPC's CIDR block.", "Only for a new cluster."]}
       primacy_private_cidrs:
         type: list
         elements: str
-        description: ["The private subnets, one for each zone, in the zones' order.", Only add at the end.]
+        description: ["CIDR blocks of the private subnets, one per zone, in the order of `primacy_azs`.", "Only append to the list."]
       primacy_public_cidrs:
         type: list
         elements: str
-        description: ["The public subnets, one for each zone, in the zones' order.", Only add at the end.]
+        description: ["CIDR blocks of the public subnets, one per zone, in the order of `primacy_azs`.", "Only append to the list."]
       primacy_vpc_id:
         type: str
         description:
-          - >-
-            The id of an existing VPC to build in. It stays as it is, also at the teardown. Without it a VPC is made.
+          - ID of an existing VPC to build in. It is left as it is, even by a teardown. By default a VPC is created.
           - Only for a new cluster.
       primacy_private_subnet_ids:
         type: list
         elements: str
         description:
           - >-
-            Existing private subnets of that VPC, one for each zone, in the zones' order. Without them subnets are made with
+            Existing private subnets of that VPC, one per zone, in the order of `primacy_azs`. By default subnets are created from
             `primacy_private_cidrs`.
           - Only for a new cluster.
       primacy_public_subnet_ids:
         type: list
         elements: str
-        description:
-          - >-
-            Existing public subnets, likewise. Only NAT instances stand in them.
-          - Only for a new cluster.
+        description: ["Existing public subnets, in the same order. They are used only for NAT.", "Only for a new cluster."]
       primacy_shared_route_table_ids:
         type: list
         elements: str
         description:
-          - >-
-            Existing route tables that serve other subnets, too, and shall lead to the virtual IPs: those of your clients.
-          - >-
-            Restarts the agents one by one; PostgreSQL goes on.
+          - Existing route tables of other subnets, such as your clients', that also need routes to the virtual IPs.
+          - Restarts the agents one at a time; PostgreSQL keeps running.
       primacy_node_count:
         type: int
         description:
-          - >-
-            How many database nodes there are, 1 to 16. Raise it and run `site.yml` to add a node; lower it and run `shrink.yml`
-            to remove one.
-          - >-
-            Restarts the agents one by one; PostgreSQL goes on.
+          - Number of database nodes, 1 to 16. To add a node, raise it and run `site.yml`; to remove one, lower it and run `shrink.yml`.
+          - Restarts the agents one at a time; PostgreSQL keeps running.
       primacy_client_cidrs:
         type: list
         elements: str
-        description: ["Networks whose clients may connect to PostgreSQL: in the nodes' security group and in `pg_hba.conf`."]
+        description: Networks that the nodes' security group and `pg_hba.conf` allow to connect to PostgreSQL.
       primacy_vip_writer:
         type: str
         description:
-          - >-
-            The virtual IP that always leads to the primary. It must lie outside of the VPC and of every network routed to
-            it.
-          - >-
-            Restarts the agents one by one; PostgreSQL goes on.
+          - The virtual IP that always routes to the primary. It must be outside the VPC and every network connected to it.
+          - Restarts the agents one at a time; PostgreSQL keeps running.
       primacy_vip_reader:
         type: str
         default: empty
         description:
           - >-
-            The virtual IP that leads to standbys, for clients that only read. Empty: there is none. It must lie where
-            `primacy_vip_writer` may.
-          - >-
-            Restarts the agents one by one; PostgreSQL goes on.
+            The virtual IP that routes read-only clients to standbys. The same restrictions apply as for `primacy_vip_writer`. Empty: no
+            reader endpoint.
+          - Restarts the agents one at a time; PostgreSQL keeps running.
       primacy_vip_pool:
         type: str
         default: empty
         description:
-          - >-
-            The virtual IP that leads to a node whose connection pooler is well. Empty: there is none.
-          - >-
-            Restarts the agents one by one; PostgreSQL goes on.
+          - "The virtual IP that routes to a node with a healthy connection pooler. Empty: no pool endpoint."
+          - Restarts the agents one at a time; PostgreSQL keeps running.
       primacy_pool_port:
         type: int
         default: "`9999`"
-        description:
-          - >-
-            The port of the connection poolers.
-          - >-
-            Restarts the agents one by one; PostgreSQL goes on.
+        description: ["The port of the connection poolers.", "Restarts the agents one at a time; PostgreSQL keeps running."]
       primacy_endpoints:
         type: list
         elements: dict
         default: the virtual IPs above
         description:
           - >-
-            All endpoints, instead of the virtual IPs above. Each has `name`, `vip`, `port`, and may say `leads_to`
-            (`primary`, `reader` or `pool`) and `nodes`: only these, in this order.
-          - >-
-            Restarts the agents one by one; PostgreSQL goes on.
+            The full list of endpoints, as an alternative to the virtual IPs above. Each has `name`, `vip` and `port`, and optionally
+            `leads_to` (`primary`, `reader` or `pool`) and `nodes` (the allowed nodes, in order of preference).
+          - Restarts the agents one at a time; PostgreSQL keeps running.
       ha_stack:
         type: str
         description:
-          - >-
-            Who decides about failovers: `agents` or `pacemaker`. `pgpool` means `agents`, and a pooler beside them
-            (`primacy_pooler`).
-          - Run `change_stack.yml` to change it; PostgreSQL goes on.
+          - "The stack that controls failover: `agents` or `pacemaker`. `pgpool` means `agents` with a pooler (`primacy_pooler`)."
+          - Run `change_stack.yml`; PostgreSQL keeps running.
       primacy_pooler:
         type: str
         default: "`pgpool` where `ha_stack` is `pgpool`, else `none`"
-        description:
-          - >-
-            What pools connections, on the database nodes or on the hosts of the group `pool`: `pgpool`, which also leads reads
-            to a standby, `pgbouncer` or `none`.
+        description: >-
+          The connection pooler: `pgpool` (which also sends reads to a standby), `pgbouncer` or `none`. It runs on the hosts of the group
+          `pool` if there is one, otherwise on the database nodes.
       primacy_pool_connections:
         type: int
-        default: "three quarters of `postgresql_max_connections` less 20"
+        default: "three quarters of (`postgresql_max_connections` - 20)"
         description:
-          - >-
-            How many connections all poolers together may open to one server. The others are left to agents, people, and clients
-            that come without a pooler.
-          - Restarts the poolers one by one, which ends their sessions.
+          - Maximum connections from all poolers together to one server. The rest is left for agents, operators and direct clients.
+          - Restarts the poolers one at a time, which ends their sessions.
       primacy_mode:
         type: str
         default: "`quorum` with three or more nodes, else `async`"
-        description:
-          - >-
-            What a commit waits for. `async`: nothing, and a failover may lose the last commits. `quorum`: standbys, as many as
-            there are; no acknowledged commit is lost. `strict`: the same, and commits hang rather than wait for fewer.
-      primacy_profile: {type: str, description: ["The agent's timings: `fast`, `balanced` or `patient`."]}
+        description: >-
+          The replication mode. `async`: commits do not wait, and a failover can lose the last ones. `quorum`: commits wait for standbys,
+          as far as any are available, so that a failover loses no acknowledged commit. `strict`: like `quorum`, but commits block rather
+          than wait for fewer standbys.
+      primacy_profile: {type: str, description: "The agent's timing profile: `fast`, `balanced` or `patient`."}
       primacy_failsafe:
         type: bool
-        description: ["The primary goes on while DynamoDB is away, if every node that may take over promises not to."]
-      primacy_relay: {type: bool, description: ["A node that cannot reach AWS sends its requests through nodes that can."]}
+        description: Keep the primary running during a DynamoDB outage, as long as every candidate promises not to claim the lease.
+      primacy_relay: {type: bool, description: "Let a node that cannot reach AWS relay its requests through other nodes."}
       primacy_check_port:
         type: int
-        description:
-          - >-
-            The port where proxies and monitors ask a node, without a certificate, whether it is primary or takes readers, and
-            for its metrics. 0: there is none.
+        description: >-
+          The port for unauthenticated health checks and metrics. Proxies use it to find the primary and the nodes that accept readers. 0:
+          disabled.
       primacy_way_out:
         type: str
         choices: [nat-instances, nat-gateway, endpoints]
-        description:
-          - >-
-            What private subnets get out by. `nat-instances` are machines of the cluster, and agents repair the routes to them.
-            `nat-gateway` is kept alive by AWS and costs more. With `endpoints` hosts reach AWS and nothing else.
+        description: >-
+          Egress of the private subnets. `nat-instances`: instances of the cluster, whose routes the agents repair. `nat-gateway`: managed
+          by AWS, and more expensive. `endpoints`: VPC endpoints only, so hosts reach AWS but not the internet.
       primacy_fencing:
         type: dict
         default: "`{}`; with `ha_stack: pacemaker` `stop-instance`, `wait`, `automatic`"
-        description:
-          - >-
-            How a lost primary's machine is stopped or isolated before another node is promoted. `method`: `none`,
-            `stop-instance` or `isolate`. `when_unanswered`: `promote` or `wait`. `timeout_s`: 60. `undo`: `person` or
-            `automatic`, which needs `stop-instance`. Pacemaker works with its default alone.
+        description: >-
+          How a failed primary's instance is stopped or isolated before another node is promoted. `method`: `none`, `stop-instance` or
+          `isolate`. `when_unanswered`: `promote` or `wait`. `timeout_s`: 60 by default. `undo`: `person`, or `automatic` (only with
+          `stop-instance`). With Pacemaker, keep the default.
       primacy_app_database: {type: str, description: ["The application's database, unless `postgresql_databases` declares others."]}
       primacy_app_user: {type: str, description: ["The application's role, unless `postgresql_roles` declares others."]}
       primacy_instance_types:
         type: dict
         description:
           - >-
-            Instance types by kind of machine: `db`, `app`, `nat`, and `quorum` for the third vote of two nodes under Pacemaker
-            (else `t3.nano`).
-          - Only for new machines.
-      primacy_data_volume_gib: {type: int, description: ["Size of the nodes' gp3 volumes. They stay when a machine is terminated."]}
+            Instance type per role: `db`, `app`, `nat`, and `quorum` for the quorum host of a two-node Pacemaker cluster (default
+            `t3.nano`).
+          - Applies to new instances. Run `change_instance_type.yml` for existing ones.
+      primacy_data_volume_gib:
+        type: int
+        description:
+          - Size of each node's gp3 data volume, in GiB. The volume is kept when its instance is terminated.
+          - Only for new volumes; existing ones are not resized.
       primacy_kms_key:
         type: str
         description:
           - >-
-            The KMS key of every volume. `create` makes `alias/primacy-CLUSTER`, which is rotated every year. An ARN names a key
-            of yours. Empty: the account's default EBS key.
+            The KMS key for all volumes: `create` for a new key `alias/primacy-CLUSTER` with yearly rotation, or the ARN of your own key.
+            Empty: the account's default EBS key.
           - Only for new volumes.
       primacy_backup:
         type: bool
         default: "`false`"
         description:
-          - >-
-            Whether the cluster is backed up to S3, with all of its WAL: any second of the last days can be restored.
-          - Run `backup.yml` to change it on a running cluster; it restarts PostgreSQL node by node.
+          - Enables backups and WAL archiving to S3, for point-in-time recovery.
+          - On a running cluster, run `backup.yml`; it restarts PostgreSQL one node at a time.
       primacy_backup_retention_days:
         type: int
         default: "`7`"
-        description: ["For how many days every second can be restored, 7 to 35.", Restarts nothing.]
+        description: ["Length of the point-in-time recovery window, 7 to 35 days.", "Restarts nothing."]
       primacy_backup_window:
         type: str
         default: empty
         description:
-          - >-
-            The time of day, UTC, in which automatic backups begin, such as `02:00-04:00`. Then there is one each day. Empty: one every
-            6 hours.
+          - "Time range (UTC) in which one automatic backup starts each day, such as `02:00-04:00`. Empty: a backup every 6 hours."
           - Restarts nothing.
       primacy_backup_bucket:
         type: str
         default: "`create`"
-        description:
-          - >-
-            The bucket of the backups. `create` makes `primacy-CLUSTER-ACCOUNT-REGION`: private, encrypted, for TLS only, with
-            versions. Or the name of a bucket of yours, which stays as it is; it needs versions.
+        description: >-
+          The backup bucket. `create` creates `primacy-CLUSTER-ACCOUNT-REGION`: private, encrypted, versioned and TLS-only. You can also
+          name your own bucket, which must be versioned and is not reconfigured.
       primacy_backup_kms_key:
         type: str
         default: empty
-        description: ["The ARN of the KMS key that encrypts the backups. Empty: S3's own key."]
+        description: "ARN of the KMS key that encrypts the backups. Empty: S3-managed keys."
       primacy_backup_copy_region:
         type: str
         default: empty
@@ -217,36 +187,28 @@ argument_specs:
       primacy_backup_copy_kms_key:
         type: str
         default: empty
-        description: ["The ARN of a KMS key in that region. Needed if, and only if, `primacy_backup_kms_key` is set."]
+        description: ARN of a KMS key in that region. Set it if, and only if, `primacy_backup_kms_key` is set.
       primacy_secrets_dir:
         type: path
-        default: "`inventory/NAME/secrets`"
-        description:
-          - >-
-            The folder on the controller with the cluster's passwords, keys and certificates.
-          - >-
-            Restarts nothing.
+        default: "`inventory/NAME/.secrets`"
+        description: ["The directory on the controller that holds the cluster's passwords, keys and certificates.", "Restarts nothing."]
       primacy_endpoint_urls:
         type: dict
-        description: ["The API endpoints that the nodes use: `ec2`, `dynamodb`, `s3`. Empty: AWS's own."]
+        description: "The API endpoints that the nodes use: `ec2`, `dynamodb`, `s3`. Empty: the AWS defaults."
       primacy_s3_ca_file:
         type: str
         default: empty
-        description: ["Whom the nodes trust for S3, a file of theirs. Empty: whom they trust anyway."]
+        description: "Path of the CA file for the S3 endpoint, on the nodes. Empty: the system trust store."
       postgresql_adopt_host:
         type: str
-        description:
-          - >-
-            The host whose server becomes the new cluster's first node.
-          - >-
-            Only for a new cluster.
+        description: ["The host whose existing server becomes the first node of the new cluster.", "Only for a new cluster."]
       postgresql_adopt_data_dir:
         type: raw
         description:
           - >-
-            Where the adopted data is. A path: it is moved from there, or copied from another file system. `true`: it is in
-            `postgresql_data_dir` already.
+            Path of the data directory to adopt. It is moved into place, or copied if it is on another file system. `true`: the data is
+            already in `postgresql_data_dir`.
           - Only for a new cluster.
       postgresql_adopt_stop:
         type: bool
-        description: ["Whether the adopted server may be stopped. Its own unit is then disabled.", Only for a new cluster.]
+        description: ["Allow the adopted server to be stopped. Its systemd unit is then disabled.", "Only for a new cluster."]

@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: primacy
   author: The Primacy developers
-  description: Variables that follow from the inventory, for all other roles
+  description: Variables derived from the inventory, shared by all other roles
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

@@ -1,13 +1,13 @@
 ---
-# The moment, such as 2026-12-24 16:05:00; UTC without a zone. Empty: a random one.
+# The target time, such as 2026-12-24 16:05:00; UTC unless a zone is given. Empty: a random time.
 prove_backup_to: ""
 prove_backup_cluster: "{{ primacy_cluster }}"
 prove_backup_region: "{{ primacy_region }}"
 prove_backup_instance_type: "{{ primacy_instance_types.db }}"
-# Everything that fits on a node's data volume fits on it.
+# Large enough for a full data volume and the operating system.
 prove_backup_volume_gib: "{{ primacy_data_volume_gib | int + 16 }}"
 prove_backup_kms_key: "{{ primacy_kms_key | default('') }}"
-# What is not read by then is left unread.
+# Data that has not been read within this time is skipped.
 prove_backup_read_limit_min: 60
-# The machine ends itself by then, whatever became of the controller.
+# The instance terminates itself after this time, even if the controller is gone.
 prove_backup_limit_h: 24

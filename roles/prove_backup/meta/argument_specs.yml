@@ -1,25 +1,25 @@
 ---
 argument_specs:
   begin:
-    short_description: Have the primary name a moment
+    short_description: Restore tests
     options: &options
-      prove_backup_to: {type: str, description: "The moment, such as 2026-12-24 16:05:00; UTC without a zone. Empty: a random one."}
-      prove_backup_cluster: {type: str, description: "The cluster whose backups are tried."}
-      prove_backup_region: {type: str, description: "Its region."}
-      prove_backup_instance_type: {type: str, description: "Of the machine that they are restored on."}
-      prove_backup_volume_gib: {type: int, description: "Size of its disk."}
-      prove_backup_kms_key: {type: str, description: "What its disk is encrypted with, as in primacy_kms_key."}
-      prove_backup_read_limit_min: {type: int, description: "For how many minutes the copy is read."}
-      prove_backup_limit_h: {type: int, description: "After how many hours the machine ends itself."}
+      prove_backup_to: {type: str, description: "Target time, such as 2026-12-24 16:05:00 (UTC by default). Empty: a random time."}
+      prove_backup_cluster: {type: str, description: "The cluster whose backups are tested."}
+      prove_backup_region: {type: str, description: "The cluster's region."}
+      prove_backup_instance_type: {type: str, description: "Type of the test instance."}
+      prove_backup_volume_gib: {type: int, description: "Size of the test instance's volume, in GiB."}
+      prove_backup_kms_key: {type: str, description: "KMS key of that volume, as in primacy_kms_key."}
+      prove_backup_read_limit_min: {type: int, description: "Time limit for reading the restored data, in minutes."}
+      prove_backup_limit_h: {type: int, description: "Hours after which the test instance terminates itself."}
   machine:
-    short_description: Make the machine
+    short_description: Launch of the test instance
     options: *options
   restore:
-    short_description: Restore on it, and read what came back
+    short_description: Restore on the test instance
     options: *options
   end:
-    short_description: End the machine
+    short_description: Termination of the test instance
     options: *options
   judge:
-    short_description: Have the primary judge and keep the result
+    short_description: Result of the restore test
     options: *options

@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: prove_backup
   author: The Primacy developers
-  description: Tries a restore on a machine of its own
+  description: Tests a restore on a temporary instance
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

@@ -1,12 +1,12 @@
 ---
-# On the nodes.
-- name: Are there backups to prove?
+# Runs on the nodes.
+- name: Check that backups are enabled
   ansible.builtin.assert:
     that: primacy_backup | bool
     quiet: true
-    fail_msg: "BackupsOff: primacy_backup is false. Nothing was made. HINT: set it to true and run playbooks/backup.yml."
+    fail_msg: "BackupsOff: primacy_backup is false. Nothing was created. HINT: set it to true and run playbooks/backup.yml."
 
-- name: Who is primary?
+- name: Look up the primary
   ansible.builtin.command: failoverctl status --json
   register: prove_backup__status
   changed_when: false
@@ -15,7 +15,7 @@
   retries: 10
   delay: 1
 
-- name: Name a moment that a copy can be compared with
+- name: Choose a target time that the restore markers cover
   ansible.builtin.command:
     argv: [runuser, -u, postgres, --, failover-backup, --begin-proof, "{{ prove_backup_to }}"]
   delegate_to: "{{ prove_backup__holder }}"

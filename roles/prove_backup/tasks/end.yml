@@ -1,6 +1,6 @@
 ---
-# On the controller.
-- name: Which machine did this run make?
+# Runs on the controller.
+- name: Look up this run's test instance
   amazon.aws.ec2_instance_info:
     region: "{{ prove_backup_region }}"
     filters: "{{ prove_backup__filters | combine({'tag:primacy:proof-run': prove_backup__began | string}) }}"
@@ -9,7 +9,7 @@
   retries: 5
   delay: 10
 
-- name: End it
+- name: Terminate the test instance
   amazon.aws.ec2_instance:
     region: "{{ prove_backup_region }}"
     instance_ids: "{{ prove_backup__made.instances | map(attribute='instance_id') }}"

@@ -1,6 +1,6 @@
 ---
-# On the nodes. The primary may be another one by now.
-- name: Who is primary now?
+# Runs on the nodes. The primary may have changed since the test started.
+- name: Look up the current primary
   ansible.builtin.command: failoverctl status --json
   register: prove_backup__status
   changed_when: false
@@ -9,7 +9,7 @@
   retries: 60
   delay: 1
 
-- name: Compare the copy with the cluster, and keep the result beside the backups
+- name: Compare the restore markers, and store the result with the backups
   ansible.builtin.command:
     argv: [runuser, -u, postgres, --, failover-backup, --end-proof]
     stdin: "{{ prove_backup__result | to_json }}"
@@ -18,17 +18,17 @@
   register: prove_backup__judged
   changed_when: true
 
-- name: Did all come back?
+- name: Check that the restore test passed
   ansible.builtin.assert:
     that: prove_backup__told.wrong == ''
     fail_msg: >-
-      ProofFailed: {{ prove_backup_cluster }} could not be restored as it was at {{ prove_backup__asked.moment }}:
-      {{ prove_backup__told.wrong }}. HINT: `failoverctl backup status` on a node. Make a full backup now, if the repository has
-      lost something: `failoverctl backup create NAME`.
+      ProofFailed: {{ prove_backup_cluster }} could not be restored to {{ prove_backup__asked.moment }}: {{ prove_backup__told.wrong }}.
+      HINT: run `failoverctl backup status` on a node. If the repository has lost data, take a full backup now:
+      `failoverctl backup create NAME`.
     success_msg: >-
-      {{ prove_backup_cluster }} was restored as it was at {{ prove_backup__asked.moment }}, in
-      {{ (prove_backup__told.took_s / 60) | round(1) }} min. {{ prove_backup__told.compared }} rows of the ledger agree.
-      {{ 'Not read for want of time: ' ~ prove_backup__copy.unread | join(', ') if prove_backup__copy.unread | default([]) else '' }}
+      {{ prove_backup_cluster }} was restored to {{ prove_backup__asked.moment }} in {{ (prove_backup__told.took_s / 60) | round(1) }}
+      min, and {{ prove_backup__told.compared }} restore markers match. {{ 'Not read within the time limit: ' ~ prove_backup__copy.unread
+      | join(', ') if prove_backup__copy.unread | default([]) else '' }}
   run_once: true
   vars:
     prove_backup__told: "{{ prove_backup__judged.stdout | from_json }}"

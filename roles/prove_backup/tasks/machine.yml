@@ -1,37 +1,37 @@
 ---
-# On the controller.
-- name: Note the time
+# Runs on the controller.
+- name: Record the start time
   ansible.builtin.set_fact:
     prove_backup__began: "{{ now().timestamp() }}"
 
-- name: Is another proof under way?
+- name: Look for other test instances
   amazon.aws.ec2_instance_info:
     region: "{{ prove_backup_region }}"
     filters: "{{ prove_backup__filters }}"
   register: prove_backup__before
 
-- name: Refuse a second one beside it
+- name: Refuse a second concurrent restore test
   ansible.builtin.assert:
     that: prove_backup__running | length == 0
     quiet: true
     fail_msg: >-
-      ProofRuns: the backups of {{ prove_backup_cluster }} are being restored on {{ prove_backup__running | map(attribute='instance_id')
-      | join(', ') }}, since {{ prove_backup__running | map(attribute='launch_time') | join(', ') }}. Nothing was made. HINT: wait
-      until it has ended. If that run was killed: aws ec2 terminate-instances --region {{ prove_backup_region }} --instance-ids
+      ProofRuns: a restore test of {{ prove_backup_cluster }} has been running on {{ prove_backup__running | map(attribute='instance_id')
+      | join(', ') }} since {{ prove_backup__running | map(attribute='launch_time') | join(', ') }}. Nothing was created. HINT: wait until
+      it has finished. If that run was killed: aws ec2 terminate-instances --region {{ prove_backup_region }} --instance-ids
       {{ prove_backup__running | map(attribute='instance_id') | join(' ') }}
   vars:
     prove_backup__running: "{{ prove_backup__before.instances | selectattr('state.name', 'in', ['pending', 'running']) }}"
 
-- name: End what a killed run left
+- name: Terminate test instances left by a killed run
   amazon.aws.ec2_instance:
     region: "{{ prove_backup_region }}"
     instance_ids: "{{ prove_backup__before.instances | map(attribute='instance_id') }}"
     state: absent
   when: prove_backup__before.instances | length > 0
 
-- name: Make a machine, if the moment can be restored
+- name: Launch a test instance if the target time can be restored
   block:
-    - name: See what will be restored
+    - name: Plan the restore
       ansible.builtin.include_role:
         name: restore
         tasks_from: look
@@ -39,19 +39,19 @@
         restore_cluster: "{{ prove_backup__restore.cluster }}"
         restore_to: "{{ prove_backup__restore.to }}"
 
-    - name: Look up the newest image
+    - name: Look up the newest AMI
       amazon.aws.ec2_ami_info:
         region: "{{ prove_backup_region }}"
         owners: ["{{ provision_image_owner | default('136693071363') }}"]
         filters: {name: "{{ provision_image_name | default('debian-13-amd64-*') }}", state: available}
       register: prove_backup__images
 
-    # It reads the backups with the nodes' rights, and has the way out that they have.
-    - name: Run the machine
+    # The instance uses the nodes' IAM role to read the backups, and their egress route.
+    - name: Launch the test instance
       amazon.aws.ec2_instance:
         region: "{{ prove_backup_region }}"
         name: "{{ prove_backup_cluster }}-proof"
-        count: 1 # never one that is there
+        count: 1 # never reuse an existing instance
         image_id: "{{ (prove_backup__images.images | sort(attribute='creation_date') | last).image_id }}"
         instance_type: "{{ prove_backup_instance_type }}"
         key_name: "{{ prove_backup_cluster }}"
@@ -72,38 +72,38 @@
         wait: true
       register: prove_backup__machine
 
-    # One that began in the same moment saw none either.
-    - name: Which are there now?
+    # A run that started at the same time also saw no other instance.
+    - name: Look for other test instances again
       amazon.aws.ec2_instance_info:
         region: "{{ prove_backup_region }}"
         filters: "{{ prove_backup__filters }}"
       register: prove_backup__after
 
-    - name: Add it to this run's inventory, and to no other's
+    - name: Add the test instance to this run's in-memory inventory
       ansible.builtin.add_host:
         name: proof
         groups: proof
         ansible_host: "{{ prove_backup__machine.instances[0].private_ip_address }}"
         primacy_private_ip: "{{ prove_backup__machine.instances[0].private_ip_address }}"
         primacy_instance: {id: "{{ prove_backup__machine.instances[0].instance_id }}"}
-        # A machine that is lost keeps nobody waiting: it must be ended.
+        # Detect a dead instance quickly, so that the run continues and terminates it.
         ansible_ssh_extra_args: -o ServerAliveInterval=10 -o ServerAliveCountMax=6
       changed_when: false
   rescue:
-    - name: Note why there is no copy
+    - name: Record why the restore failed
       ansible.builtin.set_fact:
-        prove_backup__wrong: "{{ (ansible_failed_result | default({})).msg | default('there is no machine', true) }}"
+        prove_backup__wrong: "{{ (ansible_failed_result | default({})).msg | default('the test instance was not created', true) }}"
 
-- name: Give way to a proof that began before
+- name: Yield to a restore test that started earlier
   when: prove_backup__first != prove_backup__began | string
   vars:
     prove_backup__first: >-
       {{ (prove_backup__after.instances | default([]) | map(attribute='tags') | map(attribute='primacy:proof-run') | sort
       + [prove_backup__began | string]) | first }}
   block:
-    - name: End this machine
+    - name: Terminate this run's test instance
       ansible.builtin.include_tasks: end.yml
 
-    - name: Say so
+    - name: Report the concurrent restore test
       ansible.builtin.fail:
-        msg: "ProofRuns: the backups of {{ prove_backup_cluster }} are being restored by another run. HINT: wait until it has ended."
+        msg: "ProofRuns: another restore test of {{ prove_backup_cluster }} is running. HINT: wait until it has finished."

@@ -1,9 +1,9 @@
 ---
-# On the machine.
-- name: Restore, as for a new cluster
-  any_errors_fatal: false # else a machine that is lost would end the run before it is ended itself
+# Runs on the test instance.
+- name: Restore as for a new cluster
+  any_errors_fatal: false # otherwise an unreachable instance would end the run before it is terminated
   block:
-    - name: Wait until it answers
+    - name: Wait for SSH
       ansible.builtin.wait_for_connection:
         timeout: 300
         sleep: 1
@@ -12,7 +12,7 @@
       ansible.builtin.setup:
         gather_subset: [min]
 
-    - name: Set the host up
+    - name: Configure the operating system
       ansible.builtin.include_role:
         name: host_base
 
@@ -21,19 +21,19 @@
         name: postgresql
         tasks_from: packages
       vars:
-        postgresql_data_volume_id: vol-none # the data lies on the machine's own disk
+        postgresql_data_volume_id: vol-none # the data is on the root volume
 
-    - name: Have the locales of the declared databases
+    - name: Install the locales of the declared databases
       ansible.builtin.include_role:
         name: postgresql
         tasks_from: locales
 
-    - name: Make a place for the data
+    - name: Create the directory for the data
       file_set:
         entries:
           - {path: /srv/postgresql, state: directory, owner: postgres, group: postgres, mode: "0700"}
 
-    - name: Bring the data back, and read it
+    - name: Restore and read the data
       ansible.builtin.include_role:
         name: restore
         tasks_from: data
@@ -43,17 +43,17 @@
         restore__options: [--tablespace-map-all=/srv/postgresql/tablespaces]
         restore__proof: {ledger: "{{ prove_backup__asked.ledger }}", limit_s: "{{ prove_backup_read_limit_min | int * 60 }}"}
 
-    - name: Note what came back
+    - name: Record the restore's result
       ansible.builtin.set_fact:
         prove_backup__copy: "{{ restore__result.stdout | from_json }}"
   rescue:
-    - name: Note why there is no copy
+    - name: Record why the restore failed
       ansible.builtin.set_fact:
         prove_backup__wrong: >-
-          {{ prove_backup__said or ('the machine was lost' if prove_backup__is_lost
-          else (ansible_failed_result | default({})).msg | default('the machine was lost', true)) }}
+          {{ prove_backup__said or ('the test instance was lost' if prove_backup__is_lost
+          else (ansible_failed_result | default({})).msg | default('the test instance was lost', true)) }}
       vars:
-        # Of the program that restores, and of pgBackRest.
+        # Errors from the restore program and from pgBackRest.
         prove_backup__said: >-
           {{ (restore__said | default({})).stdout_lines | default([]) | select('search', '^restore: | ERROR: ') | join(' ') }}
         prove_backup__is_lost: >-

@@ -10,7 +10,7 @@ provision_pool_port: "{{ primacy_pool_port }}"
 provision_private_cidrs: "{{ primacy_private_cidrs }}"
 provision_public_cidrs: "{{ primacy_public_cidrs }}"
 provision_node_count: "{{ primacy_node_count }}"
-# What is there already and is used as it is; empty lists and names: it is made.
+# Existing resources, used as they are. Empty: create them.
 provision_vpc_id: "{{ primacy_vpc_id | default('') }}"
 provision_private_subnet_ids: "{{ primacy_private_subnet_ids | default([]) }}"
 provision_public_subnet_ids: "{{ primacy_public_subnet_ids | default([]) }}"
@@ -18,27 +18,26 @@ provision_shared_route_table_ids: "{{ primacy_shared_route_table_ids | default([
 provision_secrets_dir: "{{ primacy_secrets_dir }}"
 provision_store_table: "{{ primacy_store_table }}"
 
-# Debian's own images (https://wiki.debian.org/Cloud/AmazonEC2Image).
+# Debian's official AMIs (https://wiki.debian.org/Cloud/AmazonEC2Image).
 provision_image_owner: "136693071363"
 provision_image_name: debian-13-amd64-*
 
 provision_instance_types: "{{ {'quorum': 't3.nano'} | combine(primacy_instance_types) }}"
 provision_root_volume_gib: 16
 provision_data_volume_gib: "{{ primacy_data_volume_gib }}"
-# Whom the nodes may stop or cut off follows from it.
+# Determines the nodes' IAM permissions for stopping or isolating instances.
 provision_fencing: "{{ primacy_fencing | default({}) }}"
 
-# What Corosync needs follows from it.
+# Determines the resources that Corosync needs.
 provision_ha_stack: "{{ ha_stack | default('pgpool') }}"
 
-# Whether the nodes may look at NAT instances follows from it.
+# Determines whether the nodes may monitor NAT instances.
 provision_way_out: "{{ primacy_way_out | default('nat-instances') }}"
 
-# Every volume is encrypted. By which key: empty for the account's default EBS key, `create` for a key of the cluster's
-# own, or a key's ARN.
+# Every volume is encrypted. Empty: the account's default EBS key; `create`: a key for this cluster; or a key ARN.
 provision_kms_key: "{{ primacy_kms_key | default('') }}"
 
-# Backups go to a bucket that is made (`create`) or was there.
+# Backups go to a new bucket (`create`) or an existing one.
 provision_backup: "{{ primacy_backup }}"
 provision_backup_bucket: "{{ primacy_backup_bucket }}"
 provision_backup_kms_key: "{{ primacy_backup_kms_key }}"

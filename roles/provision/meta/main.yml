@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: provision
   author: The Primacy developers
-  description: The cluster's network, machines and store in EC2
+  description: Creates a cluster's network, instances, IAM role and lease table
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

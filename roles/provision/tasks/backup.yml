@@ -4,8 +4,8 @@
   register: provision_backup_caller
   when: provision_backup_bucket == 'create'
 
-# By a program, because amazon.aws has no module for a bucket's lifecycle.
-- name: Make the bucket of the backups
+# Uses a script, because amazon.aws has no module for bucket lifecycle rules.
+- name: Create the backup bucket
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
     argv:
@@ -19,7 +19,7 @@
   changed_when: (provision_made_bucket.stdout | from_json).changed | length > 0
   when: provision_backup_bucket == 'create' and not ansible_check_mode
 
-- name: Let the nodes write and read backups, and end none for good
+- name: Allow the nodes to read and write backups, but not to delete them permanently
   amazon.aws.iam_policy:
     iam_type: role
     iam_name: "{{ provision_cluster }}-db"
@@ -27,6 +27,6 @@
     policy_json: "{{ lookup('ansible.builtin.template', 'backup-policy.json.j2') }}"
     state: present
 
-- name: Copy the backups to a second region, or no longer
+- name: Enable or disable the copy in a second region
   ansible.builtin.include_tasks: backup_copy.yml
   when: provision_backup_bucket == 'create' and not ansible_check_mode

@@ -10,7 +10,7 @@
   register: provision_copy_role
   when: provision_backup_copy_region != ''
 
-- name: Grant it the two buckets
+- name: Grant the replication role access to both buckets
   amazon.aws.iam_policy:
     iam_type: role
     iam_name: "{{ provision_cluster }}-backup-copy"
@@ -19,7 +19,7 @@
     state: present
   when: provision_backup_copy_region != ''
 
-- name: Set up or end the replication, and copy what it does not cover
+- name: Enable or disable replication, and copy the objects that it does not cover
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
     argv:
@@ -38,7 +38,7 @@
       kms_key: "{{ provision_backup_copy_kms_key }}"
       role: "{{ provision_copy_role.iam_role.arn }}"
 
-- name: Remove the role of a replication that has ended # noqa: no-handler
+- name: Delete the replication role once replication is disabled # noqa: no-handler
   amazon.aws.iam_role:
     name: "{{ provision_cluster }}-backup-copy"
     state: absent

@@ -1,6 +1,6 @@
 ---
-# The plan follows them: a node stays in its zone when zones are added.
-- name: Which machines are there already?
+# The plan depends on them: a node stays in its zone when zones are added.
+- name: Look up the existing instances
   amazon.aws.ec2_instance_info:
     filters:
       tag:primacy:cluster: "{{ provision_cluster }}"

@@ -1,7 +1,7 @@
 ---
-# EC2 has one gateway endpoint per service and route table. The module makes endpoints and never adds a table to one.
-# An endpoint that somebody else made stays as it is; the tables that it lacks get one of ours.
-- name: Which gateway endpoints are there already?
+# EC2 allows one gateway endpoint per service and route table. The module creates endpoints but cannot add a table to one. Endpoints that
+# others created are left alone; tables that they do not cover get ours.
+- name: Look up the existing gateway endpoints
   amazon.aws.ec2_vpc_endpoint_info:
     filters:
       vpc-id: "{{ provision_vpc.vpc.id }}"
@@ -9,7 +9,7 @@
       vpc-endpoint-state: [pending, available]
   register: provision_endpoints
 
-- name: Reach the store and S3 without a NAT instance
+- name: Create gateway endpoints for DynamoDB and S3
   amazon.aws.ec2_vpc_endpoint:
     vpc_id: "{{ provision_vpc.vpc.id }}"
     service: com.amazonaws.{{ provision_region }}.{{ item }}
@@ -18,7 +18,7 @@
   loop: [dynamodb, s3]
   when: provision_tables_without[item] | length > 0 and item not in provision_own_endpoints
 
-- name: Add the tables that our endpoint lacks
+- name: Add missing route tables to the cluster's gateway endpoints
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
     argv: >-

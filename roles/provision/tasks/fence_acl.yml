@@ -1,13 +1,12 @@
 ---
-# Nothing is made in the path of a failover. The ACL belongs to no subnet until a node is fenced.
-- name: Is the network ACL that lets nothing pass there already?
+# Created in advance, so that a failover creates nothing. No subnet uses the ACL until a node is fenced.
+- name: Look up the fencing network ACL
   amazon.aws.ec2_vpc_nacl_info:
     filters: {vpc-id: "{{ provision_vpc.vpc.id }}", "tag:Name": "{{ provision_cluster }}-fence"}
   register: provision_fence_acls
 
-# Only where it is missing: run on an ACL that exists, the module gives its subnets back to the VPC's default ACL, and
-# a fenced node would be let in again.
-- name: Make the network ACL that lets nothing pass
+# Only if it is missing: on an existing ACL, the module would move its subnets back to the default ACL and unfence a node.
+- name: Create the deny-all network ACL for fencing
   amazon.aws.ec2_vpc_nacl:
     vpc_id: "{{ provision_vpc.vpc.id }}"
     name: "{{ provision_cluster }}-fence"
@@ -17,13 +16,13 @@
     purge_tags: false
   when: provision_fence_acls.nacls | length == 0
 
-- name: Does it still let nothing pass?
+- name: Check that the fencing network ACL still denies all traffic
   ansible.builtin.assert:
     that: (item.ingress + item.egress) | selectattr(2, 'equalto', 'allow') | length == 0
     quiet: true
     fail_msg: >-
       FenceLetsPass: the network ACL {{ item.nacl_id }} ({{ provision_cluster }}-fence) has rules that allow traffic:
-      {{ item.ingress + item.egress }}. A node that is cut off with it could still write.
-      HINT: aws ec2 delete-network-acl-entry --network-acl-id {{ item.nacl_id }} --rule-number NUMBER --ingress (or --egress).
+      {{ item.ingress + item.egress }}. A node isolated with it could still write. HINT: aws ec2 delete-network-acl-entry --network-acl-id
+      {{ item.nacl_id }} --rule-number NUMBER --ingress (or --egress).
   loop: "{{ provision_fence_acls.nacls }}"
   loop_control: {label: "{{ item.nacl_id }}"}

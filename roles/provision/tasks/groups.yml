@@ -1,6 +1,6 @@
 ---
-# Rules that are not ours stay: somebody lets in by them whom we do not know.
-- name: Make a security group per role
+# Rules that others added are kept, because unknown clients may depend on them.
+- name: Create a security group per role
   amazon.aws.ec2_security_group:
     name: "{{ provision_cluster }}-{{ item.name }}"
     description: "{{ item.description }}"
@@ -22,7 +22,7 @@
   vars:
     provision_jobs: "{{ provision_group_jobs.results }}"
 
-- name: Know the security groups by name
+- name: Record the security group IDs
   ansible.builtin.set_fact:
     provision_group_ids: >-
       {{ dict(provision_security_groups | map(attribute='name') | zip(provision_finished | map(attribute='group_id'))) }}

@@ -1,6 +1,6 @@
 ---
-# Credentials come from the instance metadata, DynamoDB and S3 have gateway endpoints: only EC2 is left.
-- name: Has the VPC an interface endpoint for EC2?
+# Only EC2 needs an interface endpoint: credentials come from instance metadata, and DynamoDB and S3 have gateway endpoints.
+- name: Look up the interface endpoint for EC2
   amazon.aws.ec2_vpc_endpoint_info:
     filters:
       vpc-id: "{{ provision_vpc.vpc.id }}"
@@ -9,7 +9,7 @@
       vpc-endpoint-state: [pending, available]
   register: provision_interface_endpoints
 
-- name: Make one in each zone that has nodes
+- name: Create the interface endpoint in every zone that has nodes
   amazon.aws.ec2_vpc_endpoint:
     vpc_id: "{{ provision_vpc.vpc.id }}"
     vpc_endpoint_type: Interface

@@ -1,16 +1,16 @@
 ---
-- name: In whose account?
+- name: Look up the AWS account
   amazon.aws.aws_caller_info:
   register: provision_caller
 
-- name: Is the cluster's own key there already?
+- name: Look up the cluster's KMS key
   amazon.aws.kms_key_info:
     alias: "{{ provision_key_alias }}"
   register: provision_keys
 
-# A policy that was changed since (another account restores snapshots, say) stays.
-# Never deleted from here: who loses the key loses every volume and every snapshot made with it.
-- name: Make the cluster's own key, made anew inside every year
+# An existing key policy is kept; it may have been changed, for example to let another account restore EBS snapshots. The key is never
+# deleted: without it, every volume and snapshot that it encrypts is lost.
+- name: Create the cluster's KMS key with yearly rotation
   amazon.aws.kms_key:
     alias: "{{ provision_key_alias }}"
     description: Volumes of the Primacy cluster {{ provision_cluster }}

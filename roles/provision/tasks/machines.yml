@@ -1,23 +1,23 @@
 ---
-- name: Let EC2 know the SSH key
+- name: Import the SSH public key into EC2
   amazon.aws.ec2_key:
     name: "{{ provision_cluster }}"
     key_material: "{{ lookup('ansible.builtin.file', provision_secrets_dir ~ '/ssh/id_ed25519.pub') }}"
-    # To compare two keys the module imports one of them; in a check run it would call every key changed instead.
+    # The module compares keys by importing one. In check mode it cannot, and would report every key as changed.
     force: "{{ not ansible_check_mode }}"
     tags: "{{ provision_tags }}"
     purge_tags: false
 
-- name: Look up the newest image
+- name: Look up the newest AMI
   amazon.aws.ec2_ami_info:
     owners: ["{{ provision_image_owner }}"]
     filters: {name: "{{ provision_image_name }}", state: available}
   register: provision_images
 
-# In parallel. A machine that is there keeps its type, its profile and the groups it was given: to change the type, the
-# module would stop it and start it again, all at once and fenced ones too (playbooks/change_instance_type.yml does it
-# node by node). State present, not running: a node that someone stopped or fenced stays as it is.
-- name: Run the machines
+# Runs in parallel. An existing instance keeps its type, profile and security groups: to change types, the module would stop and start all
+# instances at once, including fenced ones (playbooks/change_instance_type.yml does it one at a time). The state is present, not running,
+# so that a stopped or fenced node stays stopped.
+- name: Launch the instances
   amazon.aws.ec2_instance:
     name: "{{ item.name }}"
     state: present
@@ -35,7 +35,7 @@
     security_groups: >-
       {{ provision_there.security_groups | default([]) | map(attribute='group_id')
       | union([provision_group_ids[item.role]]) }}
-    # A NAT forwards others' packets; a node carries the virtual address, which is not its interface's.
+    # NAT instances forward other hosts' packets, and nodes hold virtual IPs that their interfaces do not own.
     source_dest_check: "{{ item.role in ['app', 'quorum'] }}"
     iam_instance_profile: >-
       {{ provision_cluster ~ '-db' if item.role == 'db' and not provision_there.iam_instance_profile | default({}) else omit }}
@@ -54,13 +54,13 @@
     provision_image_id: "{{ (provision_images.images | sort(attribute='creation_date') | last).image_id }}"
     provision_there: "{{ provision_before.instances | selectattr('tags.Name', 'equalto', item.name) | first | default({}) }}"
 
-- name: Wait until they exist
+- name: Wait for the instances
   ansible.builtin.include_tasks: wait.yml
   vars:
     provision_jobs: "{{ provision_machine_jobs.results }}"
 
-# EC2 answers before a machine runs, and shows its volumes later still. What is missing in the end, verify.yml names.
-- name: Wait until none is pending and every node shows its data volume
+# EC2 responds before an instance is running, and lists its volumes later still. verify.yml reports what is missing in the end.
+- name: Wait until no instance is pending and every node has its data volume
   amazon.aws.ec2_instance_info:
     filters:
       tag:primacy:cluster: "{{ provision_cluster }}"

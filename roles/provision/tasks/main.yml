@@ -1,49 +1,49 @@
 ---
-- name: Refuse a key that is none
+- name: Check primacy_kms_key
   ansible.builtin.assert:
     that: provision_kms_key in ['', 'create'] or provision_kms_key is match('arn:[a-z-]+:kms:' ~ provision_region ~ ':[0-9]+:key/')
     quiet: true
     fail_msg: >-
-      KmsKeyUnknown: primacy_kms_key is '{{ provision_kms_key }}', expected nothing, 'create', or the ARN of a key in
-      {{ provision_region }}. HINT: aws kms list-aliases --region {{ provision_region }} names what there is.
+      KmsKeyUnknown: primacy_kms_key is '{{ provision_kms_key }}'; expected an empty value, 'create', or the ARN of a key in
+      {{ provision_region }}. HINT: aws kms list-aliases --region {{ provision_region }} lists the keys.
 
 - name: Refuse a bucket with the backups of an earlier cluster
   ansible.builtin.include_tasks: stanza.yml
   when: provision_backup | bool
 
-- name: Make the network and its security groups
+- name: Create the network and its security groups
   ansible.builtin.include_tasks: network.yml
 
-- name: Give the nodes their rights
+- name: Set up IAM for the nodes
   ansible.builtin.include_tasks: rights.yml
 
-- name: Make the key of the volumes
+- name: Create the KMS key for the volumes
   ansible.builtin.include_tasks: key.yml
   when: provision_kms_key == 'create'
 
-- name: Make the place of the backups
+- name: Set up the backup storage
   ansible.builtin.include_tasks: backup.yml
   when: provision_backup | bool
 
-- name: Make the lease store
+- name: Create the lease table
   ansible.builtin.include_tasks: store.yml
 
-- name: Run the machines
+- name: Create the instances
   ansible.builtin.include_tasks: machines.yml
 
-- name: Make the NAT gateways
+- name: Create the NAT gateways
   ansible.builtin.include_tasks: nat_gateways.yml
   when: provision_gateway_azs | length > 0
 
-- name: Make the way to EC2 that needs no internet
+- name: Create the interface endpoint for EC2
   ansible.builtin.include_tasks: interface_endpoint.yml
   when: provision_way_out == 'endpoints'
 
-- name: Make the routes
+- name: Create the route tables
   ansible.builtin.include_tasks: routes.yml
 
-- name: Make the ways to the store and S3
+- name: Create the gateway endpoints
   ansible.builtin.include_tasks: endpoints.yml
 
-- name: Verify that what stands is what was asked for
+- name: Verify the provisioned resources
   ansible.builtin.include_tasks: verify.yml

@@ -1,12 +1,12 @@
 ---
-# Also for playbooks/internal/discover.yml. A subnet without a table of its own uses the VPC's main one.
-- name: Which route tables has the VPC that is named?
+# Also used by playbooks/internal/discover.yml. A subnet without an explicit association uses the VPC's main route table.
+- name: Look up the route tables of the existing VPC
   amazon.aws.ec2_vpc_route_table_info:
     region: "{{ provision_region }}"
     filters: {vpc-id: "{{ provision_vpc_id }}"}
   register: provision_tables_there
 
-- name: Know each subnet's
+- name: Record each subnet's route table
   ansible.builtin.set_fact:
     provision_tables_by_subnet: >-
       {%- set tables = {} -%}
@@ -17,7 +17,7 @@
       {%- endfor -%}
       {{ tables }}
 
-- name: Know which zones have a way out
+- name: Record the zones that have an active default route
   ansible.builtin.set_fact:
     provision_led_azs: >-
       {%- set led = [] -%}
@@ -35,7 +35,7 @@
       {%- endfor -%}
       {{ azs }}
 
-- name: Know those that the nodes' subnets use
+- name: Record the route tables of the nodes' subnets
   ansible.builtin.set_fact:
     provision_used_table_ids: >-
       {%- set used = [] -%}
@@ -44,6 +44,6 @@
       {%- endfor -%}
       {{ used | unique | sort }}
 
-- name: Know all that get the virtual addresses' routes
+- name: Record the existing route tables that get routes to the virtual IPs
   ansible.builtin.set_fact:
     provision_named_table_ids: "{{ provision_used_table_ids | union(provision_shared_route_table_ids) }}"

@@ -1,27 +1,27 @@
 ---
-- name: Make the VPC, or look at the one that is named
+- name: Create the VPC, or look up the existing one
   ansible.builtin.include_tasks: "{{ 'named_vpc.yml' if provision_vpc_id else 'vpc.yml' }}"
 
-- name: Look at the machines that are there already
+- name: Find the cluster's existing instances
   ansible.builtin.include_tasks: before.yml
   when: provision_vpc.vpc is defined
 
-- name: Say what a check run cannot see
+- name: Report what check mode cannot show in detail
   ansible.builtin.debug:
     msg: >-
-      The cluster '{{ provision_cluster }}' has no machine yet; there would be made
-      {{ provision_machines | map(attribute='name') | join(', ') }}, with their network, rights and store.
+      The cluster '{{ provision_cluster }}' has no instances yet. A real run would create
+      {{ provision_machines | map(attribute='name') | join(', ') }}, along with the network, the IAM role and the lease table.
   when: &unseen ansible_check_mode and (provision_vpc.vpc is not defined or provision_before.instances | length == 0)
 
-- name: End there
+- name: Skip the rest of the role in check mode
   ansible.builtin.meta: end_role
   when: *unseen
 
-- name: Make the internet gateway
+- name: Set up the internet gateway
   ansible.builtin.include_tasks: gateway.yml
   when: provision_subnets | selectattr('public') | length > 0
 
-- name: Make a subnet per zone and kind
+- name: Create the subnets
   amazon.aws.ec2_vpc_subnet:
     vpc_id: "{{ provision_vpc.vpc.id }}"
     cidr: "{{ item.cidr }}"
@@ -36,11 +36,11 @@
   changed_when: false
   register: provision_subnet_jobs
 
-- name: Make the network ACL that cuts a node off
+- name: Set up the fencing network ACL
   ansible.builtin.include_tasks: fence_acl.yml
   when: provision_fencing_method == 'isolate'
 
-- name: Make the security groups
+- name: Create the security groups
   ansible.builtin.include_tasks: groups.yml
 
 - name: Wait for the subnets
@@ -48,7 +48,7 @@
   vars:
     provision_jobs: "{{ provision_subnet_jobs.results }}"
 
-- name: Know all subnets by name
+- name: Record the subnet IDs
   ansible.builtin.set_fact:
     provision_subnet_ids: >-
       {{ dict(provision_own_subnets | map(attribute='name') | zip(provision_finished | map(attribute='subnet.id')))

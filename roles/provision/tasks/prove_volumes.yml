@@ -1,5 +1,5 @@
 ---
-- name: Ask EC2 about the machines' volumes
+- name: Look up the instances' volumes
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
     argv: >-
@@ -7,7 +7,7 @@
       + provision_standing.instances | map(attribute='instance_id') }}
   register: provision_volumes
   changed_when: false
-  # A new volume is attached before it is shown as attached.
+  # EC2 lists a new volume as attached only after a delay.
   until: >-
     provision_standing.instances | map(attribute='instance_id')
     | difference(provision_volumes.stdout | from_json | map(attribute='instance')) | length == 0
@@ -15,7 +15,7 @@
   retries: 20
   delay: 3
 
-- name: Has every machine its volumes, encrypted by the key that was asked for?
+- name: Check that every volume is encrypted with the configured key
   ansible.builtin.assert:
     that:
       - provision_bare | length == 0
@@ -23,18 +23,17 @@
       - provision_other_key | length == 0
     quiet: true
     fail_msg: >-
-      VolumesNotAsAsked: without a volume: {{ provision_bare | join(', ') | default('no machine', true) }};
-      not encrypted: {{ provision_clear | join(', ') | default('none', true) }};
-      by another key than '{{ provision_key_arn }}': {{ provision_other_key | join(', ') | default('none', true) }}.
-      HINT: EBS encrypts a volume when it is made, never later. Replace node after node: terminate a standby, delete its
-      data volume, run this again.
+      VolumesNotAsAsked: instances without a volume: {{ provision_bare | join(', ') | default('none', true) }}; unencrypted volumes:
+      {{ provision_clear | join(', ') | default('none', true) }}; volumes with a key other than '{{ provision_key_arn }}':
+      {{ provision_other_key | join(', ') | default('none', true) }}. HINT: EBS encrypts a volume only at creation. Replace the nodes one
+      at a time: terminate a standby, delete its data volume, and run this playbook again.
   vars:
     provision_found: "{{ provision_volumes.stdout | from_json }}"
     provision_bare: >-
       {{ provision_standing.instances | map(attribute='instance_id')
       | difference(provision_found | map(attribute='instance')) }}
     provision_clear: "{{ provision_found | rejectattr('encrypted') | map(attribute='id') }}"
-    # Which key is the account's default is the account's to choose.
+    # Without a configured key, any key is accepted: the account chooses its default.
     provision_other_key: >-
       {{ provision_found | selectattr('encrypted') | rejectattr('key', 'equalto', provision_key_arn)
       | map(attribute='id') if provision_key_arn else [] }}

@@ -1,5 +1,5 @@
 ---
-- name: Make the nodes' role
+- name: Create the nodes' IAM role
   amazon.aws.iam_role:
     name: "{{ provision_cluster }}-db"
     description: What a database node of {{ provision_cluster }} may do
@@ -8,7 +8,7 @@
     tags: "{{ provision_tags }}"
     purge_tags: false
 
-- name: Let the role do what the agent does, and no more
+- name: Grant the role the agent's minimal permissions
   amazon.aws.iam_policy:
     iam_type: role
     iam_name: "{{ provision_cluster }}-db"
@@ -16,7 +16,7 @@
     policy_json: "{{ lookup('ansible.builtin.template', 'node-policy.json.j2') }}"
     state: present
 
-- name: Make the profile that carries the role
+- name: Create the instance profile
   amazon.aws.iam_instance_profile:
     name: "{{ provision_cluster }}-db"
     role: "{{ provision_cluster }}-db"

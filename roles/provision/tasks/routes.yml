@@ -1,12 +1,12 @@
 ---
-- name: Which route tables are there already, and which of them lead out?
+- name: Look up the existing route tables
   amazon.aws.ec2_vpc_route_table_info:
     filters: {vpc-id: "{{ provision_vpc.vpc.id }}"}
   register: provision_tables_before
 
-# A way out is written where there is none or a dead one. Routes that are not ours to write stay: the virtual addresses'
-# belong to the agents, and so does a default route that leads through another zone's NAT instance.
-- name: Make a private table per zone, its way out through a NAT instance, and one public table
+# A default route is written only if it is missing or dead. The agents own the routes to the virtual IPs, and any default route through
+# another zone's NAT instance, so those are kept.
+- name: Create a private route table per zone, with its default route, and a public one
   amazon.aws.ec2_vpc_route_table:
     vpc_id: "{{ provision_vpc.vpc.id }}"
     subnets: "{{ item.subnets | map('extract', provision_subnet_ids) | difference(provision_subnets_with_table) }}"
@@ -26,12 +26,12 @@
   vars:
     provision_table_name: "{{ provision_cluster }}-{{ item.name }}"
 
-- name: Wait for the tables
+- name: Wait for the route tables
   ansible.builtin.include_tasks: wait.yml
   vars:
     provision_jobs: "{{ provision_table_jobs.results }}"
 
-- name: Give a way out to the tables that were there already and have none
+- name: Add a default route to existing route tables that lack one
   amazon.aws.ec2_vpc_route_table:
     vpc_id: "{{ provision_vpc.vpc.id }}"
     lookup: id
@@ -42,7 +42,7 @@
   loop_control: {label: "{{ item.key }}"}
   when: provision_named_subnets | length > 0
 
-- name: Know the private tables
+- name: Record the private route tables
   ansible.builtin.set_fact:
     provision_route_table_ids: >-
       {{ (provision_finished | map(attribute='route_table') | selectattr('tags.primacy:table', 'equalto', 'private')

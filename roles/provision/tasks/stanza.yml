@@ -16,22 +16,22 @@
   changed_when: false
   check_mode: false
 
-# Where the controller may not read the bucket, nothing is found here, and the first archive check fails instead.
+# If the controller cannot read the bucket, this finds nothing, and the first archive check fails instead.
 - name: Refuse the backups of an earlier cluster
   ansible.builtin.assert:
     that: provision_found == '' or provision_found in provision_own or (not provision_own and not provision_restored and provision_begun)
     quiet: true
     fail_msg: >-
-      BackupsOfAnotherCluster: the bucket {{ provision_backup_bucket_name }} has the backups of an earlier cluster named
-      '{{ provision_cluster }}' (system identifier {{ provision_found }}), and this one has other data. Nothing was changed.
-      HINT: choose another primacy_cluster or primacy_backup_bucket. To continue the earlier cluster, run playbooks/restore.yml with
-      -e restore_cluster={{ provision_cluster }}. If its backups are no longer needed, delete primacy/backup/{{ provision_cluster }}/ and
-      primacy/archive/{{ provision_cluster }}/ in the bucket; its named backups stay.
+      BackupsOfAnotherCluster: the bucket {{ provision_backup_bucket_name }} contains the backups of an earlier cluster named
+      '{{ provision_cluster }}' (system identifier {{ provision_found }}), and this cluster has different data. Nothing was changed.
+      HINT: choose another primacy_cluster or primacy_backup_bucket. To continue the earlier cluster, run playbooks/restore.yml with -e
+      restore_cluster={{ provision_cluster }}. If you no longer need its backups, delete primacy/backup/{{ provision_cluster }}/ and
+      primacy/archive/{{ provision_cluster }}/ in the bucket; this keeps its named backups.
   vars:
     provision_found: "{{ (provision_stanza.stdout | from_json).answer }}"
     provision_restored: "{{ (restore__told.stdout | from_json).answer if restore__told is defined else {} }}"
     provision_begun: "{{ groups['db'] | default([]) | length > 0 }}"
-    # A restore may continue only the very repository that it reads: elsewhere the same timeline IDs mean other WAL.
+    # A restored cluster may continue only the repository that it reads: in any other, the same timeline IDs mean different WAL.
     provision_own: >-
       {{ ([lookup('ansible.builtin.file', primacy_secrets_dir ~ '/system-identifier', errors='ignore')
       or (provision_begun and lookup('ansible.builtin.file', primacy_secrets_dir ~ '/adopting', errors='ignore'))]

@@ -1,14 +1,14 @@
 ---
-# A check run of the module asks for a change set, which costs a right more and changes what the stack's history shows.
-- name: Is the store there already?
+# In check mode the module creates a change set, which needs another IAM permission and shows up in the stack's history.
+- name: Look up the lease table's stack in check mode
   amazon.aws.cloudformation_info:
     stack_name: primacy-store-{{ provision_store_table }}
   register: provision_stack
   when: ansible_check_mode
 
-# By a stack, because amazon.aws has no module for tables. One table serves many clusters (the
-# partition key names the cluster), so it outlives the stack.
-- name: Make the lease store
+# Uses CloudFormation, because amazon.aws has no module for DynamoDB tables. Clusters share one table (the partition key is the cluster's
+# name), so the table outlives the stack.
+- name: Create the lease table with CloudFormation
   amazon.aws.cloudformation:
     stack_name: primacy-store-{{ provision_store_table }}
     state: present

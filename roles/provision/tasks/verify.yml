@@ -1,15 +1,14 @@
 ---
-- name: Does every planned machine exist, and does every carrier of foreign addresses have its check off?
+- name: Check that all planned instances exist, with the source/destination check off where needed
   ansible.builtin.assert:
     that:
       - provision_machines | map(attribute='name') | difference(provision_names) | length == 0
       - provision_checked | length == 0
     quiet: true
     fail_msg: >-
-      MachinesDiffer: planned {{ provision_machines | map(attribute='name') | join(', ') }},
-      found {{ provision_names | join(', ') }};
-      source/destination check still on at {{ provision_checked | join(', ') | default('none', true) }}.
-      HINT: run this again; a machine that was stopped by hand is none of these and is never started from here.
+      MachinesDiffer: planned {{ provision_machines | map(attribute='name') | join(', ') }}, found {{ provision_names | join(', ') }};
+      source/destination check still enabled on: {{ provision_checked | join(', ') | default('none', true) }}. HINT: run this playbook
+      again. A stopped instance does not cause this error, and is never started by it.
   when: not ansible_check_mode
   vars:
     provision_names: "{{ provision_standing.instances | map(attribute='tags.Name') }}"
@@ -17,17 +16,16 @@
       {{ provision_standing.instances | selectattr('tags.primacy:role', 'in', ['db', 'nat'])
       | selectattr('source_dest_check') | map(attribute='tags.Name') }}
 
-- name: Does every machine run or stand still, and does every node show its data volume?
+- name: Check that no instance is pending and every node has its data volume
   ansible.builtin.assert:
     that:
       - provision_pending | length == 0
       - provision_without_data_volume | length == 0
     quiet: true
     fail_msg: >-
-      MachinesNotReady: after five minutes still pending: {{ provision_pending | join(', ') | default('none', true) }};
-      without a data volume on /dev/sdf: {{ provision_without_data_volume | join(', ') | default('none', true) }}.
-      HINT: run this again; `aws ec2 describe-instances` says why a machine does not start, and a volume that was detached
-      by hand has to be attached again.
+      MachinesNotReady: still pending after five minutes: {{ provision_pending | join(', ') | default('none', true) }}; without a data
+      volume on /dev/sdf: {{ provision_without_data_volume | join(', ') | default('none', true) }}. HINT: run this playbook again.
+      `aws ec2 describe-instances` shows why an instance does not start. Reattach any volume that was detached manually.
   when: not ansible_check_mode
   vars:
     provision_pending: >-
@@ -37,14 +35,13 @@
   ansible.builtin.include_tasks: prove_volumes.yml
   when: not ansible_check_mode
 
-- name: Does every machine answer metadata only with a token, and only to itself?
+- name: Check that every instance requires IMDSv2 with a hop limit of 1
   ansible.builtin.assert:
     that: provision_loose | length == 0
     quiet: true
     fail_msg: >-
-      MetadataNotGuarded: {{ provision_loose | join(', ') }} answer metadata without a token (IMDSv1) or over more than
-      one hop. HINT: aws ec2 modify-instance-metadata-options --http-tokens required --http-put-response-hop-limit 1
-      --instance-id ID.
+      MetadataNotGuarded: IMDSv1 or a hop limit above 1 is allowed on {{ provision_loose | join(', ') }}. HINT: aws ec2
+      modify-instance-metadata-options --http-tokens required --http-put-response-hop-limit 1 --instance-id ID.
   when: not ansible_check_mode
   vars:
     provision_loose: >-

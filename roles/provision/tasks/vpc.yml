@@ -1,5 +1,5 @@
 ---
-- name: Make the VPC
+- name: Create the VPC
   amazon.aws.ec2_vpc_net:
     name: "{{ provision_cluster }}"
     cidr_block: "{{ provision_vpc_cidr }}"

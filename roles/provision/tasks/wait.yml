@@ -1,8 +1,8 @@
 ---
-# Modules of amazon.aws pause for seconds to let AWS settle; started side by side they pause together.
-# Takes provision_jobs, the results of a looped task with poll 0; gives provision_finished, in the same order.
-# A check run cannot start jobs: there the results are there already.
-- name: Wait for what was started
+# amazon.aws modules sleep for seconds while AWS settles; running them in parallel overlaps those waits.
+# Takes provision_jobs, the results of a looped task with poll 0, and sets provision_finished, in the same order.
+# Check mode cannot start background jobs, so provision_jobs already contains the results.
+- name: Wait for the background jobs
   ansible.builtin.async_status:
     jid: "{{ item.ansible_job_id }}"
   loop: "{{ provision_jobs | selectattr('ansible_job_id', 'defined') }}"
@@ -12,6 +12,6 @@
   delay: 1
   retries: 600
 
-- name: Know how it ended
+- name: Record the jobs' results
   ansible.builtin.set_fact:
     provision_finished: "{{ provision_waited.results or provision_jobs }}"

@@ -1,5 +1,5 @@
 ---
-# The plan: which machine goes where. A node that exists stays where it is, a new one goes to the zone with the fewest.
+# The zone of each node. An existing node stays where it is; a new one goes to the zone with the fewest nodes.
 provision_node_azs: >-
   {%- set there = provision_before.instances | default([]) | selectattr('tags.primacy:role', 'equalto', 'db') | list -%}
   {%- set zones = dict(there | map(attribute='tags.Name') | zip(there | map(attribute='placement.availability_zone'))) -%}
@@ -16,9 +16,9 @@ provision_node_azs: >-
   {{- planned.append(zones['db' ~ number] | default(taken | last)) -}}
   {%- endfor -%}
   {{ planned }}
-# A NAT instance, or a NAT gateway, stands in every zone that has a node; the others use a neighbour's.
+# Every zone with a node gets a NAT instance or NAT gateway; the other zones use a neighbour's.
 provision_nat_azs: "{{ provision_azs | select('in', provision_node_azs) | list if provision_way_out == 'nat-instances' else [] }}"
-# But not where a subnet that was there already has a way out.
+# No NAT gateway is created where an existing subnet already has a default route.
 provision_gateway_azs: >-
   {%- set without = provision_azs | difference(provision_led_azs | default([])) -%}
   {{ (without | select('in', provision_node_azs) | list or without[:1]) if provision_way_out == 'nat-gateway' else [] }}
@@ -36,7 +36,7 @@ provision_machines: >-
   {{- machines.append({'name': 'quorum1', 'role': 'quorum', 'az': az}) -}}
   {%- endfor -%}
   {{ machines }}
-# Under Pacemaker two nodes have a third vote, which must not fail with one of them. Not made where people brought a host.
+# A two-node Pacemaker cluster needs a quorum host in a third zone, unless the inventory already has its own.
 provision_quorum_azs: >-
   {{ (provision_azs | difference(provision_node_azs))[:1]
   if provision_ha_stack == 'pacemaker' and provision_node_count | int == 2
@@ -55,14 +55,14 @@ provision_subnets: >-
   {%- endif -%}
   {%- endfor -%}
   {{ subnets }}
-# Those that are there already are used as they are.
+# Existing subnets are used as they are.
 provision_named_subnets: "{{ provision_subnets | selectattr('id') }}"
 provision_own_subnets: "{{ provision_subnets | rejectattr('id') }}"
 
 provision_tags:
   primacy:cluster: "{{ provision_cluster }}"
 
-# gp3 and encrypted everywhere. The data volume stays when its machine is terminated.
+# All volumes are encrypted gp3. The data volume is kept when its instance is terminated.
 provision_root_volume:
   device_name: /dev/xvda
   ebs: >-
@@ -73,7 +73,7 @@ provision_data_volume:
   ebs: >-
     {{ {'volume_type': 'gp3', 'volume_size': provision_data_volume_gib | int, 'delete_on_termination': false}
     | combine(provision_encryption) }}
-# Without a key of its own a volume gets the account's default one.
+# Without a key, a volume uses the account's default EBS key.
 provision_encryption: "{{ {'encrypted': true} | combine({'kms_key_id': provision_key_arn} if provision_key_arn else {}) }}"
 provision_key_arn: >-
   {{ provision_made_key.key_arn | default('') if provision_kms_key == 'create' else provision_kms_key }}
@@ -81,7 +81,7 @@ provision_key_alias: alias/primacy-{{ provision_cluster }}
 
 provision_backup_copy_bucket: >-
   {{ ['primacy', provision_cluster, provision_backup_caller.account, provision_backup_copy_region, 'copy'] | join('-') }}
-# As the roles on the hosts know it (primacy_backup_bucket_name).
+# Must match primacy_backup_bucket_name, which the roles on the hosts use.
 provision_backup_bucket_name: >-
   {{ provision_backup_bucket if provision_backup_bucket != 'create'
   else ['primacy', provision_cluster, provision_backup_caller.account, provision_region] | join('-') }}
@@ -102,7 +102,7 @@ provision_all_groups:
       - {proto: tcp, ports: ["{{ provision_pool_port }}"], cidr_ip: "{{ [provision_vpc_cidr] | union(provision_client_networks) }}"}
       - {proto: tcp, ports: [5433, 8009], group_name: "{{ provision_cluster }}-db"}
       - proto: udp
-        ports: "{{ [8009] + ([5405] if provision_ha_stack == 'pacemaker' else []) }}" # Corosync's
+        ports: "{{ [8009] + ([5405] if provision_ha_stack == 'pacemaker' else []) }}" # Corosync
         group_name: "{{ provision_cluster }}-db"
   - name: app
     description: Nothing but SSH from the VPC
@@ -119,16 +119,16 @@ provision_all_groups:
     description: EC2's interface endpoint, from the VPC
     rules: [{proto: tcp, ports: [443], cidr_ip: "{{ provision_vpc_cidr }}"}]
 
-# Whom pg_hba.conf lets in by a network the group lets in, too.
+# The security group allows every network that pg_hba.conf allows.
 provision_client_networks: >-
   {{ provision_client_cidrs + provision_hba_entries | primacy.primacy.hba_networks }}
 
 provision_fencing_method: "{{ provision_fencing.method | default('none') }}"
 
-# A check run cannot start jobs.
+# Check mode cannot start background jobs.
 provision_async: "{{ ansible_check_mode | ternary(0, 600) }}"
 
-# What a new machine does not show at once.
+# A new instance does not list its data volume immediately.
 provision_without_data_volume: >-
   {%- set names = [] -%}
   {%- for machine in provision_standing.instances if machine.tags['primacy:role'] == 'db'
@@ -137,7 +137,7 @@ provision_without_data_volume: >-
   {%- endfor -%}
   {{ names }}
 
-# By zone. One that has no NAT gateway, or whose own NAT instance is away, goes out through another's.
+# The default route's target per zone. A zone without a NAT gateway or a running NAT instance uses another zone's.
 provision_targets: >-
   {%- set targets = {} -%}
   {%- for az in provision_azs if provision_gateway_azs -%}
@@ -163,7 +163,7 @@ provision_tables: >-
   'target': {'gateway_id': provision_igw.gateway_id}}) -}}
   {%- endif -%}
   {{ tables }}
-# Private subnets that were there already, whose table leads nowhere.
+# Route tables of existing private subnets that have no working default route.
 provision_without_way_out: >-
   {%- set tables = {} -%}
   {%- for subnet in provision_named_subnets | rejectattr('public') if subnet.az in provision_targets -%}
@@ -174,14 +174,14 @@ provision_without_way_out: >-
   {%- endfor -%}
   {{ tables }}
 provision_nats: "{{ provision_standing.instances | selectattr('tags.primacy:role', 'equalto', 'nat') }}"
-# With a NAT gateway instead of them, no way out leads through them any more.
+# After a change to NAT gateways, default routes through these instances are replaced.
 provision_nat_ids: "{{ provision_nats | map(attribute='instance_id') | list }}"
 provision_nats_up: "{{ provision_nats | selectattr('state.name', 'in', ['pending', 'running']) | map(attribute='tags.Name') | sort }}"
 provision_nat_interfaces: >-
   {{ dict(provision_nats | map(attribute='tags.Name')
   | zip(provision_nats | map(attribute='network_interfaces.0.network_interface_id'))) }}
 
-# Tables, by name and id, whose way out works, whoever made it: the agents lead a zone past its dead NAT instance.
+# Names and IDs of the route tables with a working default route, including one that an agent moved to another zone's NAT instance.
 provision_ways_out: >-
   {%- set names = [] -%}
   {%- set away = provision_standing.instances | rejectattr('state.name', 'in', ['pending', 'running'])
@@ -194,12 +194,12 @@ provision_ways_out: >-
   {%- endfor -%}
   {%- endfor -%}
   {{ names }}
-# Subnets that already have a table; a person may have given them another than ours.
+# Subnets that already have a route table, which an operator may have changed.
 provision_subnets_with_table: >-
   {{ provision_tables_before.route_tables | map(attribute='associations') | flatten
   | selectattr('subnet_id', 'defined') | map(attribute='subnet_id') }}
 
-# Route tables of the nodes, by the service to which they have no gateway endpoint.
+# Per service, the nodes' route tables that lack a gateway endpoint.
 provision_tables_without: >-
   {%- set without = {} -%}
   {%- for service in ['dynamodb', 's3'] -%}
@@ -208,12 +208,12 @@ provision_tables_without: >-
   | map(attribute='route_table_ids') | flatten)}) -}}
   {%- endfor -%}
   {{ without }}
-# Gateway endpoints that were made here, by service.
+# The cluster's own gateway endpoints, by service.
 provision_own_endpoints: >-
   {%- set own = provision_endpoints.vpc_endpoints
   | selectattr('tags', 'contains', {'key': 'primacy:cluster', 'value': provision_cluster}) | list -%}
   {{ dict(own | map(attribute='service_name') | map('split', '.') | map('last') | zip(own | map(attribute='vpc_endpoint_id'))) }}
-# Without those that only others' subnets use: these get the virtual addresses' routes and nothing else.
+# Excludes tables that only other subnets use: those get the routes to the virtual IPs and nothing else.
 provision_node_table_ids: >-
   {{ provision_route_table_ids
   | difference(provision_shared_route_table_ids | difference(provision_used_table_ids | default([]))) }}

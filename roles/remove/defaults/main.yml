@@ -3,18 +3,18 @@ remove_cluster: "{{ primacy_cluster }}"
 remove_region: "{{ primacy_region }}"
 remove_store_table: "{{ primacy_store_table }}"
 remove_secrets_dir: "{{ primacy_secrets_dir }}"
-# The cluster's name, typed by a person.
+# The cluster's name, as confirmation.
 remove_confirm: ""
-# Standbys that leave a cluster which goes on; empty: the whole cluster.
+# Standbys to remove from a cluster that keeps running. Empty: the whole cluster.
 remove_hosts: []
-# What becomes of the standbys' servers: stream (they go on following) or stop.
+# stream: the standbys keep replicating. stop: they are shut down.
 remove_standbys: stream
-# What becomes of the virtual addresses on the primary: keep (bound again at every boot) or unbind.
+# keep: the primary binds the virtual IPs at every boot. unbind: it releases them.
 remove_vip: keep
 remove_vips: "{{ primacy_endpoints | map(attribute='vip') | unique }}"
-# What becomes of archive and backups: keep (they go on, without an agent) or stop.
+# keep: archiving and backups continue without an agent. stop: they end.
 remove_backup: keep
-# The archive's commands, from now on without the agent in front of them.
+# The archive and restore commands, without the agent's wrapper.
 remove_archive_command: "{{ primacy_backup_commands.archive | default(postgresql_archive_command | default('')) }}"
 remove_restore_command: "{{ primacy_backup_commands.restore | default(postgresql_restore_command | default('')) }}"
 remove_data_dir: "{{ postgresql_data_dir | default('/srv/postgresql/' ~ postgresql_version | default(17) ~ '/main') }}"

@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: remove
   author: The Primacy developers
-  description: Takes Primacy away from hosts and leaves PostgreSQL running
+  description: Removes Primacy from hosts and leaves PostgreSQL running
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

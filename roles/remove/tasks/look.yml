@@ -1,12 +1,12 @@
 ---
-- name: Look at this host
+- name: Inspect the agent and PostgreSQL
   ansible.builtin.script:
     cmd: look.sh {{ remove_port }}
   register: remove__looked
   changed_when: false
   check_mode: false
 
-- name: Look at the lease
+- name: Read the lease
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
     argv:
@@ -22,12 +22,12 @@
   changed_when: false
   check_mode: false
 
-- name: Refuse without a yes, and what would leave two writers
+- name: Check the confirmation, and refuse a removal that would leave two writers
   ansible.builtin.include_tasks: refuse.yml
   run_once: true
 
-# Once a lease was taken away the store names the primary; a server that was shut down since does not.
-- name: Sort the hosts by what is to be done with them
+# After the lease is retired, the lease table still names the primary, even if its server has been shut down since.
+- name: Group the hosts by removal step
   ansible.builtin.group_by:
     key: >-
       remove_{{ 'no_more' if not remove__asked else

@@ -1,5 +1,5 @@
 ---
-- name: Take gate and agent away and give the server a plain unit
+- name: Remove the gate and the agent, and give PostgreSQL a plain unit
   ansible.builtin.script:
     cmd: "{{ (role_path ~ '/../../src/primacy/hosts/plain_server.py') | quote }} {{ remove__wish | to_json | quote }}"
     executable: /usr/bin/python3

@@ -1,5 +1,5 @@
 ---
-- name: Wait until the readers are led to the primary, too, as nobody moves a route afterwards
+- name: Wait until the reader endpoints route to the primary, because no agent will move them later
   ansible.builtin.command: failoverctl status --json
   register: remove__led
   changed_when: false
@@ -12,16 +12,16 @@
     - remove_vip == 'keep'
     - (remove__looked.stdout | from_json).agent_runs
 
-# Every other agent is stopped. A crash after the first step: the gate shuts by itself when the lease ends, no writer. After
-# the second: nobody can claim any more. Only then does the gate go, and only then may a start be a primary's.
-- name: Stop the primary's agent for good, while its gate is open for what is left of the lease
+# All other agents are stopped. After a crash following the first step, the gate closes when the lease expires, leaving no writer. After
+# the second step, no node can claim the lease. Only then is the gate removed and PostgreSQL allowed to start as a primary.
+- name: Stop and disable the primary's agent, leaving the gate open until the lease expires
   ansible.builtin.systemd_service:
     name: failover-agent.service
     state: stopped
     enabled: false
   when: (remove__looked.stdout | from_json).agent
 
-- name: Take the lease out of the store
+- name: Retire the lease
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
     argv:
@@ -36,12 +36,12 @@
   register: remove__retired
   changed_when: (remove__retired.stdout | from_json).changed
 
-- name: Leave a plain server
+- name: Convert the node to a plain PostgreSQL server
   ansible.builtin.include_tasks: plain.yml
   vars:
     remove__role: primary
 
-- name: Does it accept writes?
+- name: Wait until the server accepts writes
   ansible.builtin.script:
     cmd: look.sh {{ remove_port }}
   register: remove__after

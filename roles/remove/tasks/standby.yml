@@ -1,17 +1,17 @@
 ---
-# From here on nobody promotes it; it goes on streaming.
-- name: Stop the standby's agent for good
+# Without its agent the standby is never promoted, but it keeps streaming.
+- name: Stop and disable the standby's agent
   ansible.builtin.systemd_service:
     name: failover-agent.service
     state: stopped
     enabled: false
 
-- name: Leave a plain server
+- name: Convert the node to a plain PostgreSQL server
   ansible.builtin.include_tasks: plain.yml
   vars:
     remove__role: standby
 
-- name: Take the host's tags away, so that it is no member any more
+- name: Delete the instance's cluster tags to end its membership
   amazon.aws.ec2_tag:
     region: "{{ remove_region }}"
     resource: "{{ primacy_instance.id }}"

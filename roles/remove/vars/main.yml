@@ -8,8 +8,8 @@ remove__seen: >-
 remove__writers: "{{ remove__seen | dict2items | selectattr('value.server', 'equalto', 'primary') | map(attribute='key') | list }}"
 remove__primary: "{{ remove__removed or remove__holder }}"
 remove__with_agent: "{{ remove__seen | dict2items | selectattr('value.agent') | map(attribute='key') | list }}"
-# A standby that leaves a cluster which goes on writes nothing into its archive. Promoted by hand it would give its WAL the names of
-# the next primary's, and the archive would refuse that.
+# A standby removed from a running cluster must not write to that cluster's archive. If it were promoted manually, its WAL file names
+# would collide with those of the next primary, which the archive would then reject.
 remove__archives: "{{ remove_hosts | length == 0 and remove_backup == 'keep' }}"
 remove__archive_command: "{{ remove_archive_command if remove__archives else '' }}"
 remove__backup: >-

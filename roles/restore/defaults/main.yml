@@ -1,7 +1,7 @@
 ---
-# Whose backups are restored; the name that it had in primacy_cluster.
+# The primacy_cluster name of the cluster whose backups are restored.
 restore_cluster: ""
-# At most one of the next five. None: as late as the archive reaches.
+# Set at most one of the next five. With none, recovery runs to the end of the archive.
 restore_to: ""
 restore_to_name: ""
 restore_to_xid: ""

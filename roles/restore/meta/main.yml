@@ -2,7 +2,7 @@
 galaxy_info:
   role_name: restore
   author: The Primacy developers
-  description: Brings a cluster's data back from its backups, for a new cluster to begin with
+  description: Restores a cluster's backups as the start of a new cluster
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]

@@ -1,14 +1,14 @@
 ---
-# On the node that the cluster begins with, after PostgreSQL was installed and before there is an agent. What is left behind:
+# Runs on the first node, after PostgreSQL is installed and before the agent is set up. Creates:
 #   /var/lib/primacy-restore        the request and its result
-#   DATA_DIR.restoring              notes of what was done; removed when the cluster serves
-- name: Make the folders
+#   DATA_DIR.restoring              progress files, removed once the cluster is up
+- name: Create the directories
   file_set:
     entries:
       - {path: "{{ restore__dir }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
       - {path: "{{ restore_data_dir | dirname }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
 
-- name: Install pgBackRest, and tell it where the backups are
+- name: Install pgBackRest and configure the repository
   ansible.builtin.include_role:
     name: backup
     tasks_from: reader
@@ -19,7 +19,7 @@
     backup_kms_key: ""
     backup_reader_config: "{{ restore__request.config }}"
 
-- name: Install the agent's release, which has the planner and the executor
+- name: Install the agent's release, which contains the restore program
   ansible.builtin.include_role:
     name: failover_agent
     tasks_from: "{{ restore__step }}"
@@ -29,13 +29,13 @@
 - name: Wait for a restore that an interrupted run left running
   ansible.builtin.include_tasks: wait.yml
 
-- name: Write the request
+- name: Write the restore request
   file_set:
     entries:
       - {path: "{{ restore__dir }}/request.json", content: "{{ restore__request | to_nice_json }}\n"}
       - {path: "{{ restore__dir }}/result.json", state: absent}
 
-# Ansible repeats a task whose connection was lost.
+# Must be idempotent: Ansible repeats a task whose connection was lost.
 - name: Start the restore # noqa: command-instead-of-module
   ansible.builtin.shell:
     cmd: >-
@@ -47,13 +47,13 @@
 - name: Wait for the restore
   ansible.builtin.include_tasks: wait.yml
 
-- name: Read its result, which exists only for verified data
+- name: Read the result, which exists only for verified data
   ansible.builtin.command: cat {{ restore__dir }}/result.json
   register: restore__result
   changed_when: false
   failed_when: false
 
-- name: Read its log
+- name: Read the restore log
   ansible.builtin.command: journalctl -t primacy-restore -n 20 -o cat --no-pager
   register: restore__said
   changed_when: false

@@ -1,7 +1,7 @@
 ---
-# On the controller. Changes nothing.
-# Ansible cuts `-e restore_to=2026-12-24T16:05 CET` at the space, and keeps the rest in this variable.
-- name: Refuse a value that was cut at a space
+# Runs on the controller and changes nothing.
+# Ansible splits `-e restore_to=2026-12-24T16:05 CET` at the space, and puts the rest into _raw_params.
+- name: Refuse a value that was split at a space
   ansible.builtin.assert:
     that: _raw_params is not defined
     quiet: true

@@ -1,6 +1,6 @@
 ---
-# On the controller. `restore__rights` is `present` while data is restored, then `absent`.
-- name: Let the nodes read the backups, or no longer
+# Runs on the controller. `restore__rights` is `present` during the restore, then `absent`.
+- name: Grant or revoke the nodes' read access to the backups
   amazon.aws.iam_policy:
     iam_type: role
     iam_name: "{{ primacy_cluster }}-db"

@@ -1,5 +1,5 @@
 ---
-- name: Remove what only the restore needed
+- name: Remove the restore's working files
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent

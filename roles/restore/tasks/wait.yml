@@ -1,6 +1,6 @@
 ---
-# In short calls, because an EC2 Instance Connect tunnel lasts an hour at most.
-- name: Wait until no restore runs (journalctl -fu primacy-restore on this host shows its progress)
+# Polls in short calls, because an EC2 Instance Connect tunnel lasts at most an hour.
+- name: Wait until no restore is running (journalctl -fu primacy-restore on this host shows its progress)
   ansible.builtin.command: timeout 60 sh -c 'while systemctl -q is-active primacy-restore; do sleep 0.5; done'
   register: restore__run
   changed_when: false

@@ -3,7 +3,7 @@ restore__dir: /var/lib/primacy-restore
 restore__default_bucket: "{{ ['primacy', restore_cluster, restore__caller.account, primacy_region] | join('-') }}"
 restore__question:
   region: "{{ primacy_region }}"
-  # The second is the copy that a cluster of another region keeps in this one.
+  # The second default is the copy that a cluster in another region keeps in this one.
   buckets: >-
     {{ [restore_bucket] if restore_bucket else [primacy_backup_bucket] if primacy_backup_bucket != 'create'
     else [restore__default_bucket] + ([restore__default_bucket ~ '-copy'] if restore__default_bucket | length < 59 else []) }}
@@ -27,4 +27,4 @@ restore__request:
   allow_invalid: "{{ restore_allow_invalid_databases | bool }}"
   base_backup: "{{ restore_base_backup }}"
   options: "{{ restore__options | default([]) }}"
-  proof: "{{ restore__proof | default({}) }}" # what playbooks/prove_backup.yml wants to know of the copy
+  proof: "{{ restore__proof | default({}) }}" # extra checks for playbooks/prove_backup.yml

@@ -12,7 +12,7 @@
   changed_when: false
   when: rolling__is_primary and not rolling_last
 
-- name: Work on this node
+- name: Process this node
   when: rolling_last or not rolling__is_primary
   vars:
     failover_agent__wait: {timeout_s: 600}

@@ -7,5 +7,5 @@
     state: stopped
   loop: [failover-agent.service, primacy-postgresql.service]
 
-- name: Change the machine's type
+- name: Change the instance type
   ansible.builtin.include_tasks: change_type.yml

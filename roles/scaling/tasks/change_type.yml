@@ -1,11 +1,10 @@
 ---
-# The module stops the machine, changes its type and starts it. Unless it waits, it takes a machine that is still pending
-# for one that does not start.
-- name: Change the type
+# The module stops the instance, changes its type and starts it. Without `wait`, it mistakes a pending instance for a failed start.
+- name: Change the instance type, or revert on failure
   delegate_to: localhost
   become: false
   block:
-    - name: Stop the machine, change its type, start it
+    - name: Stop the instance, change its type and start it
       amazon.aws.ec2_instance:
         region: "{{ scaling_region }}"
         instance_ids: ["{{ primacy_instance.id }}"]
@@ -13,8 +12,8 @@
         state: running
         wait: true
   rescue:
-    # EC2 may have no machine of the new type left in this zone: it says so only at the start.
-    - name: Start it with the type that it had
+    # EC2 reports a lack of capacity in this zone only when the instance starts.
+    - name: Start the instance with its previous type
       amazon.aws.ec2_instance:
         region: "{{ scaling_region }}"
         instance_ids: ["{{ primacy_instance.id }}"]
@@ -22,17 +21,17 @@
         state: running
         wait: true
 
-    - name: Say that the type is not to be had
+    - name: Report that the instance type is unavailable
       ansible.builtin.fail:
         msg: >-
-          InstanceTypeRefused: {{ inventory_hostname }} cannot become {{ scaling_instance_types[primacy_role] }}:
-          {{ ansible_failed_result.msg | default('') }} It was started again as {{ ec2_instance_type }}; no further machine was
-          changed. HINT: choose another type in primacy_instance_types, or try again later.
+          InstanceTypeRefused: {{ inventory_hostname }} cannot be changed to {{ scaling_instance_types[primacy_role] }}:
+          {{ ansible_failed_result.msg | default('') }} It was restarted as {{ ec2_instance_type }}, and no further instance was changed.
+          HINT: choose another type in primacy_instance_types, or try again later.
 
-- name: Forget the connection to the machine that was stopped
+- name: Reset the SSH connection
   ansible.builtin.meta: reset_connection
 
-- name: Wait until the host answers
+- name: Wait for SSH
   ansible.builtin.wait_for_connection:
     timeout: 600
     sleep: 1

@@ -1,19 +1,19 @@
 ---
-- name: Ask for the names of the nodes that shall end
+- name: Ask for the names of the nodes to remove
   ansible.builtin.pause:
     prompt: >-
-      {{ primacy_surplus | join(', ') }} will leave the cluster '{{ primacy_cluster }}'. The machines are terminated, the data
-      volumes stay. Type the names to go on
+      {{ primacy_surplus | join(', ') }} will be removed from the cluster '{{ primacy_cluster }}'. The instances are terminated and the
+      data volumes kept. Type the node names to continue
   register: scaling__typed
   when: shrink_confirm is not defined
 
-- name: Did a person name them?
+- name: Check the confirmation
   ansible.builtin.assert:
     that: scaling__named | sort == primacy_surplus
     quiet: true
     fail_msg: >-
-      NotConfirmed: primacy_node_count is {{ primacy_node_count }}, so {{ primacy_surplus | join(', ') }} would leave the
-      cluster and their machines be terminated; named are {{ scaling__named | join(', ') | default('none', true) }}. Nothing
-      was changed. HINT: type their names, or say -e shrink_confirm={{ primacy_surplus | join(',') }}.
+      NotConfirmed: primacy_node_count is {{ primacy_node_count }}, so {{ primacy_surplus | join(', ') }} would be removed from the
+      cluster and terminated, but you confirmed: {{ scaling__named | join(', ') | default('none', true) }}. Nothing was changed.
+      HINT: type the node names, or pass -e shrink_confirm={{ primacy_surplus | join(',') }}.
   vars:
     scaling__named: "{{ shrink_confirm | default(scaling__typed.user_input | default('', true)) | string | regex_findall('[a-z0-9-]+') }}"

@@ -1,12 +1,12 @@
 ---
-# Runs on a node that stands back already (nofailover.yml). Asked anew, because the lease may have moved.
-- name: Who holds the lease now?
+# Runs on a node that already has nofailover set (nofailover.yml). The lease may have moved since, so it is read again.
+- name: Look up the lease holder
   ansible.builtin.command: failoverctl status --json
   register: scaling__status
   changed_when: false
 
-# Refused for a moment is a standby that was not heard since the agents' restart.
-- name: Hand the primary over
+# Retried, because a standby that has not reported since the agents restarted is refused at first.
+- name: Switch over to a standby
   ansible.builtin.command: failoverctl switchover --yes
   register: scaling__handed
   changed_when: true
@@ -15,7 +15,7 @@
   delay: 3
   when: (scaling__status.stdout | from_json).holder == inventory_hostname
 
-- name: Wait until another is primary and no commit waits for this node
+- name: Wait until another node is primary and this one has left the sync set
   ansible.builtin.command: failoverctl status --json
   register: scaling__status
   changed_when: false
@@ -25,8 +25,8 @@
   retries: 120
   delay: 1
 
-# Else it would miss what is stopped next, and fence this node. It stops PostgreSQL itself.
-- name: Take the node out of Pacemaker's cluster
+# Otherwise Pacemaker would treat the next step as a failure and fence this node. It stops PostgreSQL itself.
+- name: Remove the node from the Pacemaker cluster
   ansible.builtin.systemd_service:
     name: "{{ item }}"
     enabled: false
@@ -34,7 +34,7 @@
   loop: [pacemaker.service, corosync.service]
   when: primacy_has_pacemaker
 
-# The agent first: it would start PostgreSQL again. What PostgreSQL has is on the volume then.
+# The agent first: it would start PostgreSQL again. The clean shutdown flushes all data to the volume.
 - name: Stop the agent, then PostgreSQL
   ansible.builtin.systemd_service:
     name: "{{ item }}"

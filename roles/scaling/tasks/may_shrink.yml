@@ -1,12 +1,12 @@
 ---
-# Runs on the nodes that stay. Nothing is changed here.
-- name: Does every node exist that is to stay?
+# Runs on the remaining nodes and changes nothing.
+- name: Check that every remaining node exists
   ansible.builtin.assert:
     that: groups['shrink_stays'] | length == primacy_node_count | int
     quiet: true
     fail_msg: >-
-      NodesMissing: primacy_node_count is {{ primacy_node_count }}, of the nodes that are to stay there are only
-      {{ groups['shrink_stays'] | sort | join(', ') }}. Nothing was changed. HINT: run playbooks/site.yml first, it builds the others.
+      NodesMissing: primacy_node_count is {{ primacy_node_count }}, but the only remaining nodes would be
+      {{ groups['shrink_stays'] | sort | join(', ') }}. Nothing was changed. HINT: run playbooks/site.yml first to create the others.
   run_once: true
 
 - name: Require a primary, and that every remaining node is streaming
@@ -17,30 +17,30 @@
     failover_agent__wait: {timeout_s: 45, nodes: "{{ groups.shrink_stays }}"}
   run_once: true
 
-- name: Will somebody be left whom commits can wait for?
+- name: Check that strict mode keeps a standby
   ansible.builtin.assert:
     that: (failover_agent__wait_result.stdout | from_json).mode != 'strict' or primacy_node_count | int > 1
     quiet: true
     fail_msg: >-
-      StrictAlone: in mode strict every commit waits for a standby, and one node has none. Nothing was changed.
-      HINT: set primacy_mode to async or quorum and run playbooks/site.yml first.
+      StrictAlone: in strict mode every commit waits for a standby, and a single node has none. Nothing was changed. HINT: set
+      primacy_mode to async or quorum and run playbooks/site.yml first.
   run_once: true
 
-- name: Will two nodes under Pacemaker have a third vote?
+- name: Check that a two-node Pacemaker cluster has a quorum host
   ansible.builtin.assert:
     that: not primacy_has_pacemaker or primacy_node_count | int != 2 or groups['quorum'] | default([]) | length > 0
     quiet: true
     fail_msg: >-
-      QuorumHostMissing: ha_stack is pacemaker and 2 nodes are to stay; the group quorum has no host, expected one in a third zone.
-      Nothing was changed. HINT: run playbooks/provision.yml, which makes it, then this again.
+      QuorumHostMissing: ha_stack is pacemaker and 2 nodes would remain, but the group quorum is empty; expected a host in a third zone.
+      Nothing was changed. HINT: run playbooks/provision.yml to create the host, then run this playbook again.
   run_once: true
 
-- name: Ask a person for a yes
+- name: Ask for confirmation
   ansible.builtin.include_tasks: confirm_shrink.yml
   run_once: true
   when: not ansible_check_mode
 
-- name: Let them leave
+- name: Mark the surplus nodes for removal
   ansible.builtin.add_host:
     name: "{{ item }}"
     groups: [shrink_leaves]

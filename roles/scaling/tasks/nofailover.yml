@@ -1,14 +1,14 @@
 ---
-# Runs on a node that is to leave. It goes on as a member that commits do not wait for and that never takes over, so an end
-# in between costs the others nothing; site.yml makes it a full member again.
-- name: Have it never take over, and commits not wait for it
+# Runs on a node that is about to leave. It stays a member, but is never promoted and commits do not wait for it, so an interruption does
+# not affect the other nodes. site.yml makes it a full member again.
+- name: Set nofailover in the agent's configuration
   ansible.builtin.lineinfile:
     path: /etc/failover-agent/agent.yml
     regexp: "^nofailover:"
     line: "nofailover: true"
     mode: "0600"
 
-- name: Let its agent know
+- name: Restart the agent
   ansible.builtin.systemd_service:
     name: failover-agent.service
     state: restarted

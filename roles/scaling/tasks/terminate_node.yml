@@ -1,6 +1,6 @@
 ---
-# Runs for a node that has left, also for one that is stopped.
-- name: Terminate the machine
+# Runs for a node that has left the cluster or is stopped.
+- name: Terminate the instance
   amazon.aws.ec2_instance:
     region: "{{ scaling_region }}"
     instance_ids: ["{{ primacy_instance.id }}"]
@@ -10,9 +10,9 @@
   delegate_to: localhost
   become: false
 
-- name: Name the data volume that stays
+- name: Report the retained data volume
   ansible.builtin.debug:
     msg: >-
-      {{ inventory_hostname }} is gone, its data volume {{ primacy_data_volume_id | default('', true) }} stays.
-      HINT: when nobody needs it, aws ec2 delete-volume --region {{ scaling_region }} --volume-id
+      {{ inventory_hostname }} was terminated; its data volume {{ primacy_data_volume_id | default('', true) }} was kept. HINT: when you
+      no longer need it, run aws ec2 delete-volume --region {{ scaling_region }} --volume-id
       {{ primacy_data_volume_id | default('ID', true) }}.

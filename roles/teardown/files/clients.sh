@@ -1,6 +1,6 @@
 #!/bin/sh
-# clients.sh shut-out | let-in: rejects all clients of this node's PostgreSQL and ends their sessions, or undoes that.
-# The cluster's own roles keep their access. site.yml lets clients in again, too: it rewrites pg_hba.conf.
+# clients.sh shut-out | let-in: reject all clients of this node's PostgreSQL and terminate their sessions, or undo that.
+# The cluster's own roles keep their access. site.yml also restores client access, because it rewrites pg_hba.conf.
 set -eu
 export PGOPTIONS='-c role=none -c statement_timeout=0'
 ask() { runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 -d postgres -c "$1"; }
@@ -9,13 +9,13 @@ hba=$(ask 'show hba_file')
 sed -i '/# teardown$/d' "$hba"
 if [ "$1" = shut-out ]; then
     sed -i '/^host  *all,replication .* reject$/a host all all all reject # teardown\nlocal all all reject # teardown' "$hba"
-    grep -q '# teardown$' "$hba" || { echo "$hba is not as site.yml writes it" >&2; exit 1; }
+    grep -q '# teardown$' "$hba" || { echo "$hba does not have the layout that site.yml writes" >&2; exit 1; }
 fi
 ask 'select pg_reload_conf()' >/dev/null
 [ "$1" = shut-out ] || exit 0
 calm=0
 for _ in $(seq 120); do
-    sleep 0.5 # a login that was under way appears only now
+    sleep 0.5 # let logins in progress appear
     ended=$(ask "select count(pg_terminate_backend(pid)) from pg_stat_activity
         where backend_type = 'client backend' and usename not in ('postgres', 'replicator', 'rewinder')")
     [ "$ended" = 0 ] && calm=$((calm + 1)) || calm=0

@@ -1,22 +1,22 @@
 ---
-# EC2 removes a VPC's default network ACL with it, and refuses while there is another.
-- name: Which network ACLs were made to cut nodes off?
+# EC2 deletes the default network ACL with its VPC, but refuses while any other ACL exists.
+- name: Look up the fencing network ACLs
   amazon.aws.ec2_vpc_nacl_info:
     filters: {vpc-id: "{{ teardown_vpc_id }}", tag:primacy:cluster: "{{ teardown_cluster }}"}
   register: teardown_acls
 
-- name: Remove them
+- name: Delete the fencing network ACLs
   amazon.aws.ec2_vpc_nacl:
     nacl_id: "{{ item }}"
     state: absent
   loop: "{{ teardown_acls.nacls | map(attribute='nacl_id') }}"
 
-- name: Which security groups were made?
+- name: Look up the security groups
   amazon.aws.ec2_security_group_info:
     filters: {vpc-id: "{{ teardown_vpc_id }}", tag:primacy:cluster: "{{ teardown_cluster }}"}
   register: teardown_groups
 
-- name: Remove the security groups
+- name: Delete the security groups
   amazon.aws.ec2_security_group:
     group_id: "{{ item }}"
     state: absent

@@ -1,13 +1,13 @@
 ---
-- name: Which machines are there?
+- name: Look up the instances
   amazon.aws.ec2_instance_info:
     filters:
       tag:primacy:cluster: "{{ teardown_cluster }}"
       instance-state-name: [pending, running, stopping, stopped, shutting-down]
   register: teardown_machines
 
-# Waits until they are gone: their interfaces hold the subnets.
-- name: Terminate them
+# Waits for termination, because their network interfaces block the deletion of the subnets.
+- name: Terminate the instances
   amazon.aws.ec2_instance:
     instance_ids: "{{ teardown_machines.instances | map(attribute='instance_id') }}"
     state: absent
@@ -15,7 +15,7 @@
     wait_timeout: 900
   when: teardown_machines.instances | length > 0
 
-- name: Delete the data volumes that were named
+- name: Delete the named data volumes
   amazon.aws.ec2_vol:
     id: "{{ item }}"
     state: absent
@@ -25,7 +25,7 @@
   delay: 3
   until: teardown_deleted is succeeded
 
-- name: Which data volumes are left?
+- name: Look up the remaining data volumes
   amazon.aws.ec2_vol_info:
     filters:
       tag:primacy:cluster: "{{ teardown_cluster }}"
@@ -33,9 +33,9 @@
       status: [creating, available, in-use]
   register: teardown_left
 
-- name: Name those that stay
+- name: Report the retained data volumes
   ansible.builtin.debug:
     msg: >-
-      The data volumes {{ teardown_left.volumes | map(attribute='id') | join(', ') }} stay, and the lease with them.
-      HINT: teardown_data_volumes names those to delete.
+      The data volumes {{ teardown_left.volumes | map(attribute='id') | join(', ') }} were kept, and so was the lease. HINT: to delete
+      them, list them in teardown_data_volumes.
   when: teardown_left.volumes | length > 0

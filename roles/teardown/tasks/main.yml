@@ -1,16 +1,16 @@
 ---
-# Takes away, in this order: machines, named data volumes, network, rights, lease.
-- name: Refuse without a yes, and volumes that are not the cluster's
+# Deletes, in this order: instances, named data volumes, network, IAM role, lease.
+- name: Check the confirmation and the named volumes
   ansible.builtin.include_tasks: refuse.yml
 
-- name: Take the way out that leads through our machines from tables that stay
+- name: Delete the routes through the cluster's NAT instances from retained route tables
   ansible.builtin.include_tasks: routes.yml
   when: teardown_named_vpc_id != ''
 
-- name: Remove the machines
+- name: Remove the instances
   ansible.builtin.include_tasks: machines.yml
 
-- name: Take the virtual addresses' routes from tables that stay, which no agent makes anew
+- name: Delete the virtual IP routes from retained route tables, now that no agent can recreate them
   ansible.builtin.include_tasks: routes.yml
   when: teardown_named_vpc_id != ''
 
@@ -19,12 +19,12 @@
   loop: "{{ teardown_vpcs.vpcs | map(attribute='id') | union([teardown_named_vpc_id] | select) }}"
   loop_control: {loop_var: teardown_vpc_id}
 
-- name: Remove the rights
+- name: Remove the IAM role and the key pair
   ansible.builtin.include_tasks: rights.yml
 
-- name: Remove the place of the backups if there are none
+- name: Remove the backup storage if it is empty
   ansible.builtin.include_tasks: backup.yml
   when: teardown_backup | bool and not ansible_check_mode
 
-- name: Remove the lease if its data is gone
+- name: Remove the lease if no data volume is left
   ansible.builtin.include_tasks: store.yml

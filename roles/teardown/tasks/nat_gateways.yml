@@ -1,23 +1,23 @@
 ---
-- name: Which NAT gateways were made?
+- name: Look up the NAT gateways
   amazon.aws.ec2_vpc_nat_gateway_info:
     filters: {vpc-id: "{{ teardown_vpc_id }}", tag:primacy:cluster: "{{ teardown_cluster }}", state: [pending, available]}
   register: teardown_nat_gateways
 
-# Waits until they are gone: until then they hold their addresses and their subnets.
-- name: Remove them
+# Waits for deletion, because a NAT gateway blocks the release of its address and its subnet.
+- name: Delete the NAT gateways
   amazon.aws.ec2_vpc_nat_gateway:
     nat_gateway_id: "{{ item }}"
     state: absent
     wait: true
   loop: "{{ teardown_nat_gateways.result | map(attribute='nat_gateway_id') }}"
 
-- name: Which addresses were allocated for them?
+- name: Look up the Elastic IP addresses
   amazon.aws.ec2_eip_info:
     filters: {tag:primacy:cluster: "{{ teardown_cluster }}"}
   register: teardown_addresses
 
-- name: Release them
+- name: Release the NAT gateways' addresses
   amazon.aws.ec2_eip:
     public_ip: "{{ item }}"
     state: absent

@@ -1,21 +1,21 @@
 ---
-# Of a VPC that was there before the cluster only what has the cluster's tag, and nothing that the inventory names.
-- name: Which endpoints are in it?
+# In a VPC that existed before the cluster, deletes only resources with the cluster's tag, and none that the inventory names.
+- name: Look up the VPC endpoints
   amazon.aws.ec2_vpc_endpoint_info:
     filters: "{{ teardown_here }}"
   register: teardown_endpoints
 
-- name: Which route tables?
+- name: Look up the route tables
   amazon.aws.ec2_vpc_route_table_info:
     filters: {vpc-id: "{{ teardown_vpc_id }}", tag:primacy:cluster: "{{ teardown_cluster }}"}
   register: teardown_tables
 
-- name: Which subnets?
+- name: Look up the subnets
   amazon.aws.ec2_vpc_subnet_info:
     filters: "{{ teardown_here }}"
   register: teardown_subnets
 
-- name: Remove the endpoints
+- name: Delete the VPC endpoints
   amazon.aws.ec2_vpc_endpoint:
     vpc_endpoint_id: "{{ item }}"
     state: absent
@@ -24,7 +24,7 @@
 - name: Remove the NAT gateways with their addresses
   ansible.builtin.include_tasks: nat_gateways.yml
 
-- name: Remove the route tables
+- name: Delete the route tables
   amazon.aws.ec2_vpc_route_table:
     vpc_id: "{{ teardown_vpc_id }}"
     lookup: id
@@ -35,17 +35,17 @@
 - name: Remove the internet gateway
   ansible.builtin.include_tasks: gateway.yml
 
-- name: Remove the subnets
+- name: Delete the subnets
   amazon.aws.ec2_vpc_subnet:
     vpc_id: "{{ teardown_vpc_id }}"
     cidr: "{{ item }}"
     state: absent
   loop: "{{ teardown_subnets.subnets | rejectattr('id', 'in', teardown_named_ids) | map(attribute='cidr_block') }}"
 
-- name: Remove what guards it
+- name: Remove the network ACLs and security groups
   ansible.builtin.include_tasks: guards.yml
 
-- name: Remove the VPC
+- name: Delete the VPC
   amazon.aws.ec2_vpc_net:
     vpc_id: "{{ teardown_vpc_id }}"
     state: absent

@@ -1,15 +1,15 @@
 ---
-- name: Remove the profile that carries the role
+- name: Delete the instance profile
   amazon.aws.iam_instance_profile:
     name: "{{ teardown_cluster }}-db"
     state: absent
 
-- name: Remove the role with its policy
+- name: Delete the IAM role and its policies
   amazon.aws.iam_role:
     name: "{{ teardown_cluster }}-db"
     state: absent
 
-- name: Let EC2 forget the SSH key
+- name: Delete the EC2 key pair
   amazon.aws.ec2_key:
     name: "{{ teardown_cluster }}"
     state: absent

@@ -1,5 +1,5 @@
 ---
-- name: Forget the cluster in the lease store
+- name: Delete the cluster's items from the lease table
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
     argv:
@@ -12,8 +12,8 @@
   changed_when: (teardown_forgotten.stdout | from_json).changed
   when: teardown_left.volumes | length == 0 and not ansible_check_mode
 
-# The table itself is kept when its stack goes; the step above removed it when it was empty.
-- name: Remove the store's stack with its table
+# Deleting the stack does not delete the table; the previous task did that if the table was empty.
+- name: Delete the lease table's stack
   amazon.aws.cloudformation:
     stack_name: primacy-store-{{ teardown_store_table }}
     state: absent

@@ -2,7 +2,7 @@
 teardown_here: >-
   {{ {'vpc-id': teardown_vpc_id}
   | combine({'tag:primacy:cluster': teardown_cluster} if teardown_vpc_id == teardown_named_vpc_id else {}) }}
-# A table that serves a subnet which stays, stays too, whatever tags it has.
+# A route table that serves a retained subnet is kept, whatever its tags.
 teardown_used_table_ids: >-
   {%- set used = [] -%}
   {%- for table in teardown_tables.route_tables if teardown_vpc_id == teardown_named_vpc_id
@@ -12,7 +12,7 @@ teardown_used_table_ids: >-
   {%- endfor -%}
   {{ used }}
 teardown_backup_bucket: "{{ ['primacy', teardown_cluster, teardown_caller.account, teardown_region] | join('-') }}"
-# Who serves by its own word; another's may be older.
+# Nodes that report themselves as primary; another node's view may be out of date.
 teardown_primaries: >-
   {%- set found = [] -%}
   {%- for name in ansible_play_hosts_all -%}

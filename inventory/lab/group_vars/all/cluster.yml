@@ -1,26 +1,26 @@
 ---
-# What the cluster shall be. Every setting and its meaning: docs/reference/settings.md.
+# The cluster's settings. docs/reference/settings.md describes all of them.
 primacy_cluster: primacy
 primacy_region: eu-central-1
 primacy_azs: [eu-central-1a, eu-central-1b, eu-central-1c]
 primacy_vpc_cidr: 10.0.0.0/16
-primacy_private_cidrs: [10.0.11.0/24, 10.0.12.0/24, 10.0.13.0/24] # one per zone, in the zones' order
-primacy_public_cidrs: [10.0.1.0/24, 10.0.2.0/24, 10.0.3.0/24] # used where a NAT instance stands
+primacy_private_cidrs: [10.0.11.0/24, 10.0.12.0/24, 10.0.13.0/24] # one per zone, in the order of primacy_azs
+primacy_public_cidrs: [10.0.1.0/24, 10.0.2.0/24, 10.0.3.0/24] # used in zones with a NAT instance
 primacy_node_count: 2
 primacy_vip_writer: 172.16.52.1
-primacy_vip_reader: 172.16.52.2 # leads to standbys
+primacy_vip_reader: 172.16.52.2 # routes to standbys
 primacy_check_port: 8010 # for HAProxy (docs/how-to/haproxy.md)
 
 ha_stack: pgpool
-postgresql_wal_level: logical # change data capture is rehearsed, too
-# primacy_mode: async, quorum or strict; unsaid: quorum from three nodes on, async below
+postgresql_wal_level: logical # the fault tests cover change data capture
+# primacy_mode: async, quorum or strict; the default is quorum with three or more nodes, otherwise async
 primacy_profile: balanced
 
-primacy_backup: false # true: to S3, with all of its WAL (docs/how-to/backup-and-pitr.md)
+primacy_backup: false # true: backups and WAL archive in S3 (docs/how-to/backup-and-pitr.md)
 
 primacy_app_database: app
 primacy_app_user: app
 
 primacy_instance_types: {db: t3.medium, app: t3.small, nat: t3.nano}
 primacy_data_volume_gib: 8
-primacy_kms_key: create # of all volumes; empty: the account's default EBS key; or a key's ARN
+primacy_kms_key: create # encrypts all volumes; or a key ARN; or empty for the account's default EBS key

@@ -1,6 +1,6 @@
 ---
-# Defaults of settings. They are no part of playbooks/group_vars, which would win over an inventory's group_vars/all.
-# Networks whose clients reach PostgreSQL: the nodes' security group and pg_hba.conf let them in.
+# Defaults of settings. They are not in playbooks/group_vars, which would override an inventory's group_vars/all.
+# Networks that the nodes' security group and pg_hba.conf allow to connect to PostgreSQL.
 primacy_client_cidrs: ["{{ primacy_vpc_cidr }}"]
 primacy_check_port: 0
 primacy_vip_reader: ""
@@ -11,12 +11,12 @@ primacy_endpoints: >-
   + ([{'name': 'reader', 'vip': primacy_vip_reader, 'port': 5432, 'leads_to': 'reader'}] if primacy_vip_reader else [])
   + ([{'name': 'pool', 'vip': primacy_vip_pool, 'port': primacy_pool_port | int, 'leads_to': 'pool'}]
   if primacy_vip_pool else []) }}
-# Pacemaker promotes nobody before the lost node is known to be off.
+# Pacemaker promotes no node until the failed one is confirmed to be off.
 primacy_fencing: >-
   {{ {'method': 'stop-instance', 'when_unanswered': 'wait', 'undo': 'automatic'}
   if ha_stack | default('pgpool') == 'pacemaker' else {} }}
 primacy_pooler: "{{ 'pgpool' if ha_stack | default('pgpool') == 'pgpool' else 'none' }}"
-# The others are for agents, people, and clients that come without a pooler.
+# The rest is left for agents, operators and direct clients.
 primacy_pool_connections: "{{ (postgresql_max_connections | default(200, true) | int - 20) * 3 // 4 }}"
 # Backups in S3 (docs/how-to/backup-and-pitr.md).
 primacy_backup: false
