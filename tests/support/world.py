@@ -277,11 +277,7 @@ class World:
         if self.heartbeats:
             parts["heartbeats"] = (node.heartbeats.round, node.heartbeats.waker, node.heartbeats.pause_s)
         if self.led:
-            parts["endpoint_router"] = (
-                agent.endpoint_router.round,
-                node.unwoken,
-                agent.endpoint_router.pause_s,
-            )
+            parts["carriers"] = (agent.endpoint_router.round, node.unwoken, agent.endpoint_router.pause_s)
         for part, (work, waker, pause_s) in parts.items():
             if waker.is_set() or clock.time >= node.due.get(part, 0.0):
                 waker.clear()

@@ -46,6 +46,7 @@ from tests.support.seals import SealsNothing
 ME = "db1"
 ADDRESSES = {"db1": "127.0.0.1", "db2": "127.0.0.2", "db3": "127.0.0.3"}
 MEMBERS = {name: Member(name, address, f"az-{name}", f"i-{name}") for name, address in ADDRESSES.items()}
+TO_DB3, TO_QUORUM = OperatorRequest("switchover", {"to": "db3"}), OperatorRequest("mode", {"mode": "quorum"})
 REQUEST_S = 6.0  # generous: what is asserted is what comes, not how fast
 STREAMING = Server(
     ServerState.STANDBY,
@@ -288,16 +289,12 @@ def test_the_slot_is_asked_for_in_our_own_name_and_no_is_not_silence(ring: Ring,
 def test_an_order_is_passed_on_once_and_its_answer_comes_back(ring: Ring, outcome: dict[str, object]) -> None:
     ring.agents["db2"].outcome = outcome
 
-    assert (
-        ring.peers.forward("db2", OperatorRequest("switchover", {"to": "db3"}), 100, again=False) == outcome
-    )
+    assert ring.peers.forward("db2", TO_DB3, 100, again=False) == outcome
     assert ring.agents["db2"].asked == [("switchover", "db3")]
     assert ring.agents["db3"].asked == []
 
     ring.silence("db2")
-    assert isinstance(
-        ring.peers.forward("db2", OperatorRequest("switchover", {"to": "db3"}), 100, again=False), Unknown
-    )
+    assert isinstance(ring.peers.forward("db2", TO_DB3, 100, again=False), Unknown)
     assert len(ring.agents["db2"].asked) == 1
 
 
@@ -315,24 +312,17 @@ def test_an_order_to_a_member_that_takes_no_connection_is_answered_soon(tmp_path
             request_timeout_s=REQUEST_S,
         )
         began = clock.now()
-        assert isinstance(
-            peers.forward("db2", OperatorRequest("switchover", {"to": "db3"}), 100, again=False), Unknown
-        )
+        assert isinstance(peers.forward("db2", TO_DB3, 100, again=False), Unknown)
         assert clock.now() - began < 50
 
 
 def test_an_order_to_switch_the_mode_is_passed_on_and_its_answer_comes_back(ring: Ring) -> None:
     ring.agents["db2"].outcome = {"ok": True, "mode": "quorum", "changed": True}
 
-    assert (
-        ring.peers.forward("db2", OperatorRequest("mode", {"mode": "quorum"}), 20, again=True)
-        == ring.agents["db2"].outcome
-    )
+    assert ring.peers.forward("db2", TO_QUORUM, 20, again=True) == ring.agents["db2"].outcome
     assert ring.agents["db2"].asked == [("mode", "quorum")]
     ring.silence("db2")
-    assert isinstance(
-        ring.peers.forward("db2", OperatorRequest("mode", {"mode": "quorum"}), 20, again=True), Unknown
-    )
+    assert isinstance(ring.peers.forward("db2", TO_QUORUM, 20, again=True), Unknown)
 
 
 @pytest.mark.parametrize("pause", [True, False])
@@ -345,9 +335,8 @@ def test_an_order_to_pause_or_resume_is_passed_on_and_its_answer_comes_back(ring
     )
     assert ring.agents["db2"].asked == [("pause", str(pause))]
     ring.silence("db2")
-    assert isinstance(
-        ring.peers.forward("db2", OperatorRequest("pause", {"pause": pause}), 20, again=True), Unknown
-    )
+    request = OperatorRequest("pause", {"pause": pause})
+    assert isinstance(ring.peers.forward("db2", request, 20, again=True), Unknown)
 
 
 HOLDER = Holder(ME, f"i-{ME}", "nonce")

@@ -39,5 +39,5 @@ def test_an_upgrade_of_the_agents_is_no_failover_and_loses_nothing(run: TestRun,
 
 
 def restarted_in_order(log: str) -> list[str]:
-    parts = log.split("TASK [failover_agent : Start the agent anew]")[1:]
+    parts = log.split("TASK [failover_agent : Restart failover-agent.service]")[1:]
     return [part.split("changed: [", 1)[1].split("]", 1)[0] for part in parts]

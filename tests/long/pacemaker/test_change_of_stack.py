@@ -29,12 +29,12 @@ AGENTS = ClusterSpec(3, "agents", "quorum", "patient")
 PACEMAKER = replace(AGENTS, stack="pacemaker")
 BACKED_UP = ("-e", "primacy_backup=true")
 # Tasks of the role `pacemaker`. The playbook is killed when one of them is to begin.
-THERE = ("Wait until all nodes that run know each other", "Was such a change begun?")
+THERE = ("Wait until all running nodes have joined Corosync", "Check for an unfinished change of stack")
 BACK = (
-    "Have Pacemaker keep its hands off everything",
-    "Who decides?",
-    "End Pacemaker, then Corosync",
-    "Forget on the controller that Pacemaker decided",
+    "Put Pacemaker into maintenance mode",
+    "Look up which stack controls failover",
+    "Stop Pacemaker, then Corosync",
+    "Delete the stack record on the controller",
 )
 DECIDE = (ROOT / "roles/pacemaker/files/decide.sh").read_text()
 DECIDE_STEPS = (

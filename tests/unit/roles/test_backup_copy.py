@@ -1,7 +1,6 @@
 """The copy of the backups in a second region, against the lab's S3."""
 
 import contextlib
-import sys
 from types import SimpleNamespace
 
 import pytest
@@ -27,8 +26,7 @@ def replicate(s3, monkeypatch):
     monkeypatch.setattr(
         program, "boto3", SimpleNamespace(client=lambda _, region_name: s3.controller(region_name))
     )
-    yield lambda bucket, copy: list(program.replicate(controller, bucket, copy))
-    sys.modules.pop("backup_bucket")
+    return lambda bucket, copy: list(program.replicate(controller, bucket, copy))
 
 
 def source(s3, name, system):
