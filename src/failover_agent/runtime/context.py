@@ -112,7 +112,7 @@ class Settings:
     version: str = ""
     limits: Limits = BALANCED
     fencing: Fencing = OFF
-    failsafe: bool = True  # promises extend the lease while DynamoDB is unavailable (P1)
+    failsafe: bool = True  # promises keep the gate open while DynamoDB is unavailable (P1)
     relay: bool = True  # peers relay the calls that the holder cannot make itself (P4)
     way_out: EgressKind = ""  # egress of the private subnets; empty: not monitored
     archive_accepts_repeats: bool = False  # True: segments that may be missing are archived again (N8)

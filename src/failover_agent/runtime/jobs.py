@@ -55,7 +55,7 @@ class Jobs:
         self._rest_until = self._clock.now() + REST_S
 
     def give_up(self) -> None:
-        """Start the cooldown after repeated PostgreSQL failures: this node is not a candidate meanwhile."""
+        """Start the cooldown after repeated PostgreSQL failures: this node ranks last meanwhile."""
         self.failed_starts = 0
         self._cooldown_until = self._clock.now() + COOLDOWN_S
         self.rest()

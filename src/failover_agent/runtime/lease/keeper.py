@@ -89,7 +89,7 @@ class LeaseKeeper:
         return mine is not None and mine.epoch == epoch
 
     def carried_by(self) -> tuple[str, ...]:
-        """Return the members whose promises extend the lease while DynamoDB is unavailable."""
+        """Return the members whose promises keep the gate open while DynamoDB is unavailable."""
         return self._lease.carried_by if self.mine() is not None else ()
 
     def claiming(self) -> bool:

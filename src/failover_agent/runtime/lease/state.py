@@ -94,7 +94,7 @@ class LeaseState:
         self.renewed: Callable[[], None] = lambda: None  # called after a successful write
         self.fenced: set[tuple[int, str]] = set()  # (epoch, instance) pairs to drop from the item
         self.renewed_until = 0.0  # `mine.valid_until` without the extension by promises
-        self.carried_by: tuple[str, ...] = ()  # members whose promises extend the lease
+        self.carried_by: tuple[str, ...] = ()  # members whose promises keep the gate open
         self._away = ""  # token of a write for which DynamoDB was unavailable
         self._unanswered = ""  # token of a write that got no response at all
         self._refused = ""  # token of a write refused because of an item that cannot be decoded
