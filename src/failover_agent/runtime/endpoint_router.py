@@ -50,16 +50,16 @@ class EndpointRouter:
         self._tables: dict[str, Mapping[str, str]] = {}  # address → table → interface, as last known
         self._zones: Mapping[str, str] = {}  # route table → the one zone that uses it
         self._zones_at = 0.0
-        self._forget(0, context.ports.clock.now())
+        self._reset(0, context.ports.clock.now())
 
-    def _forget(self, epoch: int, now: float) -> None:
+    def _reset(self, epoch: int, now: float) -> None:
         """Reset what is known of the peers. It is valid for one epoch, and not across a suspension (N7)."""
         self._epoch, self._began, self._round_ended = epoch, now, now
         self._fitness: dict[tuple[str, str], e.Fitness] = {}  # by kind of endpoint and node
         self._lacking: set[tuple[str, str]] = set()  # (address, node) pairs last reported as not bound
         self._lags: dict[str, int] = {}
         self._ends: dict[float, int] = {}  # this primary's end of WAL, by observation time
-        self._look_at, self._settled = now, True
+        self._read_routes_at, self._settled = now, True
         self.told = ()
 
     def begin(self) -> None:
@@ -80,12 +80,12 @@ class EndpointRouter:
             return
         self._context.journal.resolved("listing the endpoints' virtual IPs")
         if not epoch:
-            self._forget(0, now)
-            self._carry(reports)
+            self._reset(0, now)
+            self._bind_assigned(reports)
             return
         if epoch != self._epoch or now - self._round_ended > ROUND_S + HICCUP_S:
-            self._forget(epoch, now)  # after a suspension, missing reports say nothing about the peers
-        self._lead(epoch, now, reports)
+            self._reset(epoch, now)  # after a suspension, missing reports say nothing about the peers
+        self._route(epoch, now, reports)
         self._round_ended = self._context.ports.clock.now()
 
     def pause_s(self) -> float:
@@ -104,16 +104,16 @@ class EndpointRouter:
     def _bound(self) -> tuple[str, ...]:
         return tuple(sorted({x.vip for x in self.endpoints} & self._context.ports.addresses.bound()))
 
-    def _carry(self, reports: Mapping[str, PeerReport]) -> None:
+    def _bind_assigned(self, reports: Mapping[str, PeerReport]) -> None:
         """Bind and unbind addresses as the holder assigns them. Without a holder, change nothing."""
         holders = [h.report for h in reports.values() if h.report.holds_lease]
         holder = max(holders, key=lambda report: report.epoch, default=None)
         known = {x.vip for x in self.endpoints}
         for led in holder.led if holder is not None else ():
             if led.vip in known:
-                self._have(led.vip, wanted=self._context.me in led.carriers)
+                self._set_bound(led.vip, wanted=self._context.me in led.carriers)
 
-    def _have(self, vip: str, *, wanted: bool) -> None:
+    def _set_bound(self, vip: str, *, wanted: bool) -> None:
         """Bind or unbind `vip`. A failure is retried next round; no route points here until it is bound."""
         if wanted == (vip in (self.here or ())):
             return
@@ -130,28 +130,28 @@ class EndpointRouter:
 
     # On the lease holder
 
-    def _lead(self, epoch: int, now: float, reports: Mapping[str, PeerReport]) -> None:
+    def _route(self, epoch: int, now: float, reports: Mapping[str, PeerReport]) -> None:
         moment = e.Moment(now, self._patience_s, self._began + e.SETTLING_S)
-        self._remember(now, reports)
-        if now >= self._look_at:
-            self._look()
-            self._look_at = now + RECONCILE_S
+        self._update_fitness(now, reports)
+        if now >= self._read_routes_at:
+            self._read_routes()
+            self._read_routes_at = now + RECONCILE_S
         choices = self._choose(moment)
-        self._settled = not (astray := self._astray(choices))
-        if astray:
-            self._move(astray, choices, epoch)
-            left = self._astray(choices)
-            for endpoint, table in astray:
+        self._settled = not (misrouted := self._misrouted(choices))
+        if misrouted:
+            self._move(misrouted, choices, epoch)
+            left = self._misrouted(choices)
+            for endpoint, table in misrouted:
                 choice = choices[endpoint.vip, table]
                 if (endpoint, table) not in left:
                     told = {"endpoint": endpoint.name, "table": table, "to": choice.node}
                     self._context.journal.event("endpoint-led", **told, because=choice.because)
             self._settled = not left
-        self._tell(moment, choices)
+        self._publish(moment, choices)
         for led in self.told:
-            self._have(led.vip, wanted=self._context.me in led.carriers)
+            self._set_bound(led.vip, wanted=self._context.me in led.carriers)
 
-    def _remember(self, now: float, reports: Mapping[str, PeerReport]) -> None:
+    def _update_fitness(self, now: float, reports: Mapping[str, PeerReport]) -> None:
         context, seen = self._context, self._seen()
         if seen is not None and isinstance(seen.server, Server) and seen.state() is ServerState.PRIMARY:
             since = now - 2 * self._patience_s
@@ -180,7 +180,7 @@ class EndpointRouter:
     def _fitness_of(self, kind: str, name: str) -> e.Fitness:
         return self._fitness.get((kind, name), e.Fitness(heard_at=self._began))
 
-    def _look(self) -> None:
+    def _read_routes(self) -> None:
         """Read all route tables, keeping the old value on failure. Occasionally reread their zones."""
         context = self._context
         context.workers.all([partial(self._routes.look, endpoint) for endpoint in self.endpoints])
@@ -201,7 +201,7 @@ class EndpointRouter:
         for endpoint in self.endpoints:
             candidates = self._candidates(endpoint)
             for table, interface in self._tables.get(endpoint.vip, {}).items():
-                if self._may_be_of_an_unheard(interface, moment):
+                if self._may_be_unreported(interface, moment):
                     choice = e.Choice("", "the route may point to a node that has not reported yet")
                 else:
                     az, leads_to = self._zones.get(table, ""), self._owner(interface)
@@ -209,7 +209,7 @@ class EndpointRouter:
                 choices[endpoint.vip, table] = choice
         return choices
 
-    def _may_be_of_an_unheard(self, interface: str, moment: e.Moment) -> bool:
+    def _may_be_unreported(self, interface: str, moment: e.Moment) -> bool:
         """True if the agent has just started and the interface may belong to a node yet to report."""
         is_known = not interface or bool(self._owner(interface))
         return (
@@ -225,34 +225,36 @@ class EndpointRouter:
             found.append(e.Candidate(name, az, fitness, name == me, has_address, lag))
         return found
 
-    def _judged(self, endpoint: Endpoint, choices: Mapping[Target, e.Choice]) -> list[tuple[str, str]]:
+    def _tables_with_choice(
+        self, endpoint: Endpoint, choices: Mapping[Target, e.Choice]
+    ) -> list[tuple[str, str]]:
         """Return the endpoint's tables and targets. One first seen after a move waits for the next round."""
         tables = sorted(self._tables.get(endpoint.vip, {}).items())
         return [(table, interface) for table, interface in tables if (endpoint.vip, table) in choices]
 
-    def _astray(self, choices: Mapping[Target, e.Choice]) -> list[tuple[Endpoint, str]]:
+    def _misrouted(self, choices: Mapping[Target, e.Choice]) -> list[tuple[Endpoint, str]]:
         """Return the tables that point to the wrong node. Without an eligible node, a route is kept."""
         return [
             (endpoint, table)
             for endpoint in self.endpoints
-            for table, interface in self._judged(endpoint, choices)
+            for table, interface in self._tables_with_choice(endpoint, choices)
             if choices[endpoint.vip, table].node not in ("", self._owner(interface))
         ]
 
     def _move(
-        self, astray: list[tuple[Endpoint, str]], choices: Mapping[Target, e.Choice], epoch: int
+        self, misrouted: list[tuple[Endpoint, str]], choices: Mapping[Target, e.Choice], epoch: int
     ) -> None:
         """Change the routes in parallel, each only to a node that has the address, then reread them."""
         changes = []
-        for endpoint, table in astray:
+        for endpoint, table in misrouted:
             node = choices[endpoint.vip, table].node
             if node == self._context.me:
-                self._have(endpoint.vip, wanted=True)
+                self._set_bound(endpoint.vip, wanted=True)
             is_bound = partial(self._has_address, endpoint.vip, node)
             to = self._interfaces[node]
             changes.append(partial(self._routes.point, table, endpoint, to, epoch, is_bound))
         self._context.workers.all(changes)
-        self._look()
+        self._read_routes()
 
     def _has_address(self, vip: str, node: str) -> bool:
         if node == self._context.me:
@@ -260,12 +262,12 @@ class EndpointRouter:
         heard = self._context.ports.peers.reports().get(node)
         return isinstance(heard, PeerReport) and vip in (heard.report.carries or ())
 
-    def _tell(self, moment: e.Moment, choices: Mapping[Target, e.Choice]) -> None:
+    def _publish(self, moment: e.Moment, choices: Mapping[Target, e.Choice]) -> None:
         """Publish in this node's report which nodes should bind each address, and each zone's target."""
         told = []
         for endpoint in self.endpoints:
             zones, wanted = [], set()
-            for table, interface in self._judged(endpoint, choices):
+            for table, interface in self._tables_with_choice(endpoint, choices):
                 choice, leads_to = choices[endpoint.vip, table], self._owner(interface)
                 because = choice.because if choice.node == leads_to else f"wanted: {choice.node or 'no node'}"
                 zones.append(ZoneRoute(table, self._zones.get(table, ""), leads_to, because))
