@@ -6,8 +6,11 @@
   become: true
   gather_facts: false
   serial: 1
-  roles:
-    - {role: rolling, when: not ansible_check_mode}
+  tasks:
+    - name: Run the step unless this node is the primary
+      ansible.builtin.include_role:
+        name: rolling
+      when: not ansible_check_mode
 
 - name: Run the step on the primary
   hosts: "{{ rolling_hosts | default('rolling') }}_last"

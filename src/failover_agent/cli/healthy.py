@@ -25,7 +25,7 @@ def problems(status: Status, nodes: Sequence[str] | None, routed: bool) -> Itera
     for name in states if nodes is None else nodes:
         if states.get(name) not in ("running", "streaming", "delayed"):
             yield f"{name} {states.get(name, 'is not a member')}"
-    if routed and any(e["name"] == "writer" and e["target"] != status["holder"] for e in status["endpoints"]):
+    if routed and [e["target"] for e in status["endpoints"] if e["name"] == "writer"] != [status["holder"]]:
         yield "the writer endpoint is not routed to the primary"
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import select
 from pathlib import Path
 
 import psycopg
@@ -11,10 +12,12 @@ from failover_agent.pool_watch.watch import LoginRefused
 
 ROLE = "primacy_pool_watch"
 CHANNEL = "primacy_handover"
+TIMEOUT_S = 2
 # With channel binding only SCRAM is accepted, so an impostor never gets the password.
 _OPTIONS = (
-    f"user={ROLE} dbname=postgres application_name=primacy-pool-watch connect_timeout=2 sslmode=require"
-    " channel_binding=require gssencmode=disable keepalives_idle=1 keepalives_interval=1 keepalives_count=2"
+    f"user={ROLE} dbname=postgres application_name=primacy-pool-watch connect_timeout={TIMEOUT_S}"
+    " sslmode=require channel_binding=require gssencmode=disable"
+    " keepalives_idle=1 keepalives_interval=1 keepalives_count=2"
 )
 # Any role may NOTIFY. The agent's session waits until it sees this query.
 _IS_SUPERUSER = (
@@ -33,10 +36,24 @@ class Session:
         self._senders: set[int] = set()
         self.connection = _connect(f"hostaddr={address} port={port} {_OPTIONS}", password)
         try:
-            self.connection.execute(f"LISTEN {CHANNEL}")
-        except psycopg.Error as error:  # a standby refuses it
+            self.listen()
+        except (OSError, psycopg.Error) as error:
             self.connection.close()
             raise OSError(str(error)) from error
+
+    def listen(self) -> None:
+        """Run LISTEN, which a standby refuses. `execute` would wait for a silent server forever."""
+        server = self.connection.pgconn
+        server.send_query(f"LISTEN {CHANNEL}".encode())
+        while True:
+            while server.is_busy():
+                if not select.select([server.socket], [], [], TIMEOUT_S)[0]:
+                    raise TimeoutError("the server does not answer LISTEN")
+                server.consume_input()
+            if (result := server.get_result()) is None:
+                return
+            if result.status != pq.ExecStatus.COMMAND_OK:
+                raise OSError(result.error_message.decode(errors="replace"))
 
     def is_announced(self) -> bool:
         """Read pending input; True if a superuser has notified. Raises EOFError when the server closes."""
@@ -69,7 +86,10 @@ def _connect(conninfo: str, password: str, *, again: bool = True) -> psycopg.Con
     try:
         return psycopg.connect(conninfo, password=password, autocommit=True)
     except psycopg.OperationalError as error:
-        if pq.PGconn.ping(conninfo.encode()) != pq.Ping.OK:
+        if (
+            isinstance(error, psycopg.errors.ConnectionTimeout)
+            or pq.PGconn.ping(conninfo.encode()) != pq.Ping.OK
+        ):
             raise OSError(str(error)) from error
         if again:  # it may have finished starting since
             return _connect(conninfo, password, again=False)

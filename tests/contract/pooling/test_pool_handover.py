@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 import subprocess
 import threading
 import time
@@ -154,3 +155,18 @@ def test_who_is_not_let_in_hears_so(pair: tuple[Node, Node], tmp_path: Path) -> 
 
     with entered(db2.namespace), pytest.raises(LoginRefused, match="password authentication failed"):
         server.Connection(MEMBERS["db1"], PORT, wrong)
+
+
+def test_a_server_that_goes_silent_after_the_login_is_given_up(pair: tuple[Node, Node], secret: Path) -> None:
+    db1, db2 = pair
+    with entered(db2.namespace):
+        session = login.Session(MEMBERS["db1"], PORT, secret)
+    backend = session.connection.info.backend_pid
+    os.kill(backend, signal.SIGSTOP)
+    try:
+        with pytest.raises(TimeoutError):
+            session.listen()
+    finally:
+        os.kill(backend, signal.SIGCONT)
+        session.connection.close()
+        end_watches(db1)

@@ -30,6 +30,7 @@ def status(holder="db1", routed_to="db1", **states):
         (status(db1="streaming"), [], False, False),
         (status(db2="running"), [], False, False),
         (status(holder=""), [], False, False),
+        (status() | {"endpoints": []}, None, True, False),
         (status(), ["db4"], False, False),
         (status(routed_to="db2"), None, False, True),
         (status(routed_to="db2"), None, True, False),

@@ -1,0 +1,58 @@
+"""A rolling step reaches the standbys first, and never stops PostgreSQL on the primary."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+from tests.unit.roles.programs import ROLES
+
+pytestmark = pytest.mark.playbook
+
+# The connection is local, so the inventory tells each node's failoverctl who it is.
+FAILOVERCTL = """#!/bin/sh
+cd "$(dirname "$0")"
+case $1 in
+switchover) echo switchover >>log; [ -e stuck ] || echo db2 >holder ;;
+status) [ -e "silent-$NODE" ] && exit 1 ;;
+esac
+echo "{\\"holder\\": \\"$(cat holder)\\"}"
+"""
+PLAY = f"""
+- ansible.builtin.import_playbook: {ROLES.parent}/playbooks/internal/rolling.yml
+  vars: {{rolling_hosts: db, rolling_role: step, rolling_tasks: main}}
+"""
+
+
+def roll(place, *faults):
+    """Whether the playbook succeeded, and what it did in which order. db1 is the primary."""
+    (place / "step/tasks").mkdir(parents=True)
+    files = {"failoverctl": FAILOVERCTL, "play.yml": PLAY, "holder": "db1", "log": "", "hosts": "[db]\n"}
+    files["step/tasks/main.yml"] = f"- ansible.builtin.shell: echo $NODE >>{place}/log"
+    for node in ("db1", "db2", "db3"):
+        files[node] = f'#!/bin/sh\nNODE={node} exec {sys.executable} "$@"\n'
+        files["hosts"] += f"{node} ansible_python_interpreter={place / node} ansible_become=false\n"
+    for name, text in (files | dict.fromkeys(faults, "")).items():
+        (place / name).write_text(text)
+        (place / name).chmod(0o644 if name == "hosts" else 0o755)
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")}
+    done = subprocess.run(
+        (sys.executable, "-m", "ansible.cli.playbook", "-i", "hosts", "-c", "local", "play.yml"),
+        cwd=place,
+        env=inherited | {"PATH": f"{place}:{os.environ['PATH']}", "ANSIBLE_ROLES_PATH": f"{place}:{ROLES}"},
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+    )
+    return done.returncode == 0, (place / "log").read_text().split()
+
+
+def test_the_primary_comes_last_and_after_a_switchover(tmp_path):
+    assert roll(tmp_path) == (True, ["db2", "db3", "switchover", "db1"])
+
+
+def test_a_node_whose_agent_does_not_answer_is_not_taken_for_a_standby(tmp_path):
+    assert roll(tmp_path, "silent-db1") == (False, [])
+
+
+def test_a_node_that_is_the_primary_again_after_its_switchover_is_not_stopped(tmp_path):
+    assert roll(tmp_path, "stuck") == (False, ["db2", "db3", "switchover"])
