@@ -113,7 +113,7 @@ def node(place: Path, agent: Agent) -> Iterator[Node]:
 def behind(what: str, place: Path, command: str, listener: Path | None = None) -> str:
     """As a node has it, less its venv: the system's Python and nothing but the files that are needed.
 
-    `door` is the agent's socket, if it is not the one of these tests.
+    `listener` is the agent's socket, if it is not the one of these tests.
     """
     for part in (
         "__init__.py",
@@ -127,7 +127,7 @@ def behind(what: str, place: Path, command: str, listener: Path | None = None) -
         shutil.copy(SOURCES / "failover_agent" / part, copy)
     script = place / f"program/failover-{what}"
     script.write_text(f"from failover_agent.cli.archive import {what}_main\n\n{what}_main()\n")
-    whole = f"/usr/bin/python3 {script} {listener or place / 'listener'} %f {shlex.quote(command)}"
+    whole = f"/usr/bin/python3 {script} {listener or place / 'door'} %f {shlex.quote(command)}"
     return "'" + whole.replace("'", "''") + "'"
 
 
