@@ -82,11 +82,11 @@ def _why_not(agent: str, path: str) -> str:
 def ask(agent: str, path: str) -> tuple[str, dict[str, object]]:
     """Return the reason for a refusal, and the agent's full reply. No reply counts as a refusal."""
     try:
-        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC) as listener:
-            listener.settimeout(ASK_TIMEOUT_S)
-            listener.connect(agent)
-            listener.sendall(f"GET {path} HTTP/1.0\r\nHost: agent\r\n\r\n".encode())
-            said = b"".join(iter(lambda: listener.recv(65536), b""))
+        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC) as client:
+            client.settimeout(ASK_TIMEOUT_S)
+            client.connect(agent)
+            client.sendall(f"GET {path} HTTP/1.0\r\nHost: agent\r\n\r\n".encode())
+            said = b"".join(iter(lambda: client.recv(65536), b""))
         head, _, body = said.partition(b"\r\n\r\n")
         answer = json.loads(body)
         allowed = head.split(b" ", 2)[1:2] == [b"200"] and answer.get("may") is True
@@ -108,14 +108,19 @@ def run(
 
     `meanwhile` fills the time between two calls of `why_stop`, for at most RECHECK_S.
     """
+    signals, early = (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT), list[int]()
+    for number in signals:  # dying while the command starts would leave it running unsupervised
+        signal.signal(number, lambda caught, _frame: early.append(caught))
     process = subprocess.Popen(("/bin/sh", "-c", command), process_group=0)
 
     def end(_number: int, _frame: FrameType | None) -> None:
         _kill(process)
         os._exit(_MOST)
 
-    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT):
+    for number in signals:
         signal.signal(number, end)
+    if early:
+        end(early[0], None)
     try:
         while True:
             meanwhile(process)

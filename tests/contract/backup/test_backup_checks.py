@@ -134,6 +134,8 @@ def test_a_random_moment_is_named_and_a_copy_judged(server: Server, known: Setti
     as_postgres("pgbackrest", f"--config={server.config}", f"--stanza={CLUSTER}", "check")
 
     asked = restore_test.begin(known, "")
+    commit(server)  # the latest second may be drawn, and a marker must follow it
+    program.note(known)
     at = times.parse(asked["moment"], 0) / 1e6
     rows = server.ask(asked["ledger"]).splitlines()
     then = [row for row in rows if int(row.split()[0]) / 1e6 <= at]

@@ -192,3 +192,17 @@ def asked_by(uid: int, listener: Path, path: str) -> int | None:
     argv = ("/usr/bin/python3", "-c", code, str(listener), path)
     done = subprocess.run(argv, user=uid, cwd="/", capture_output=True, text=True, check=False)
     return int(done.stdout) if done.returncode == 0 else None
+
+
+def test_a_signal_that_arrives_while_the_command_starts_ends_the_command() -> None:
+    program = """
+import os, signal, subprocess
+from failover_agent.adapters import archive
+start = subprocess.Popen
+subprocess.Popen = lambda *a, **k: (start(*a, **k), os.kill(os.getpid(), signal.SIGTERM))[0]
+archive.run("sleep 60", lambda: "")
+"""
+    # The pipes close only when the command has ended, too.
+    done = subprocess.run((sys.executable, "-c", program), capture_output=True, timeout=SOON_S)
+
+    assert done.returncode == 125
