@@ -5,6 +5,8 @@ It runs often and on busy hosts, so slow imports (the EC2 and PostgreSQL clients
 
 from __future__ import annotations
 
+import io
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, get_args
@@ -43,6 +45,8 @@ def main(context: click.Context, path: Path) -> None:
     Errors go to standard error with a hint, and the exit status is 1.
     """
     context.obj = path
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="replace")  # a Latin-1 locale has no arrows
 
 
 @main.command()

@@ -20,8 +20,8 @@ def problems(status: Status, nodes: Sequence[str] | None, routed: bool) -> Itera
     states = {member["name"]: member["state"] for member in status["members"]}
     if (primaries := list(states.values()).count("running")) != 1:
         yield f"{primaries or 'no'} running primaries"
-    elif not status["holder"]:
-        yield "no node holds the lease"
+    elif states.get(status["holder"]) != "running":
+        yield "the primary does not hold the lease"
     for name in states if nodes is None else nodes:
         if states.get(name) not in ("running", "streaming", "delayed"):
             yield f"{name} {states.get(name, 'is not a member')}"
@@ -37,7 +37,7 @@ def wait(
     while True:
         status = read()
         found = list(problems(status, nodes, routed)) if status else ["the agent does not answer"]
-        if not found or time.monotonic() >= deadline:
+        if not (found and time.monotonic() < deadline):
             return status, found
         time.sleep(0.5)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import json
+import os
 import re
 import sys
 from collections.abc import Callable, Mapping
@@ -29,7 +30,10 @@ class _PipedConsole(Console):
     def print(self, *objects: Any, **options: Any) -> None:
         with self.capture() as captured:
             super().print(*objects, **options)
-        click.echo(re.sub(r" +\n", "\n", captured.get()), nl=False)
+        try:
+            click.echo(re.sub(r" +\n", "\n", captured.get()), nl=False)
+        except BrokenPipeError:  # `| head` has seen enough, which must not change the exit status
+            os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
 def stdout_console(min_width: int = 0, soft_wrap: bool = False) -> Console:

@@ -18,7 +18,11 @@ from failover_agent.errors import AgentError, ClusterNotWhole
 @click.option("--node", "nodes", multiple=True, metavar="NAME", help="Also wait for this node; repeatable.")
 @click.option("--routed", is_flag=True, help="Also wait until the writer endpoint is routed to the primary.")
 @click.option(
-    "--timeout", type=click.FloatRange(0), default=300, metavar="SECONDS", help="Default 300; 0 checks once."
+    "--timeout",
+    type=click.FloatRange(0),
+    default=300,
+    metavar="SECONDS",
+    help="Default 300; 0 checks once. An agent that hangs can add 10 s.",
 )
 @json_option
 @click.pass_obj
@@ -30,15 +34,19 @@ def wait(
     if healthy and nodes:
         raise click.UsageError("--healthy waits for every node. Use either --healthy or --node.")
     control = ControlClient(config.load(path).run_dir / "control.sock")
+    errors: list[AgentError] = []
 
     def read() -> health.Status | None:
         try:
             return control.cluster()
-        except AgentError:  # the agent may be restarting
+        except AgentError as error:  # the agent may be restarting
+            errors[:] = [error]
             return None
 
     status, found = health.wait(read, None if healthy else nodes, routed, timeout)
-    if found or not status:
+    if not status:
+        raise errors[0]
+    if found:
         raise ClusterNotWhole.about(
             f"the cluster after {timeout:g} s",
             value=", ".join(found),

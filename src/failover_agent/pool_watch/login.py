@@ -30,7 +30,7 @@ class Session:
 
     def __init__(self, address: str, port: int, secret: Path) -> None:
         try:
-            password = secret.read_text().strip()
+            password = secret.read_text(errors="replace").strip()
         except OSError as error:
             raise LoginRefused(f"{secret}: {error.strerror}") from error
         self._senders: set[int] = set()

@@ -36,9 +36,9 @@ def test_what_arrived_while_the_prober_stood_still_is_heard(
     monkeypatch.setattr(packets, "LISTEN_S", 0.0)
     question = Probe(APP1, ADDRESSES["app1"], ADDRESSES["db1"], PORT)
     with (
-        world["db1"].do(lambda: packets._ear("eth0")) as ear,
+        world["db1"].do(lambda: packets._sniffer("eth0")) as sniffer,
         world["app1"].do(lambda: packets._send(question, packets.FIRST_PORT)),
     ):
-        assert select.select([ear], [], [], ANSWER_S)[0]
+        assert select.select([sniffer], [], [], ANSWER_S)[0]
 
-        assert ("db1", 0) in packets._hear({ear: "db1"}, 1)
+        assert ("db1", 0) in packets._hear({sniffer: "db1"}, 1)

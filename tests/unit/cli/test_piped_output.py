@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
 import sys
 
 import pytest
@@ -86,3 +87,21 @@ def test_a_failed_check_keeps_message_and_remedy(agent: OneAgent, monkeypatch: p
         "",
         "1 problem",
     ]
+
+
+@pytest.mark.parametrize("reader_has_left", [False, True])
+def test_neither_latin_1_nor_a_reader_that_leaves_fails_a_command(reader_has_left: bool) -> None:
+    program = (
+        "from failover_agent.cli import ctl, output\n"
+        "ctl.main.command('arrow')(lambda: output.stdout_console().print('\\u2192'))\n"
+        "ctl.main(['arrow'])"
+    )
+    read_end, write_end = os.pipe()
+    with os.fdopen(read_end) as reader, os.fdopen(write_end, "w") as writer:
+        if reader_has_left:
+            reader.close()
+        done = subprocess.run(
+            (sys.executable, "-c", program), stdout=writer, env={"PYTHONIOENCODING": "latin-1"}
+        )
+
+    assert done.returncode == 0

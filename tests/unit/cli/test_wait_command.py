@@ -31,6 +31,7 @@ def status(holder="db1", routed_to="db1", **states):
         (status(db2="running"), [], False, False),
         (status(holder=""), [], False, False),
         (status() | {"endpoints": []}, None, True, False),
+        (status(holder="db2"), None, False, False),
         (status(), ["db4"], False, False),
         (status(routed_to="db2"), None, False, True),
         (status(routed_to="db2"), None, True, False),
@@ -60,3 +61,15 @@ def test_the_file_alone_waits_on_a_node_of_an_earlier_release(tmp_path, seen, ex
 
     assert done.returncode == exit_status
     assert json.loads(done.stdout) == ({"value": "db2 stopped"} if exit_status else seen)
+
+
+@pytest.mark.parametrize(
+    ("answers", "error"),
+    [({"/cluster": lambda _: status(db2="stopped")}, "ClusterNotWhole"), ({}, "PeerRefused")],
+)
+def test_the_command_tells_an_unhealthy_cluster_from_an_agent_that_gives_no_status(agent, answers, error):
+    agent.answers.update(answers)
+
+    done = agent.hears("wait", "--healthy", "--timeout", "0", "--json")
+
+    assert (done.exit_code, json.loads(done.stdout)["error"]) == (1, error)
