@@ -192,7 +192,7 @@ def _why_not(c: Candidate, moment: Moment) -> str:
         return c.fitness.why_not or "not known to be healthy yet"
     if not c.has_address:
         return "it has yet to bind the address"
-    return f"healthy; used again after {CALM_S:g} s of that"
+    return f"not yet healthy for {CALM_S:g} s"
 
 
 def address_holders(
