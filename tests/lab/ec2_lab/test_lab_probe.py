@@ -58,7 +58,13 @@ class Region:
             ("nat", "pub", "nat"),
         ):
             self._run(name, subnet, group)
-        wait_for("four hosts", lambda: len(lab.running("")) == 4, timeout_s=BOOT_S)
+        # The probe asks the API, which may still call a booted host pending.
+        running = [{"Name": "instance-state-name", "Values": ["running"]}]
+        wait_for(
+            "four hosts",
+            lambda: len(self.ec2.describe_instances(Filters=running)["Reservations"]) == 4,
+            timeout_s=BOOT_S,
+        )
         self._routes()
         self._forward(self.paths.host_netns(self.ids["nat"]))
 
