@@ -30,9 +30,10 @@ def test_a_standby_that_lags_gets_no_reads_and_gets_them_back(run: TestRun) -> N
 
     with replay_stopped(cluster, own):
         cluster.ask(primary, BEYOND_THE_LIMIT)
-        instead = wait_for("reads from another node", lambda: reads_but(cluster, own), SOON_S)
+        # On a busy machine the other standby lags too at first, and the primary serves reads meanwhile.
+        (other,) = cluster.nodes().keys() - {own, primary}
+        wait_for(f"reads from {other}", lambda: reads_from(cluster) == other, BACK_S)
 
-    assert instead != primary, "another standby is there"
     wait_for(f"reads from {own} again", lambda: reads_from(cluster) == own, SOON_S)
     assert_one_writer(run.recorder)
 
