@@ -12,12 +12,8 @@ from pathlib import Path
 import click
 import pytest
 
-from failover_agent.adapters.http import metrics
-from failover_agent.backup import record
 from failover_agent.cli.ctl import main
-from failover_agent.core.backup.archiving import Archiving
-from failover_agent.core.model import NodeReport, Server, ServerState, SyncProgress
-from failover_agent.pool_watch import waiting
+from manual import metrics
 
 ROOT = Path(__file__).parents[2]
 PAGES = [
@@ -79,11 +75,7 @@ def test_every_command_that_people_are_told_to_type_exists(page: Path) -> None:
 
 
 def test_every_metric_to_alert_on_is_shown() -> None:
-    server = Server(ServerState.PRIMARY, "7", 1, 100, 100, False)
-    report = NodeReport("db1", "a", "i-1", server, 1, True, sync=SyncProgress(), archiving=Archiving("", 1))
-    text = metrics.text(report).decode() + waiting.TEXT + record.TEXT
-    text += "".join(record.CHECKED.format(kind=kind, what="", ended=0, failed=0) for kind in record.WHAT)
-    shown = set(re.findall(r"^primacy_\w+", text, re.MULTILINE))
+    shown = set(re.findall(r"^\| `(primacy_\w+)`", metrics.page(), re.MULTILINE))
     settings = {one["name"] for one in json.loads((ROOT / "src/failover_agent/settings.json").read_text())}
 
     told = set(re.findall(r"primacy_\w+", (ROOT / "docs/how-to/monitoring.md").read_text()))

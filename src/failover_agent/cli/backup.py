@@ -228,10 +228,10 @@ def _settings_of_primary(path: Path, words: str) -> Settings:
 
     known = settings.load()
     agent = configuration.load(path)
-    listener = agent.run_dir / "control.sock"
-    if why := archive.ask(str(listener), "/backup")[0]:
-        raise _elsewhere(why, str(ControlClient(listener).cluster().get("holder") or ""), words)
-    return replace(known, agent=str(listener))
+    control_socket = agent.run_dir / "control.sock"
+    if why := archive.ask(str(control_socket), "/backup")[0]:
+        raise _elsewhere(why, str(ControlClient(control_socket).cluster().get("holder") or ""), words)
+    return replace(known, agent=str(control_socket))
 
 
 def _elsewhere(why: str, primary: str, words: str) -> BackupElsewhere:

@@ -18,6 +18,7 @@ from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.cli import table
 from failover_agent.cli.backup import backup
+from failover_agent.cli.control import control_client
 from failover_agent.cli.output import confirm, json_option, print_json, report_errors, stdout_console
 from failover_agent.cli.restore import restore
 from failover_agent.cli.version import own_version
@@ -55,7 +56,7 @@ def main(context: click.Context, path: Path) -> None:
 @report_errors
 def status(path: Path, as_json: bool) -> None:
     """Show the primary, the standbys and their lag, the endpoints' routes, and any problems."""
-    cluster = _control(path).cluster()
+    cluster = control_client(path).cluster()
     if as_json:
         print_json(cluster)
     else:
@@ -73,7 +74,7 @@ def switchover(path: Path, target: str, yes: bool, as_json: bool) -> None:
 
     Client sessions are terminated. The command first lists any logical replication slots that would be lost.
     """
-    control = _control(path)
+    control = control_client(path)
     cluster = control.cluster()
     for member in cluster["members"]:
         if (lost := member.get("lost_logical_slots")) and target in ("", member["name"]):
@@ -100,7 +101,7 @@ def config(path: Path, mode: str | None, as_json: bool) -> None:
 
     Safe to repeat, on any node. `site.yml` applies the inventory's mode as its last step.
     """
-    control = _control(path)
+    control = control_client(path)
     switched = control.order("mode", mode=mode) if mode else {}
     cluster = _cluster_in(control, mode) if mode else control.cluster()
     told = {"changed": bool(switched.get("changed")), "before": switched.get("before")} if mode else {}
@@ -140,7 +141,7 @@ def stack(path: Path, decides: str | None, as_json: bool) -> None:
 
     PostgreSQL keeps running. Safe to repeat, on any node. `change_stack.yml` runs the complete procedure.
     """
-    control = _control(path)
+    control = control_client(path)
     outcome = control.order("stack", stack=decides) if decides else {"stack": control.cluster()["stack"]}
     told: dict[str, Any] = {name: outcome[name] for name in ("stack", "before", "changed") if name in outcome}
     if as_json:
@@ -158,7 +159,7 @@ def pause(path: Path, as_json: bool) -> None:
 
     `switchover` and `failover` still work. Safe to repeat, on any node.
     """
-    _tell_pause(_control(path).order("pause", pause=True), as_json)
+    _tell_pause(control_client(path).order("pause", pause=True), as_json)
 
 
 @main.command()
@@ -167,7 +168,7 @@ def pause(path: Path, as_json: bool) -> None:
 @report_errors
 def resume(path: Path, as_json: bool) -> None:
     """Resume automatic failover. Works on any node, even if the primary is down and its lease has expired."""
-    _tell_pause(_control(path).order("pause", pause=False), as_json)
+    _tell_pause(control_client(path).order("pause", pause=False), as_json)
 
 
 def _tell_pause(outcome: dict[str, object], as_json: bool) -> None:
@@ -191,7 +192,7 @@ def failover(path: Path, target: str, accept_loss: bool, yes: bool, as_json: boo
     Without --accept-loss it only reports what would be lost, and exits with status 1. An accepted loss is
     recorded in DynamoDB and in the journal.
     """
-    control = _control(path)
+    control = control_client(path)
     answer = control.order("failover", to=target, accept_loss=False)
     lost, waits_for = answer["lost"], answer.get("waits_for")
     told = (
@@ -235,7 +236,7 @@ def unfence(path: Path, node: str, yes: bool, as_json: bool) -> None:
     """Let a fenced node rejoin: start its instance, or restore its subnet's original network ACL."""
     if not yes:
         confirm(f"Let {node} rejoin the cluster?", f"unfencing {node}")
-    outcome = _control(path).order("unfence", name=node)
+    outcome = control_client(path).order("unfence", name=node)
     if as_json:
         print_json(outcome)
     else:
@@ -256,7 +257,7 @@ def confirm_fenced(path: Path, node: str, yes: bool, as_json: bool) -> None:
     if not yes:
         question = f"Are you sure that {node} is off or isolated? If not, only its own gate prevents writes"
         confirm(question, f"marking {node} as fenced")
-    outcome = _control(path).order("confirm-fenced", name=node)
+    outcome = control_client(path).order("confirm-fenced", name=node)
     if as_json:
         print_json(outcome)
     else:
@@ -322,16 +323,12 @@ def explain(path: Path, name: tuple[str, ...], as_json: bool) -> None:
         explain_name(" ".join(name), as_json)
     else:
         config = configuration.load(path)
-        explain_node(config.node, _control(path), as_json)
+        explain_node(config.node, control_client(path), as_json)
 
 
 main.add_command(backup)
 main.add_command(restore)
 main.add_command(wait)
-
-
-def _control(path: Path) -> ControlClient:
-    return ControlClient(configuration.load(path).run_dir / "control.sock")
 
 
 if __name__ == "__main__":

@@ -15,6 +15,7 @@ import click
 
 from failover_agent import config as configuration
 from failover_agent.adapters.http.control_client import ControlClient
+from failover_agent.cli.control import control_client
 from failover_agent.cli.output import confirm, json_option, print_json, report_errors
 from failover_agent.cli.table import in_bytes
 from failover_agent.core.backup.restoring import forward_command
@@ -70,7 +71,7 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
         raise click.UsageError("Missing option '--to', '--to-name', '--to-xid', '--to-lsn' or '--to-backup'.")
     now_us = times.from_seconds(time.time())
     target = targets.parse(typed | {"timeline": timeline}, now_us, targets.OPTIONS)
-    control = ControlClient(configuration.load(path).run_dir / "control.sock")
+    control = control_client(path)
     cluster = control.cluster()
     known = _settings(path, cluster, target.spelled(targets.OPTIONS))
     standbys = (

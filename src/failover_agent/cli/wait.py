@@ -6,9 +6,8 @@ from pathlib import Path
 
 import click
 
-from failover_agent import config
-from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.cli import healthy as health
+from failover_agent.cli.control import control_client
 from failover_agent.cli.output import json_option, print_json, report_errors
 from failover_agent.errors import AgentError, ClusterNotWhole
 
@@ -33,7 +32,7 @@ def wait(
     """Wait until the cluster has one running primary. The exit status is 1 if the time runs out."""
     if healthy and nodes:
         raise click.UsageError("--healthy waits for every node. Use either --healthy or --node.")
-    control = ControlClient(config.load(path).run_dir / "control.sock")
+    control = control_client(path)
     errors: list[AgentError] = []
 
     def read() -> health.Status | None:
