@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 Status = Mapping[str, Any]
+HEALTHY = ("running", "streaming", "delayed")  # states of a member
 
 
 def problems(status: Status, nodes: Sequence[str] | None, routed: bool) -> Iterator[str]:
@@ -23,7 +24,7 @@ def problems(status: Status, nodes: Sequence[str] | None, routed: bool) -> Itera
     elif states.get(status["holder"]) != "running":
         yield "the primary does not hold the lease"
     for name in states if nodes is None else nodes:
-        if states.get(name) not in ("running", "streaming", "delayed"):
+        if states.get(name) not in HEALTHY:
             yield f"{name} {states.get(name, 'is not a member')}"
     if routed and [e["target"] for e in status["endpoints"] if e["name"] == "writer"] != [status["holder"]]:
         yield "the writer endpoint is not routed to the primary"
