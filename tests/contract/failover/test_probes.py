@@ -131,10 +131,8 @@ def postmaster(node: Node) -> int:
     return pid
 
 
-def connect(node: Node) -> psycopg.Connection[tuple[object, ...]]:
-    return psycopg.connect(
-        host=str(node.plan.socket_dir), user="postgres", dbname="postgres", autocommit=True
-    )
+def connect(node: Node, database: str = "postgres") -> psycopg.Connection[tuple[object, ...]]:
+    return psycopg.connect(host=str(node.plan.socket_dir), user="postgres", dbname=database, autocommit=True)
 
 
 @contextlib.contextmanager
@@ -160,6 +158,56 @@ def test_a_postmaster_that_stands_still_is_stuck_unless_its_sessions_commit(node
 
             until(watch.is_stuck)
         until(lambda: liveness.stuck_s(watch.health) == 0)
+
+
+@contextlib.contextmanager
+def repeating(connection: psycopg.Connection, statements: list[str], every_s: float) -> Iterator[None]:
+    """Run the statements again and again, each in its own transaction."""
+    over = threading.Event()
+
+    def repeat() -> None:
+        while not over.wait(every_s):
+            for statement in statements:
+                connection.execute(statement)
+
+    thread = threading.Thread(target=repeat)
+    thread.start()
+    try:
+        yield
+        assert thread.is_alive()
+    finally:
+        over.set()
+        thread.join()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("database", ["postgres", "shop"])
+def test_the_scrapes_of_an_exporter_do_not_hide_a_stopped_postmaster(node: Node, database: str) -> None:
+    node.sql("DROP DATABASE IF EXISTS shop")
+    node.sql("CREATE DATABASE shop")
+    views = ("pg_stat_database", "pg_stat_user_tables", "pg_locks", "pg_settings", "pg_stat_replication")
+    scrape = [f"TABLE {view}" for view in views] * 6 + ["SELECT count(*) FROM orders"]
+    with Watch(node) as watch, connect(node, database) as exporter:
+        exporter.execute("CREATE TABLE IF NOT EXISTS orders (id int)")
+        with repeating(exporter, scrape, every_s=1):
+            until(lambda: watch.health.no_commit_s > 0)
+            with standing_still(postmaster(node)):
+                until(watch.is_stuck)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "query",
+    ["SELECT count(*) FROM t", "SELECT count(*), pg_sleep(1.5) FROM t"],
+    ids=["many short queries", "few long queries"],
+)
+def test_a_server_that_is_busy_with_reads_is_not_stuck(node: Node, query: str) -> None:
+    with Watch(node) as watch, connect(node) as client, repeating(client, [query], every_s=0):
+        until(lambda: watch.health.no_commit_s > 0)
+        until(lambda: watch.health.no_commit_s == 0)
+        with standing_still(postmaster(node)):
+            until(lambda: watch.health.no_session_s >= LIMITS.stuck_after_s + 2)
+            assert watch.worst_stuck_s < LIMITS.stuck_after_s
 
 
 def test_a_look_goes_on_by_its_kept_session_where_no_new_one_is_to_be_had(node: Node) -> None:

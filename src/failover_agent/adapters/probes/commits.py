@@ -1,4 +1,4 @@
-"""Reads the number of committed transactions, without a timeout (N4).
+"""Reads the number of transactions that applications committed, without a timeout (N4).
 
 The decision round's status query times out after a second, and a loaded server may miss every one while its
 clients still commit. This reader keeps its session open, so it also works when no new one is accepted.
@@ -13,11 +13,19 @@ import psycopg
 
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.core.monitoring import client_work
 
 EVERY_S = 2.0  # only many seconds without a commit matter
-# PostgreSQL counts a transaction once it has touched a table; a client that only runs SELECT 1 shows up
-# through its session. The agent's own queries are rolled back and not counted (sql.LocalSql).
-_COUNT = "SELECT coalesce(sum(xact_commit), 0)::bigint FROM pg_stat_database"
+# PostgreSQL counts a transaction once it has touched a table. The agent's own queries are rolled back and
+# not counted (sql.LocalSql). The view pg_stat_activity would wait for a lock on pg_authid, as logins do.
+_SAMPLE = r"""
+SELECT (SELECT coalesce(sum(xact_commit), 0)::bigint FROM pg_stat_database),
+       txid_snapshot_xmax(txid_current_snapshot()),
+       ARRAY(SELECT pid || ' ' || query_start FROM pg_stat_get_activity(NULL)
+              WHERE backend_type = 'client backend' AND state = 'active'
+                AND wait_event_type IS DISTINCT FROM 'Lock'
+                AND query !~* '\mpg_(stat|locks|settings|replication|ls_|database|\w+_size)')
+"""
 
 
 class CommitReader:
@@ -40,6 +48,7 @@ class CommitReader:
 
     def _read_for_ever(self) -> None:
         pause = threading.Event()
+        work: client_work.ClientWork | None = None
         while True:
             self._wanted.wait()
             with (
@@ -47,9 +56,10 @@ class CommitReader:
                 contextlib.closing(session.connect(self._plan, "failover-probe")) as connection,
             ):
                 while self._wanted.is_set():
-                    row = connection.execute(_COUNT).fetchone()
+                    row = connection.execute(_SAMPLE).fetchone()
                     connection.rollback()
                     if row is not None and self._wanted.is_set():
-                        self.commits = int(row[0])
+                        work = client_work.count(work, client_work.Sample(row[0], row[1], frozenset(row[2])))
+                        self.commits = work.commits
                     pause.wait(EVERY_S)
             pause.wait(EVERY_S)

@@ -23,7 +23,8 @@ ALARMS = {
     ),
     "no-progress": Alarm(
         "No client commits and no new session succeeds. A slow server is not stuck: one commit or new"
-        " session clears the alarm, and a server at `max_connections` still counts as responding.",
+        " session clears the alarm, and a server at `max_connections` still counts as responding. Occasional"
+        " reads, such as an exporter's, do not count.",
         "After `stuck_after_s` (10 s with `balanced`) it kills PostgreSQL and hands over, if an idle standby"
         " has everything.",
         "Look for the cause: memory, locks, `journalctl -u primacy-postgresql`.",

@@ -50,7 +50,7 @@ class Readings:
     sessions: int = 0  # new sessions that got a response
     asking: bool = False  # an attempt is in progress, or the last was refused
     unanswered: int = 0  # attempts without any response; each may have caused a commit
-    commits: int | None = None  # latest reading, for all sessions
+    commits: int | None = None  # latest reading, without those of monitoring (`client_work`)
     volumes: tuple[Volume, ...] = ()
     free_bytes: int = -1  # on the data volume, for non-root users; -1: not known
     ballast: bool = False
@@ -120,7 +120,7 @@ def _clients_commit(before: HealthHistory, now_read: Readings) -> bool:
     if now_read.commits is None or before.commits is None:
         return False
     since = now_read.commits - before.commits
-    return since < 0 or since > now_read.unanswered  # below zero: the statistics were reset
+    return since < 0 or since > now_read.unanswered  # below zero: the counter restarted
 
 
 def judge(history: HealthHistory, limits: Limits, renewals: Renewals) -> Health:
