@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import time
 from typing import Any
 
 from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
-_GOOD = frozenset({"running", "streaming", "delayed"})
+from failover_agent.cli.healthy import HEALTHY
+
+CERTIFICATE_WARNING_DAYS = 30
 EGRESS = {"nat-gateway": "a NAT gateway", "endpoints": "interface endpoints"}  # AWS manages their failover
 
 
@@ -36,7 +39,25 @@ def show(cluster: dict[str, Any], console: Console) -> None:
     for member in cluster["members"]:
         if alarms := member.get("alarms"):
             console.print(f"[red]{member['name']}: {', '.join(alarms)}[/]")
+    for line in certificate_lines(cluster["members"], time.time()):
+        console.print(f"[yellow]{line}[/]", soft_wrap=True)
     show_problems(cluster.get("problems", []), console)
+
+
+def certificate_lines(members: list[dict[str, Any]], now: float) -> list[str]:
+    """Warn of certificates that expire soon, with one line for each kind."""
+    soon: dict[str, dict[str, float]] = {}
+    for member in members:
+        for kind, expires_at in member.get("certificates_expire_at", {}).items():
+            if (days := (expires_at - now) / 86400) < CERTIFICATE_WARNING_DAYS:
+                soon.setdefault(kind, {})[member["name"]] = days
+    lines = []
+    for kind, left in soon.items():
+        days = min(left.values())
+        when = f"expires in {days:.1f} days" if days > 0 else "has expired"
+        first = "delete ca.crt (not ca.key) from the secrets directory, and " if kind == "authority" else ""
+        lines.append(f"the {kind} certificate on {', '.join(left)} {when}: {first}run playbooks/site.yml")
+    return lines
 
 
 def sync_line(cluster: dict[str, Any]) -> str:
@@ -98,7 +119,7 @@ def _members(members: list[dict[str, Any]]) -> Table:
     table = Table("node", "az", "role", "state", "lag", "timeline", "agent", box=None, pad_edge=False)
     for member in members:
         state = str(member["state"])
-        colour = "green" if state in _GOOD else "yellow"
+        colour = "green" if state in HEALTHY else "yellow"
         table.add_row(
             str(member["name"]),
             str(member["az"]),

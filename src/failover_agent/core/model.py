@@ -217,6 +217,7 @@ class EndpointRoutes:
     vip: str
     carriers: tuple[str, ...]  # nodes that must bind the address: current and possible targets
     zones: tuple[ZoneRoute, ...]
+    keep_sessions: tuple[str, ...] = ()  # nodes whose sessions go on when the routes move (R3)
 
 
 @dataclass(frozen=True, slots=True)
@@ -252,11 +253,13 @@ class NodeReport:
     suspects_after_s: float = 0.0  # it suspects a silent holder no sooner than this (F6); 0: not reported
     carries: tuple[str, ...] | None = None  # addresses bound at the holder's request; None: older agent
     led: tuple[EndpointRoutes, ...] = ()  # from the holder
+    forwards: bool = False  # it passes on packets of other nodes' sessions (R3)
     pooler: bool | None = None  # whether its connection pooler is healthy; None: it has none
     knows_schema: int = 3  # of the lease item
     archiving: Archiving | None = None  # of a primary that archives
     replay_delay_min: int = 0  # of a delayed standby
     clients: tuple[str, ...] = ()  # from the primary, to members only (`connection_reset`)
+    certificates: tuple[tuple[str, float], ...] = ()  # whose, and when it expires, in seconds since 1970
 
 
 @dataclass(frozen=True, slots=True)

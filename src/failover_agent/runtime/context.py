@@ -116,6 +116,7 @@ class Settings:
     relay: bool = True  # peers relay the calls that the holder cannot make itself (P4)
     way_out: EgressKind = ""  # egress of the private subnets; empty: not monitored
     archive_accepts_repeats: bool = False  # True: segments that may be missing are archived again (N8)
+    certificates: tuple[tuple[str, float], ...] = ()  # see `NodeReport`
 
     def vips(self) -> frozenset[str]:
         """Return the virtual IPs that only the primary binds."""

@@ -6,7 +6,7 @@ GET  /status /cluster /primary /replica /health /metrics
 POST /orders {"order", arguments}: operator commands; those of release a42a8e5 also have their own paths
 POST /pacemaker/…, for Pacemaker on this node (`http.pacemaker`)
 POST /wake /rejoin {"name"} /vote {seal} /seal {seal}
-POST, members only: /pulse-key /promise {promise}
+POST, members only: /pulse-key /passwords /promise {promise}
 POST, members only: /relay/lease {write} /relay/routes {"vip"} /relay/route {change}
 """
 
@@ -21,6 +21,7 @@ from typing import Any, Protocol
 from urllib.parse import parse_qs
 
 from failover_agent.adapters.http import checks, pacemaker, relay_json
+from failover_agent.adapters.http.identity import AgentIdentities
 from failover_agent.core import requests
 from failover_agent.core.failover.seals import Seal, Sealed
 from failover_agent.core.lease.promises import Promise
@@ -116,7 +117,12 @@ class App:
         journal: Journal | None = None,
         heartbeat_key: Callable[[str], str] = lambda _asker: "",
         for_pacemaker: pacemaker.Answers | None = None,
+        *,
+        identities: AgentIdentities | None = None,
+        passwords: Callable[[], Mapping[str, object]] = dict,
     ) -> None:
+        self._identities = identities or AgentIdentities()
+        self._passwords = passwords
         self._agent = agent
         self._journal = journal
         self._mistaken: set[str] = set()  # requests that last failed with an internal error
@@ -135,6 +141,7 @@ class App:
             ("POST", "/seal"): self._seal,
             ("POST", "/promise"): self._promise,
             ("POST", "/pulse-key"): lambda e: (200, {"key": heartbeat_key(_certified(e))}),
+            ("POST", "/passwords"): self._tell_passwords,
             ("POST", "/relay/lease"): self._relay_lease,
             ("POST", "/relay/routes"): self._relay_routes,
             ("POST", "/relay/route"): self._relay_route,
@@ -191,11 +198,13 @@ class App:
         return route(environ)
 
     def _check_who(self, environ: Mapping[str, Any]) -> None:
-        """Admit members' certificates over TLS; over a Unix socket, root, and PostgreSQL for its WAL."""
+        """Admit members' agents over TLS; over a Unix socket, root, and PostgreSQL for its WAL."""
         if environ.get("wsgi.url_scheme") == "https":
             name = environ.get("SSL_CLIENT_S_DN_CN", "")
             if name not in self._members:
                 raise Answer(403, {"why": f"the certificate of {name!r} does not belong to a member"})
+            if not self._identities.accepts(name, environ.get("SSL_CLIENT_S_DN_OU", "")):
+                raise Answer(403, {"why": f"the certificate does not belong to the agent of {name}"})
         elif environ.get("X_REMOTE_UID") == self._postgres_uid and environ.get("PATH_INFO") in _FOR_POSTGRES:
             return
         elif environ.get("X_REMOTE_UID") != "0":
@@ -260,6 +269,10 @@ class App:
         if asked.holder.name != asker:
             raise Answer(403, {"why": f"{asker} cannot ask on behalf of {asked.holder.name}"})
         return 200, {"why_not": self._agent.promise(asked)}
+
+    def _tell_passwords(self, environ: Mapping[str, Any]) -> tuple[int, object]:
+        _certified(environ)
+        return 200, {"passwords": self._passwords()}
 
     def _relay_lease(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         item, only_if = relay_json.decode_write(_body(environ))

@@ -65,6 +65,7 @@ class _Collector:
         for name, help_text, value in gauges:
             yield GaugeMetricFamily(name, help_text, value=float(value))
         yield _alarms(report.health)
+        yield _certificates(report)
         yield from _renewals(report.health.renewals)
 
 
@@ -108,6 +109,17 @@ def _alarms(health: Health) -> Metric:
     for name in ALARMS:
         alarms.add_metric([name], float(name in health.alarms))
     return alarms
+
+
+def _certificates(report: NodeReport) -> Metric:
+    expiry = GaugeMetricFamily(
+        "primacy_certificate_expiry_timestamp_seconds",
+        "When the certificate of the agent, of PostgreSQL or of the certificate authority expires",
+        labels=["certificate"],
+    )
+    for name, expires_at in report.certificates:
+        expiry.add_metric([name], expires_at)
+    return expiry
 
 
 def _renewals(renewals: Renewals) -> Iterator[Metric]:

@@ -17,6 +17,7 @@ from urllib3.exceptions import HTTPError, ProtocolError
 
 from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.adapters.http import relay_json
+from failover_agent.adapters.http.identity import AgentConnection, AgentIdentities
 from failover_agent.core import requests
 from failover_agent.core.failover.seals import Seal, Sealed, counts_as_heard
 from failover_agent.core.lease.promises import Promise
@@ -52,6 +53,10 @@ def client_context(ca: Path, cert: Path, key: Path) -> ssl.SSLContext:
     return context
 
 
+class _AgentPool(urllib3.HTTPSConnectionPool):
+    ConnectionCls = AgentConnection
+
+
 class HttpPeers:
     """Implements `ports.Peers`."""
 
@@ -65,7 +70,9 @@ class HttpPeers:
         clock: Clock,
         ask_s: float,
         request_timeout_s: float,
+        identities: AgentIdentities | None = None,
     ) -> None:
+        self.identities = identities or AgentIdentities()
         self._me = me
         self._clock = clock
         self._ask_s = ask_s
@@ -80,13 +87,15 @@ class HttpPeers:
         self._epoch: Callable[[], int] = lambda: 0
         self._heard_by: Callable[[NodeReport, float], None] = lambda _report, _sent_at: None
         self._clients = {
-            member.name: urllib3.HTTPSConnectionPool(
+            member.name: _AgentPool(
                 member.address,
                 port,
                 ssl_context=context,
                 retries=False,
                 timeout=request_timeout_s,
                 maxsize=self._bounded.most,
+                member=member.name,
+                identities=self.identities,
             )
             for member in others
         }
@@ -172,6 +181,16 @@ class HttpPeers:
             return bytes.fromhex(key) if isinstance(key, str) and key else None
         except ValueError:
             return None
+
+    def ask_passwords(self, name: str) -> Mapping[str, object] | Unknown:
+        """Fetch a member's passwords for the cluster's own roles; none from an older agent."""
+        answer = self._post(name, "/passwords", {}, self._timeout_s)
+        if isinstance(answer, Unknown):
+            return answer
+        if answer.get("why") == "no POST /passwords":
+            return {}
+        told = answer.get("passwords")
+        return told if isinstance(told, dict) else Unknown(str(answer.get("why", "no passwords")))
 
     def relay_write(self, name: str, item: LeaseItem, only_if: Version) -> WriteOutcome:
         answer = self._post(

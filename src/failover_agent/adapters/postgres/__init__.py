@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from failover_agent.adapters.linux.systemd import Unit
-from failover_agent.adapters.postgres.access import poolers
+from failover_agent.adapters.postgres.access import passwords, poolers
 from failover_agent.adapters.postgres.access.logins import prove_login
 from failover_agent.adapters.postgres.access.own_roles import OwnRoles
 from failover_agent.adapters.postgres.access.sql import LocalSql
@@ -17,7 +17,7 @@ from failover_agent.adapters.postgres.rebuild.in_place_restore import LocalResto
 from failover_agent.adapters.postgres.replication.sealing import Sealing
 from failover_agent.adapters.postgres.replication.slots import Slots
 from failover_agent.adapters.postgres.replication.synchronous import Synchronous
-from failover_agent.adapters.postgres.server import process, settings
+from failover_agent.adapters.postgres.server import process
 from failover_agent.adapters.postgres.server.control import KILL_TIMEOUT_S, ServerControl
 from failover_agent.adapters.postgres.server.observe import ServerObserver
 from failover_agent.core.backup.archive import Unarchived
@@ -37,8 +37,15 @@ __all__ = ["LocalPostgres", "PostgresPlan"]
 class LocalPostgres:
     """Implements `ports.Postgres`, and `ports.InPlaceRestore`."""
 
-    def __init__(self, plan: PostgresPlan, unit: Unit, clock: Clock) -> None:
+    def __init__(
+        self,
+        plan: PostgresPlan,
+        unit: Unit,
+        clock: Clock,
+        ask_passwords: passwords.AskMember = lambda _name: Unknown("not asked"),
+    ) -> None:
         self._plan = plan
+        self._ask_passwords = ask_passwords
         self._unit = unit
         self._sql = sql = LocalSql(plan)
         postmaster = process.Postmaster(unit, plan.program("postgres"))
@@ -47,7 +54,7 @@ class LocalPostgres:
         self._observer = ServerObserver(plan, sql, postmaster, clock)
         self._synchronous = Synchronous(plan, sql)
         self._slots = Slots(plan)
-        self._roles = OwnRoles(plan)
+        self._roles = OwnRoles(plan, ask_passwords)
         self._in_place_restore = LocalRestore(plan, sql, self._control)
 
     def undo_interrupted_start(self) -> None:
@@ -159,7 +166,7 @@ class LocalPostgres:
         return self._roles.mend()
 
     def prove_upstream(self, upstream: str) -> None:
-        settings.write_passfile(self._plan)  # the secret may have changed since it was written
+        passwords.catch_up(self._plan, self._ask_passwords, [upstream])
         for role in (REPLICATOR, REWINDER):
             prove_login(self._plan, upstream, role)
         tablespaces.refuse_missing(self._plan, tablespaces.of_member(self._plan, upstream))

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from failover_agent.adapters.postgres.access.scram import is_of, scram_verifier
+from failover_agent.adapters.postgres.access import passwords
+from failover_agent.adapters.postgres.access.scram import date_of, dated_verifier, is_of
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import REWIND_FUNCTIONS
-from failover_agent.adapters.postgres.server import settings
 
 TIMEOUT_S = 5.0
 # Enough connections for all members at once, plus `failoverctl doctor` on each.
@@ -32,17 +32,20 @@ SELECT (SELECT coalesce(jsonb_object_agg(rolname, jsonb_build_object(
 
 
 class OwnRoles:
-    def __init__(self, plan: PostgresPlan) -> None:
+    def __init__(self, plan: PostgresPlan, ask_member: passwords.AskMember) -> None:
         self._plan = plan
+        self._ask_member = ask_member
         self._sql = LocalSql(plan)
 
     def mend(self) -> tuple[str, ...]:
         """See `ports.Postgres.mend_roles`."""
+        others = [name for name in self._plan.members if name != self._plan.node]
+        compared = passwords.catch_up(self._plan, self._ask_member, others) or not others
         functions = ", ".join(f"'pg_catalog.{function}'" for function in REWIND_FUNCTIONS)
         look = _LOOK.replace("FUNCTIONS", functions)
         row = self._sql.together("roles", lambda ask: ask(look), TIMEOUT_S, commits=False)
         roles, limit = row or ({}, -1)
-        needed = dict(self._needed(roles, int(limit)))
+        needed = dict(self._needed(roles, int(limit), compared))
 
         def carry_out(ask: Ask) -> None:
             for statement in needed:
@@ -52,16 +55,21 @@ class OwnRoles:
             self._sql.together("roles", carry_out, TIMEOUT_S)
         return tuple(needed.values())
 
-    def _needed(self, roles: Mapping[str, Any], limit: int) -> Iterator[tuple[str, str]]:
-        """Yield each statement that is needed, with its description."""
-        secrets = {REPLICATOR: self._plan.replication_secret, REWINDER: self._plan.rewind_secret}
-        for role, path in secrets.items():
-            secret, has = settings.read_secret(path), roles.get(role)
+    def _needed(self, roles: Mapping[str, Any], limit: int, compared: bool) -> Iterator[tuple[str, str]]:
+        """Yield each statement that is needed, with its description.
+
+        A password newer than this node's stays until this node has `compared` its own with a member's: only
+        that tells a change that it missed from the roles of another cluster.
+        """
+        for role in (REPLICATOR, REWINDER):
+            secret, has = passwords.own(self._plan, role), roles.get(role)
             may = "LOGIN REPLICATION" if role == REPLICATOR else "LOGIN"
             if has is None:
-                yield f"CREATE ROLE {role} {may} PASSWORD '{scram_verifier(secret)}'", f"created {role}"
-            elif not is_of(has["password"], secret):
-                yield f"ALTER ROLE {role} PASSWORD '{scram_verifier(secret)}'", f"password of {role}"
+                yield f"CREATE ROLE {role} {may} {_clause(secret)}", f"created {role}"
+            elif not is_of(has["password"], secret.text) and (
+                compared or date_of(has["password"]) <= secret.changed_at_ns
+            ):
+                yield f"ALTER ROLE {role} {_clause(secret)}", f"password of {role}"
             if has and (
                 not has["login"]
                 or has["ends"]
@@ -81,6 +89,10 @@ class OwnRoles:
         lacks = rewinder["lacks"] if rewinder else [f"pg_catalog.{function}" for function in REWIND_FUNCTIONS]
         for function in lacks:
             yield f"GRANT EXECUTE ON FUNCTION {function} TO {REWINDER}", f"{REWINDER} may call {function}"
+
+
+def _clause(password: passwords.Password) -> str:
+    return f"PASSWORD '{dated_verifier(password.text, password.changed_at_ns)}'"
 
 
 def _room(limit: int) -> Iterator[tuple[str, str]]:

@@ -12,6 +12,7 @@ import secrets
 from failover_agent.errors import PostgresFailed
 
 _ITERATIONS = 4096  # PostgreSQL's own default
+_DATED = b"date"  # begins a salt that continues with a date
 
 
 def scram_verifier(password: str, salt: bytes | None = None, iterations: int = _ITERATIONS) -> str:
@@ -24,6 +25,20 @@ def scram_verifier(password: str, salt: bytes | None = None, iterations: int = _
     server = hmac.digest(salted, b"Server Key", "sha256")
     one, two, three = (base64.b64encode(part).decode() for part in (salt, stored, server))
     return f"SCRAM-SHA-256${iterations}:{one}${two}:{three}"
+
+
+def dated_verifier(password: str, changed_at_ns: int) -> str:
+    """Return a verifier whose salt includes the password's date, so that standbys receive both together."""
+    return scram_verifier(password, _DATED + changed_at_ns.to_bytes(8) + secrets.token_bytes(16))
+
+
+def date_of(verifier: str) -> int:
+    """Return the date in a verifier from `dated_verifier`; 0 for any other."""
+    try:
+        salt = base64.b64decode(verifier.split("$")[1].split(":")[1])
+    except (IndexError, ValueError):
+        return 0
+    return int.from_bytes(salt.removeprefix(_DATED)[:8]) if salt.startswith(_DATED) else 0
 
 
 @functools.lru_cache(maxsize=8)  # called often, and each call takes thousands of rounds

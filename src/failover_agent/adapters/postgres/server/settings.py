@@ -177,9 +177,14 @@ def take_standby_signal(plan: PostgresPlan) -> None:
 
 
 def give_to_postgres(plan: PostgresPlan, path: Path, mode: int) -> None:
+    """Hand over a directory, but not the target of a link that PostgreSQL's user has put in its place."""
     entry = pwd.getpwnam(plan.user)
-    path.chmod(mode)
-    os.chown(path, entry.pw_uid, entry.pw_gid)
+    fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
+    try:
+        os.fchmod(fd, mode)
+        os.fchown(fd, entry.pw_uid, entry.pw_gid)
+    finally:
+        os.close(fd)
 
 
 def _not_written(path: Path, error: OSError) -> PostgresFailed:
