@@ -18,9 +18,11 @@ from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
 from failover_agent.adapters.aws.route_tables import Ec2RouteTables
 from failover_agent.adapters.http.checks import Checks
 from failover_agent.adapters.http.handlers import App
+from failover_agent.adapters.http.identity import AgentIdentities
 from failover_agent.adapters.http.peers import HttpPeers, client_context
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.addresses import DummyAddresses
+from failover_agent.adapters.linux.certificates import expiries
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.connection_reset import TcpClients
 from failover_agent.adapters.linux.files import JsonStateFiles, TokenFile
@@ -29,6 +31,7 @@ from failover_agent.adapters.linux.pooler import UnitPooler
 from failover_agent.adapters.linux.systemd import NotifySupervisor, SystemdUnit, Unit
 from failover_agent.adapters.pacemaker.attributes import PacemakerTools
 from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan
+from failover_agent.adapters.postgres.access import passwords
 from failover_agent.adapters.probes.monitor import NodeProbes
 from failover_agent.adapters.udp.heartbeats import UdpHeartbeats
 from failover_agent.config import Config, MemberPart
@@ -67,7 +70,16 @@ def wire(config: Config, version: str, unit: Unit | None = None) -> Wired:
     ports = make_ports(config, clock, peers, heartbeats, unit)
     agent = Agent(ports, settings(config, version), lambda: uuid.uuid4().hex)
     members, journal = [m.name for m in config.members], agent.context.journal
-    app = App(agent, members, postgres_uid(config), journal, heartbeats.key_for, agent.ask_for_pacemaker)
+    app = App(
+        agent,
+        members,
+        postgres_uid(config),
+        journal,
+        heartbeats.key_for,
+        agent.ask_for_pacemaker,
+        identities=peers.identities,
+        passwords=functools.partial(passwords.told, postgres_plan(config)),
+    )
     return Wired(agent, HttpServers(app), peers, lock)
 
 
@@ -126,7 +138,7 @@ def make_ports(
             credentials=credentials,
         )
     )
-    postgres = LocalPostgres(postgres_plan(config), unit, clock)
+    postgres = LocalPostgres(postgres_plan(config), unit, clock, peers.ask_passwords)
     return Ports(
         clock=clock,
         store=DynamoLeaseStore(
@@ -190,6 +202,7 @@ def make_peers(config: Config, clock: SystemClock) -> HttpPeers:
         clock=clock,
         ask_s=timing.ask_s,
         request_timeout_s=timing.request_timeout_s,
+        identities=AgentIdentities((m.name for m in config.members), JsonStateFiles(config.state_dir)),
     )
 
 
@@ -207,6 +220,7 @@ def make_heartbeats(config: Config, clock: SystemClock, peers: HttpPeers) -> Udp
 
 
 def settings(config: Config, version: str) -> Settings:
+    tls = config.tls
     return Settings(
         cluster=config.cluster,
         me=member(config.me),
@@ -228,6 +242,9 @@ def settings(config: Config, version: str) -> Settings:
         relay=config.relay,
         archive_accepts_repeats=config.archive_accepts_repeats,
         way_out=config.ec2.way_out,
+        certificates=expiries(
+            {"agent": tls.cert, "postgresql": tls.cert.with_name("server.crt"), "authority": tls.ca}
+        ),
     )
 
 
