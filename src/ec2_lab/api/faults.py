@@ -7,6 +7,8 @@ Simulated:
   effect even if the caller has given up <AWS builders' library: timeouts and retries>
 - [documented] throttling: RequestLimitExceeded, with status 503 from EC2 and 400 from DynamoDB <EC2 API:
   request throttling; DynamoDB: error handling>
+- [documented] one EC2 action is throttled while the others work: other callers empty its bucket <EC2 API:
+  request throttling>
 - [documented (it happens), assumed (fixed age)] stale Describe responses <EC2 API: eventual consistency>
 - [documented (text), assumed (only routes)] CreateRoute and ReplaceRoute return before they take effect <EC2
   API: eventual consistency>
@@ -35,6 +37,7 @@ SLOW, THROTTLE, STALE, LATE_ROUTES, LOST_ANSWERS, SLOW_STOPS = KINDS = (
     "lost-answers",
     "slow-stops",
 )
+EMPTY_BUCKET = "empty-bucket:"  # followed by an action's name
 ROUTE_CHANGES = ("CreateRoute", "ReplaceRoute")
 
 
@@ -49,7 +52,7 @@ class ApiFaults:
 
     def set(self, kind: str, value: float) -> None:
         """Set a fault, or clear it with 0. Calls that are being delayed see the change at once."""
-        if kind not in KINDS:
+        if kind not in KINDS and not kind.startswith(EMPTY_BUCKET):
             raise LabError(f"there is no API fault {kind!r}", hint=f"choose from {', '.join(KINDS)}")
         if not (math.isfinite(value) and value >= 0):
             raise LabError(f"{kind} cannot be {value:g}", hint="use a positive number, or 0 to clear it")
@@ -84,6 +87,7 @@ class ApiFaults:
         with self._changed:
             while (left_s := began + self._on.get(SLOW, 0.0) - self._now()) > 0:
                 self._changed.wait(left_s)
-            if THROTTLE in self._on and not self._bucket.take(self._now()):
+            is_empty = f"{EMPTY_BUCKET}{call.action}" in self._on
+            if is_empty or (THROTTLE in self._on and not self._bucket.take(self._now())):
                 status = 400 if call.service == "dynamodb" else 503
                 raise Refused("RequestLimitExceeded", "Request limit exceeded.", status)
