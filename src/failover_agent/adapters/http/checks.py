@@ -1,7 +1,7 @@
 """Unauthenticated health checks, for proxies and monitors that have no member certificate.
 
-GET, HEAD or OPTIONS on /primary, /replica, /health and /metrics. They are read-only, and PostgreSQL is
-queried at most a few times a second, however many requests arrive.
+GET, HEAD or OPTIONS on /primary, /replica, /health and /metrics, and HAProxy's `agent-check`. They are
+read-only, and PostgreSQL is queried at most a few times a second, however many requests arrive.
 """
 
 from __future__ import annotations
@@ -88,6 +88,24 @@ class Checks:
         kind = "text/plain; version=0.0.4" if isinstance(body, bytes) else "application/json"
         start_response(_STATUS[status], [("Content-Type", kind), ("Content-Length", str(len(plain)))])
         return [] if environ.get("REQUEST_METHOD") == "HEAD" else [plain]
+
+    def agent_check(self, path: str) -> str:
+        """Answer HAProxy's `agent-check` by PostgreSQL's role; "" if it is unknown, which changes nothing.
+
+        HAProxy keeps the last answer while the agent restarts. It learns from PostgreSQL's own port whether
+        the gate is open, which a new agent does not know yet.
+        """
+        if path not in ("/primary", "/replica"):
+            return "down #send /primary or /replica"
+        report = self._report()
+        if not isinstance(report.server, Server):
+            return ""
+        state = report.server.state
+        if path == "/primary":
+            fits = state is ServerState.PRIMARY
+        else:
+            fits = state is ServerState.STANDBY and not report.replay_delay_min
+        return "up" if fits else f"down #{state.value}"
 
     def _report(self) -> NodeReport:
         with self._lock:

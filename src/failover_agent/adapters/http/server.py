@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import errno
+import os
 import shutil
 import ssl
+import stat
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -12,41 +15,14 @@ from pathlib import Path
 from typing import Any
 
 from cheroot import wsgi
-from cheroot.ssl.builtin import BuiltinSSLAdapter
-from cheroot.workers.threadpool import ThreadPool
 
+from failover_agent.adapters.http.checks import Checks
+from failover_agent.adapters.http.connections import BoundedServer, DeferredTls
 from failover_agent.errors import CannotListen
 
 # Each member may relay several calls to a slow API, and threads must remain for votes and promises.
-MOST_THREADS = 48
-MOST_THREADS_FOR_CHECKS = 8  # that listener is unauthenticated
-# cheroot does the TLS handshake on the accepting thread: a member that dies during it must not block it long.
-SOCKET_TIMEOUT_S = 3
-
-
-class _Pool(ThreadPool):
-    """A thread pool that grows on demand, to the highest concurrency seen."""
-
-    def start(self) -> None:
-        """Start without threads: on many nodes, some listeners never get a request."""
-
-    def put(self, obj: Any) -> None:
-        if self.idle <= self.qsize:
-            self.grow(1)
-        super().put(obj)
-
-    def grow(self, amount: int) -> None:
-        """Add threads without waiting for them. cheroot waits 0.1 s, which would delay a vote."""
-        threads: list[Any] = self._threads  # type: ignore[attr-defined]  # not in the stubs
-        for _ in range(min(amount, self.max - len(threads))):
-            threads.append(self._spawn_worker())  # type: ignore[attr-defined]  # neither
-
-
-class _Server(wsgi.Server):
-    expiration_interval = 1  # seconds between checks for idle connections
-
-    def _serve_unservicable(self) -> None:
-        """Start no thread for overflow: the queue accepts every connection."""
+MOST_CONNECTIONS = 48
+MOST_CONNECTIONS_FOR_CHECKS = 32  # that listener is unauthenticated
 
 
 class HttpServers:
@@ -58,9 +34,9 @@ class HttpServers:
 
     def open_https(self, address: str, port: int, *, ca: Path, cert: Path, key: Path) -> None:
         """Listen for members, with mTLS. Raises CannotListen."""
-        adapter = BuiltinSSLAdapter(str(cert), str(key), str(ca))
+        adapter = DeferredTls(str(cert), str(key), str(ca))
         adapter.context = server_context(ca, cert, key)
-        server = self._server((address, port), self._app, MOST_THREADS)
+        server = BoundedServer((address, port), self._app, MOST_CONNECTIONS)
         server.ssl_adapter = adapter
         self._serve(server, f"{address}:{port}")
 
@@ -70,30 +46,21 @@ class HttpServers:
 
     def open_unix(self, path: Path, owner: str | None = None) -> None:
         """Listen on a socket that only `owner` (by default, we) and root can open. Raises CannotListen."""
-        server = self._server(str(path), self._app, MOST_THREADS)
+        server = BoundedServer(str(path), self._app, MOST_CONNECTIONS)
         server.peercreds_enabled = True
+        self._serve(server, str(path), after_bind=lambda: _close_to_others(path, owner))
 
-        def close_to_others() -> None:
-            path.chmod(0o600)
-            if owner is not None:
-                shutil.chown(path, owner)
-
-        self._serve(server, str(path), after_bind=close_to_others)
-
-    def open_checks(self, address: str, port: int, app: Callable[..., Any]) -> None:
+    def open_checks(self, address: str, port: int, checks: Checks) -> None:
         """Listen without TLS, and therefore with a separate application. Raises CannotListen."""
-        self._serve(self._server((address, port), app, MOST_THREADS_FOR_CHECKS), f"{address}:{port}")
+        server = BoundedServer((address, port), checks, MOST_CONNECTIONS_FOR_CHECKS)
+        server.max_request_body_size = 1024  # none is needed, but cheroot would read it into memory
+        server.answer_line = checks.agent_check
+        self._serve(server, f"{address}:{port}")
 
     def close(self) -> None:
         with ThreadPoolExecutor() as pool:  # each waits for the end of its expiration_interval
             for stopped in [pool.submit(server.stop) for server in self._servers]:
                 stopped.result()
-
-    def _server(self, bind: str | tuple[str, int], app: Callable[..., Any], most_threads: int) -> wsgi.Server:
-        server = _Server(bind, app, timeout=SOCKET_TIMEOUT_S)
-        server.requests = _Pool(server, min=1, max=most_threads)
-        server.shutdown_timeout = 1
-        return server
 
     def _serve(self, server: wsgi.Server, where: str, after_bind: Callable[[], None] | None = None) -> None:
         try:
@@ -117,6 +84,20 @@ def server_context(ca: Path, cert: Path, key: Path) -> ssl.SSLContext:
     context.load_verify_locations(cafile=str(ca))
     context.verify_mode = ssl.CERT_REQUIRED
     return context
+
+
+def _close_to_others(path: Path, owner: str | None) -> None:
+    """Give the socket to `owner` alone, without following a link that `owner` has put in its place."""
+    fd = os.open(path, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC)
+    try:
+        if not stat.S_ISSOCK(os.fstat(fd).st_mode):
+            raise OSError(errno.ENOTSOCK, "it was replaced")
+        opened = Path(f"/proc/self/fd/{fd}")
+        opened.chmod(0o600)
+        if owner is not None:
+            shutil.chown(opened, owner)
+    finally:
+        os.close(fd)
 
 
 def _keep_serving(server: wsgi.Server) -> None:

@@ -12,7 +12,7 @@ from tests.unit.adapters.http.test_listeners import PRIMARY, REPORT, STANDBY
 
 from failover_agent.adapters.http.checks import Checks
 from failover_agent.adapters.http.server import HttpServers
-from failover_agent.core.model import NodeReport
+from failover_agent.core.model import NodeReport, Unknown
 
 SERVES = dataclasses.replace(REPORT, server=PRIMARY, serving=True)
 TAKES_READERS = dataclasses.replace(REPORT, server=STANDBY, reads_open=True)
@@ -81,3 +81,26 @@ def test_a_mistake_of_ours_is_no_silence(node: Node) -> None:
     node.now = None
 
     assert node.ask("/primary") == 500
+
+
+@pytest.mark.parametrize(
+    ("report", "told"),
+    [
+        (SERVES, ["up", "down"]),
+        (dataclasses.replace(SERVES, serving=False), ["up", "down"]),
+        (TAKES_READERS, ["down", "up"]),
+        (dataclasses.replace(TAKES_READERS, replay_delay_min=5), ["down", "down"]),
+        (dataclasses.replace(SERVES, server=Unknown("silent")), ["", ""]),
+    ],
+    ids=["primary", "primary whose agent has just started", "standby", "delayed standby", "unknown"],
+)
+def test_the_agent_check_of_haproxy_learns_the_role(node: Node, report: NodeReport, told: list[str]) -> None:
+    node.now = report
+
+    def ask(line: bytes) -> str:
+        with socket.create_connection(("127.0.0.1", node.client.port or 0)) as client:
+            client.sendall(line)
+            return client.recv(100).decode().partition("#")[0].strip()
+
+    assert [ask(b"/primary\n"), ask(b"/replica\n")] == told
+    assert ask(b"/misspelt\n") == "down"
