@@ -12,6 +12,7 @@ Simulated:
 - [documented] a route reports both the interface and its instance <EC2 API: Route>
 - [documented (reserved ones), assumed (order)] the lowest free private address is assigned, never a subnet's
   first four or its last <VPC user guide: subnet sizing>
+- [assumed] a terminated instance's private address is assigned again only when no other is free
 - [documented] a stack update without changes fails with "No updates are to be performed", even without
   parameters <CloudFormation API: UpdateStack>
 - [documented] a change set is of type UPDATE by default, and fails if it has no changes <CloudFormation API:
@@ -57,7 +58,7 @@ _INSTANCE_FILTERS = {
 
 
 def free_address(backend: Any, subnet: Any) -> str:
-    """Return the lowest unused address in the subnet."""
+    """Return the lowest free address in the subnet, preferring those that no interface has had."""
     taken = {
         address["PrivateIpAddress"]
         for eni in backend.enis.values()
@@ -65,10 +66,11 @@ def free_address(backend: Any, subnet: Any) -> str:
         for address in eni.private_ip_addresses
     }
     network = ipaddress.IPv4Network(subnet.cidr_block)
-    for host in range(4, network.num_addresses - 1):
-        candidate = str(network.network_address + host)
-        if candidate not in taken:
-            return candidate
+    former = getattr(subnet, "former_addresses", ())
+    for avoided in ({*taken, *former}, taken):
+        for host in range(4, network.num_addresses - 1):
+            if (candidate := str(network.network_address + host)) not in avoided:
+                return candidate
     raise EC2ClientError(
         "InsufficientFreeAddressesInSubnet",
         f"There are not enough free addresses in subnet '{subnet.id}' to satisfy the requested number of"
@@ -184,7 +186,9 @@ def _addresses_like_aws() -> None:
         addresses = kwargs.get("private_ip_addresses") or (args[0] if args else None)
         if not private_ip_address and not addresses:
             private_ip_address = free_address(self, where)
-        return moto_create(self, where, private_ip_address, *args, **kwargs)
+        made = moto_create(self, where, private_ip_address, *args, **kwargs)
+        where.former_addresses = (*getattr(where, "former_addresses", ()), made.private_ip_address)
+        return made
 
     _amend(Subnet, get_available_subnet_ip=available, request_ip=request)
     if not hasattr(NetworkInterfaceBackend, "amended"):

@@ -286,3 +286,15 @@ def test_faults_are_refused_with_a_way_out(lab: Lab) -> None:
 
     assert instance_id in stopped.value.hint
     assert "db1" in unknown.value.hint
+
+
+def test_the_successor_of_a_terminated_instance_gets_another_address(lab: Lab) -> None:
+    old, _ = lab.run("db1")
+    lab.until_state(old, "running")
+    lab.client("ec2").terminate_instances(InstanceIds=[old])
+    lab.until_state(old, "terminated")
+
+    new, _ = lab.run("db1")
+
+    found = lab.client("ec2").describe_instances(InstanceIds=[new])["Reservations"][0]["Instances"][0]
+    assert found["PrivateIpAddress"] == "10.0.11.5"
