@@ -7,9 +7,9 @@
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Disable the stack check for this run
+    - name: Declare the change that this playbook makes
       ansible.builtin.set_fact:
-        check_stack_may_differ: true
+        check_may_differ: [ha_stack]
 
 - name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml

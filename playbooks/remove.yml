@@ -3,6 +3,11 @@
 #   ansible-playbook playbooks/remove.yml -i inventory/NAME                       the whole cluster; the primary keeps running
 #   … -e '{"remove_hosts": ["db3"]}'                                              only these standbys
 #   … -e remove_confirm=CLUSTER -e remove_standbys=stop -e remove_vip=unbind -e remove_backup=stop
+- name: Check the request
+  ansible.builtin.import_playbook: internal/check_values.yml
+  vars:
+    check_only: remove_
+
 - name: Check that there is a cluster to remove Primacy from
   hosts: localhost
   any_errors_fatal: true

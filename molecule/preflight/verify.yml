@@ -9,10 +9,7 @@
     - name: Ask for what cannot be
       ansible.builtin.include_tasks: tasks/refused.yml
       loop:
-        - {name: StackMissing, stack: nonesuch}
         - {name: PacemakerNeedsFencing, stack: pacemaker}
-        - {name: ModeMissing, mode: nonesuch}
-        - {name: ProfileMissing, profile: nonesuch}
         - {name: NodeCountOutOfRange, nodes: 0}
         - {name: NodeCountOutOfRange, nodes: 17}
         - {name: BadNetwork, vpc: 10.0.0.1/16}

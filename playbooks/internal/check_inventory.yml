@@ -1,4 +1,7 @@
 ---
+# Refuses invalid values, and changes that the playbook cannot make (src/primacy/inventory/changes.py). A playbook that makes one of them
+# first sets the fact check_may_differ on localhost.
+
 # Our ansible.cfg excludes an inventory's `secrets` directory, but an installed collection may run without that file. New inventories use
 # `.secrets`, which Ansible never reads.
 - name: Validate the inventory
@@ -17,11 +20,19 @@
           names. Nothing was changed. HINT: export ANSIBLE_INVENTORY_IGNORE_REGEX='^secrets$', or add `ignore_patterns = ^secrets$` under
           [inventory] in your ansible.cfg.
 
+- name: Check the values
+  ansible.builtin.import_playbook: check_values.yml
+
+- name: Compare the inventory with the cluster's AWS resources
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
     # The file `stack` exists while Pacemaker controls failover.
     - name: Check that ha_stack matches the running cluster
       ansible.builtin.assert:
         that: >-
-          check_stack_may_differ | default(false) or (primacy_secrets_dir ~ '/system-identifier') is not file
+          'ha_stack' in check_may_differ | default([]) or (primacy_secrets_dir ~ '/system-identifier') is not file
           or ((primacy_secrets_dir ~ '/stack') is file) == primacy_has_pacemaker
         quiet: true
         fail_msg: >-
@@ -29,19 +40,50 @@
           primacy_has_pacemaker else 'Pacemaker controls' }} failover. Nothing was changed. HINT: ansible-playbook
           playbooks/change_stack.yml -i inventory/NAME changes the stack without stopping PostgreSQL. Or revert ha_stack.
 
-    # Once per run, on the controller only. Later roles validate again what they write.
-    - name: Check the declared settings and database objects
+    - name: Read the cluster's AWS resources
+      ansible.builtin.command:
+        chdir: "{{ playbook_dir }}/../../src"
+        argv:
+          - "{{ ansible_playbook_python }}"
+          - -mprimacy.controller.read_cluster
+          - "{{ provision_region | default(primacy_region) }}"
+          - "{{ provision_cluster | default(primacy_cluster) }}"
+          - "{{ primacy_secrets_dir | expanduser | realpath }}"
+      register: check_resources
+      changed_when: false
+      check_mode: false
+      # Without hosts and secrets, nothing has been built.
+      when: check_validated is not defined and (groups['db'] is defined or (primacy_secrets_dir ~ '/ca.crt') is file)
+
+    - name: Refuse changes that the AWS resources cannot follow
       ansible.builtin.assert:
         that: check_problems | length == 0
         quiet: true
         fail_msg: |-
-          {{ check_problems | join('\n') }}
+          {% for problem in check_problems %}
+          {{ problem }}
+          {% endfor %}
           Nothing was changed.
-      when: check_done is not defined
+      when: check_resources is not skipped
       vars:
-        check_problems: "{{ hostvars | primacy.primacy.inventory_problems(['localhost'] + groups['db'] | default([])) }}"
+        check_problems: "{{ hostvars | primacy.primacy.aws_changes(check_resources.stdout | from_json, check_may_differ | default([])) }}"
 
     - name: Record that the inventory was checked
       ansible.builtin.set_fact:
-        check_done: true
-      when: check_done is not defined
+        check_is_repeated: "{{ check_validated is defined }}"
+        check_validated: "{{ groups['all'] | union(['localhost']) }}"
+
+# An unreachable node is passed over, because provisioning may be what repairs it. hosts.yml compares it before configuring it.
+- name: Compare the inventory with the database nodes
+  hosts: "{{ 'db:&up' if 'db' in groups and 'up' in groups else '!all' }}" # no warning about the groups that a new cluster lacks
+  become: true
+  gather_facts: false
+  ignore_unreachable: true
+  tasks:
+    - name: Refuse changes that the nodes cannot follow
+      ansible.builtin.include_role:
+        name: primacy
+        tasks_from: compare_node
+      when: not hostvars['localhost'].check_is_repeated | default(false)
+      vars:
+        primacy__may_fail: true

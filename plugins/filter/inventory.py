@@ -1,45 +1,141 @@
-"""Filter that validates the whole inventory: variable names, types, and values PostgreSQL would reject."""
+"""Filters that validate the whole inventory, and compare it with the existing cluster."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import cache
 from pathlib import Path
 from typing import Any
 
 import yaml
 from ansible.errors import AnsibleError
 from ansible.utils.display import Display
+from ansible_collections.primacy.primacy.src.primacy.inventory import changes, differences
 from ansible_collections.primacy.primacy.src.primacy.inventory import variables as inventory
 
 ROOT = Path(__file__).resolve().parents[2]
+LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
-# Roles whose variables are validated. For the other roles only the names are checked.
+# Roles whose variables are all validated. For the other roles, only names, choices, booleans and numbers are.
 JUDGED = ("primacy", "postgresql", "failover_agent", "pgpool", "pgbouncer")
+COMPOSED = {"primacy_az", "primacy_data_volume_id"}  # by aws_ec2.yml; they resemble settings
+Variables = Mapping[str, Any]
 
 
-def inventory_problems(hostvars: Mapping[str, Any], hosts: Iterable[str]) -> list[str]:
-    """Return one message per invalid value, and warn about variables that look like misspellings of ours."""
+def inventory_problems(hostvars: Variables, hosts: Iterable[str], only: str = "") -> list[str]:
+    """Return one message per invalid value, and warn about variables that look like misspellings of ours.
+
+    `only` is a regular expression for the start of the names to check.
+    """
     judged, known = _specs()
     own = _read("postgresql/vars/main.yml")["postgresql__own_settings"]
     found: dict[str, None] = {}
-    compared: set[str] = set()  # hosts have nearly the same variables
-    for host in hosts:
-        variables = hostvars[host]
-        names = [str(name) for name in variables]
-        for name, near in inventory.misspelt(set(names) - compared, known).items():
+    compared = set(COMPOSED)  # hosts have nearly the same variables
+    for variables in _scopes(hostvars, hosts):
+        names = {str(name) for name in variables if re.match(only, str(name))}
+        for name, near in inventory.misspelt(names - compared, known).items():
             Display().warning(f"Nothing reads the variable {name}. HINT: did you mean {near}?")
+        for name in inventory.unsupported(names - compared, known):
+            Display().warning(
+                f"Nothing reads the variable {name}. HINT: every new cluster has gp3 volumes with ext4, data"
+                " checksums and 16 MB WAL segments. postgresql_databases sets encodings and locales."
+            )
         compared.update(names)
-        values = {name: value for name in names if name in judged for value in _value(variables, name)}
+        values = _values(variables, sorted(names & set(judged)))
         found |= dict.fromkeys(inventory.problems(values, judged, tuple(own)))
     return list(found)
 
 
-def _value(variables: Mapping[str, Any], name: str) -> list[Any]:
-    """Return the variable's value in a list, which is empty if it depends on other hosts' facts."""
-    try:
-        return [variables[name]]
-    except AnsibleError:
+def aws_changes(hostvars: Variables, found: Variables, may_differ: str | list[str]) -> list[str]:
+    """Return one message per setting that differs from the AWS resources in `found`."""
+    names = ("inventory_hostname", "ec2_tags", "primacy_az")
+    hosts = [_values(hostvars[host], names) for host in hostvars]
+    hosts = [host for host in hosts if "primacy:cluster" in host.get("ec2_tags", {})]
+    return _refusals(
+        differences.in_aws(_wanted(hostvars["localhost"], "provision"), found, hosts), may_differ
+    )
+
+
+def node_changes(
+    hostvars: Variables, node: str, found: Variables | None, may_differ: str | list[str]
+) -> list[str]:
+    """Return one message per setting that differs from the node's files in `found`."""
+    if not found:
         return []
+    wanted, agent = _wanted(hostvars[node], "failover_agent"), yaml.safe_load(found["agent"])
+    for address in differences.abandoned_addresses(wanted, agent):
+        Display().warning(
+            f"The virtual IP {address} is no longer in the inventory, and will not follow a failover. HINT:"
+            " move its clients, then run `aws ec2 delete-route --destination-cidr-block"
+            f" {address}/32 --route-table-id ID` for {', '.join(agent['ec2']['route_table_ids'])}."
+        )
+    return _refusals(differences.on_node(wanted, {**found, "agent": agent}, node), may_differ)
+
+
+def _refusals(found: Iterable[Any], may_differ: str | list[str]) -> list[str]:
+    return list(changes.refusals(found, may_differ.split(",") if isinstance(may_differ, str) else may_differ))
+
+
+def _wanted(variables: Variables, role: str) -> dict[str, Any]:
+    """Return the settings as `role` sees them: a variable of its own overrides the setting behind it."""
+    names = [name for name, (kind, _) in changes.CHANGES.items() if kind is changes.Kind.REFUSED]
+    names += [
+        "primacy_backup",
+        "primacy_endpoints",
+        "primacy_vip_writer",
+        "primacy_vip_reader",
+        "primacy_vip_pool",
+    ]
+    defaults = {
+        name: value for name, value in _defaults().items() if name in names and "{{" not in str(value)
+    }
+    own = {
+        name: setting for name, setting in _aliases().items() if name.startswith(role) and setting in names
+    }
+    overrides = {own[name]: value for name, value in _values(variables, own).items()}
+    return defaults | _values(variables, names) | overrides
+
+
+def _scopes(hostvars: Variables, hosts: Iterable[str]) -> Iterator[Variables]:
+    """Yield each host's variables, and with the controller's those of hosts and groups yet to be created."""
+    for host in hosts:
+        yield hostvars[host]
+        if host == "localhost" and (directory := hostvars[host].get("inventory_dir")):
+            groups = hostvars[host]["groups"]
+            planned = _values(hostvars[host], ("postgresql_version", "postgresql_roles"))
+            for kind, existing in (("host_vars", hostvars), ("group_vars", groups)):
+                for path in sorted(Path(directory, kind).glob("*")):
+                    if (
+                        re.fullmatch(r"(db|app|quorum)\d*|nat(-[a-z])?", path.stem)
+                        and path.stem not in existing
+                    ):
+                        yield planned | _literals(path)
+
+
+def _literals(path: Path) -> dict[str, Any]:
+    """Return the values in a variables file or directory that need neither templating nor a vault."""
+    found: dict[str, Any] = {}
+    for file in sorted(path.rglob("*")) if path.is_dir() else [path]:
+        if file.is_file() and file.suffix in (".yml", ".yaml", ".json", "") and not file.name.startswith("."):
+            try:
+                values = yaml.safe_load(file.read_bytes())
+            except yaml.YAMLError:
+                continue  # checked once the host exists
+            found |= values if isinstance(values, dict) else {}
+    return {name: value for name, value in found.items() if not re.search("{[{%]", str(value))}
+
+
+def _values(variables: Variables, names: Iterable[str]) -> dict[str, Any]:
+    """Return the variables that are defined, except those that depend on other hosts' facts."""
+    found = {}
+    for name in names:
+        try:
+            if name in variables:
+                found[name] = variables[name]
+        except AnsibleError:
+            continue
+    return found
 
 
 def _specs() -> tuple[dict[str, Any], dict[str, Any]]:
@@ -51,14 +147,34 @@ def _specs() -> tuple[dict[str, Any], dict[str, Any]]:
         entries = _read(f"{role}/meta/argument_specs.yml")["argument_specs"].values()
         options = {name: option for entry in entries for name, option in entry.get("options", {}).items()}
         known |= options
-        if role in JUDGED:
-            judged |= options
+        judged |= {
+            name: option
+            for name, option in options.items()
+            if role in JUDGED or "choices" in option or option.get("type") in ("bool", "int", "float")
+        }
+    for name, setting in _aliases().items():
+        if name in known and {"choices", "options"} & set(judged.get(setting, ())):
+            judged[name] = judged[setting]
     return judged, known
 
 
+@cache
+def _defaults() -> dict[str, Any]:
+    files = [*(ROOT / "roles").glob("*/defaults/main.yml"), *(ROOT / "roles").glob("*/defaults/main/*.yml")]
+    return {name: value for file in files for name, value in _read(str(file)).items()}
+
+
+def _aliases() -> dict[str, str]:
+    """Map each role variable whose default only passes on a setting to that setting."""
+    passes_on = re.compile(r"{{ (\w+)( \| default\([^{]*\))? }}")
+    return {
+        name: found[1] for name, value in _defaults().items() if (found := passes_on.fullmatch(str(value)))
+    }
+
+
+@cache
 def _read(name: str) -> dict[str, Any]:
-    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-    found: dict[str, Any] = yaml.load((ROOT / "roles" / name).read_text(), Loader=loader)  # noqa: S506  # a safe one
+    found: dict[str, Any] = yaml.load((ROOT / "roles" / name).read_text(), Loader=LOADER)  # noqa: S506  # a safe one
     return found
 
 
@@ -66,4 +182,8 @@ class FilterModule:
     """Ansible's entry point for these filters."""
 
     def filters(self) -> dict[str, Callable[..., Any]]:
-        return {"inventory_problems": inventory_problems}
+        return {
+            "inventory_problems": inventory_problems,
+            "aws_changes": aws_changes,
+            "node_changes": node_changes,
+        }

@@ -19,6 +19,7 @@ from failover_agent.config import LivenessPart, TimingsPart
 from failover_agent.core.monitoring.liveness import LIMITS
 from failover_agent.core.timings import PROFILES
 from manual.table import table
+from primacy.inventory import changes
 
 ROOT = Path(__file__).parents[2]
 ROLES = ROOT / "roles"
@@ -41,6 +42,8 @@ PAGE = """\
 Set these in `inventory/NAME/group_vars/all/`, or for a single node in
 `inventory/NAME/host_vars/NODE.yml`. Run `site.yml` after a change. On a node, `failoverctl explain NAME`
 prints the same text.
+
+A change marked *Refused* stops the playbook with `ChangeRefused` before anything is touched.
 
 """
 
@@ -107,7 +110,9 @@ def _of_role(role: str, specs: Mapping[str, Any]) -> Iterator[Setting]:
             continue
         told = option["description"]
         meaning, *change = told if isinstance(told, list) else [told]
-        yield Setting(name, default, meaning, change[0] if change else _change(role, name))
+        yield Setting(
+            name, default, meaning, changes.effect(name) or (change[0] if change else _change(role, name))
+        )
 
 
 def _change(role: str, name: str) -> str:

@@ -1,7 +1,9 @@
 ---
 adopt__bin_dir: "/usr/lib/postgresql/{{ adopt_version }}/bin"
 adopt__here: "{{ inventory_hostname == adopt_host }}"
-adopt__path: "{{ adopt_place if not adopt__here or adopt_data_dir is boolean else adopt_data_dir }}"
+# With -e, `true` is a string.
+adopt__path: >-
+  {{ adopt_place if not adopt__here or adopt_data_dir is boolean or adopt_data_dir | lower in ['true', 'yes', 'on'] else adopt_data_dir }}
 # Once the controller has recorded the cluster, nothing is adopted and existing data is expected.
 adopt__known: "{{ (adopt_secrets_dir ~ '/system-identifier') is file }}"
 adopt__begun: "{{ lookup('ansible.builtin.file', adopt_secrets_dir ~ '/adopting') if (adopt_secrets_dir ~ '/adopting') is file else '' }}"

@@ -5,6 +5,7 @@ argument_specs:
     options:
       postgresql_version:
         type: int
+        choices: [13, 14, 15, 16, 17, 18]
         description:
           - >-
             PostgreSQL's major version, 13 to 18, if Debian's package sources provide it. Existing data is not upgraded. Before 17,

@@ -1,36 +1,5 @@
 ---
-- name: Check ha_stack
-  ansible.builtin.assert:
-    that: preflight_stack in ['agents', 'pgpool', 'pacemaker']
-    quiet: true
-    fail_msg: >-
-      StackMissing: ha_stack is '{{ preflight_stack }}'; expected 'agents', 'pacemaker', or 'pgpool' (agents with a pooler). HINT: set
-      ha_stack to agents, and choose the pooler with primacy_pooler.
-
-- name: Check the replication mode
-  ansible.builtin.assert:
-    that: preflight_mode in ['async', 'quorum', 'strict']
-    quiet: true
-    fail_msg: >-
-      ModeMissing: primacy_mode is '{{ preflight_mode }}'; expected 'async', 'quorum' or 'strict'. HINT: quorum loses no acknowledged
-      commit; async can lose the last commits in a failover (docs/concepts/durability.md).
-
-- name: Check the timing profile
-  ansible.builtin.assert:
-    that: preflight_profile in ['fast', 'balanced', 'patient']
-    quiet: true
-    fail_msg: >-
-      ProfileMissing: primacy_profile is '{{ preflight_profile }}'; expected 'fast', 'balanced' or 'patient'. HINT: failover_agent_timings
-      overrides individual timings of a profile; see docs/reference/settings.md.
-
-- name: Check the egress setting
-  ansible.builtin.assert:
-    that: preflight_way_out in ['nat-instances', 'nat-gateway', 'endpoints']
-    quiet: true
-    fail_msg: >-
-      WayOutUnknown: primacy_way_out is '{{ preflight_way_out }}'; expected 'nat-instances', 'nat-gateway' or 'endpoints'.
-      HINT: docs/how-to/networking.md compares their costs and limits.
-
+# playbooks/internal/check_values.yml checks every choice among words against the argument specs.
 - name: Check that the health check port is free
   ansible.builtin.assert:
     that: preflight_check_port | string == '0' or preflight_check_port | int in range(1024, 65536) | difference(preflight_taken)

@@ -27,16 +27,6 @@
       HINT: two endpoints cannot share one {{ item }}.
   loop: [name, vip]
 
-- name: Check the target of every endpoint
-  ansible.builtin.assert:
-    that: item.leads_to | default('primary') in ['primary', 'reader', 'pool']
-    quiet: true
-    fail_msg: >-
-      EndpointTargetUnknown: the endpoint '{{ item.name }}' has leads_to '{{ item.leads_to | default('primary') }}'; expected 'primary',
-      'reader' or 'pool'. HINT: reader routes to standbys, and pool to a node with a healthy pooler.
-  loop: "{{ preflight_endpoints }}"
-  loop_control: {label: "{{ item.name }}"}
-
 - name: Check that endpoints list only nodes of this cluster
   ansible.builtin.assert:
     that:

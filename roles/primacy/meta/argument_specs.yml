@@ -1,32 +1,32 @@
 ---
 # Inventory settings that belong to no single role. A second description item gives the effect of a change, where that does not follow
-# from the role that reads the setting. docs/reference/settings.md is generated from this file; the entry point has no tasks.
+# from the role that reads the setting or from src/primacy/inventory/changes.py.
+# docs/reference/settings.md is generated from this file; the entry point has no tasks.
 argument_specs:
   inventory:
     short_description: Cluster
     options:
       primacy_cluster:
         type: str
-        description: ["The cluster's name, used in resource names, tags and the lease.", "Only for a new cluster."]
-      primacy_region: {type: str, description: ["The AWS region.", Only for a new cluster.]}
+        description: "The cluster's name, used in resource names, tags and the lease."
+      primacy_region: {type: str, description: "The AWS region."}
       primacy_azs:
         type: list
         elements: str
-        description: ["Availability Zones, in the order in which nodes are placed.", "Only append to the list."]
-      primacy_vpc_cidr: {type: str, description: ["The VPC's CIDR block.", "Only for a new cluster."]}
+        description: "Availability Zones, in the order in which nodes are placed."
+      primacy_vpc_cidr: {type: str, description: "The VPC's CIDR block."}
       primacy_private_cidrs:
         type: list
         elements: str
-        description: ["CIDR blocks of the private subnets, one per zone, in the order of `primacy_azs`.", "Only append to the list."]
+        description: "CIDR blocks of the private subnets, one per zone, in the order of `primacy_azs`."
       primacy_public_cidrs:
         type: list
         elements: str
-        description: ["CIDR blocks of the public subnets, one per zone, in the order of `primacy_azs`.", "Only append to the list."]
+        description: "CIDR blocks of the public subnets, one per zone, in the order of `primacy_azs`."
       primacy_vpc_id:
         type: str
         description:
           - ID of an existing VPC to build in. It is left as it is, even by a teardown. By default a VPC is created.
-          - Only for a new cluster.
       primacy_private_subnet_ids:
         type: list
         elements: str
@@ -34,11 +34,10 @@ argument_specs:
           - >-
             Existing private subnets of that VPC, one per zone, in the order of `primacy_azs`. By default subnets are created from
             `primacy_private_cidrs`.
-          - Only for a new cluster.
       primacy_public_subnet_ids:
         type: list
         elements: str
-        description: ["Existing public subnets, in the same order. They are used only for NAT.", "Only for a new cluster."]
+        description: "Existing public subnets, in the same order. They are used only for NAT."
       primacy_shared_route_table_ids:
         type: list
         elements: str
@@ -81,6 +80,8 @@ argument_specs:
         type: list
         elements: dict
         default: the virtual IPs above
+        options:
+          leads_to: {type: str, choices: [primary, reader, pool], description: The nodes that the endpoint routes to.}
         description:
           - >-
             The full list of endpoints, as an alternative to the virtual IPs above. Each has `name`, `vip` and `port`, and optionally
@@ -88,11 +89,12 @@ argument_specs:
           - Restarts the agents one at a time; PostgreSQL keeps running.
       ha_stack:
         type: str
+        choices: [agents, pacemaker, pgpool]
         description:
           - "The stack that controls failover: `agents` or `pacemaker`. `pgpool` means `agents` with a pooler (`primacy_pooler`)."
-          - Run `change_stack.yml`; PostgreSQL keeps running.
       primacy_pooler:
         type: str
+        choices: [pgpool, pgbouncer, none]
         default: "`pgpool` where `ha_stack` is `pgpool`, else `none`"
         description: >-
           The connection pooler: `pgpool` (which also sends reads to a standby), `pgbouncer` or `none`. It runs on the hosts of the group
@@ -105,12 +107,16 @@ argument_specs:
           - Restarts the poolers one at a time, which ends their sessions.
       primacy_mode:
         type: str
+        choices: [async, quorum, strict]
         default: "`quorum` with three or more nodes, else `async`"
         description: >-
           The replication mode. `async`: commits do not wait, and a failover can lose the last ones. `quorum`: commits wait for standbys,
           as far as any are available, so that a failover loses no acknowledged commit. `strict`: like `quorum`, but commits block rather
           than wait for fewer standbys.
-      primacy_profile: {type: str, description: "The agent's timing profile: `fast`, `balanced` or `patient`."}
+      primacy_profile:
+        type: str
+        choices: [fast, balanced, patient]
+        description: "The agent's timing profile: `fast`, `balanced` or `patient`."
       primacy_failsafe:
         type: bool
         description: Keep the primary running during a DynamoDB outage, as long as every candidate promises not to claim the lease.
@@ -128,6 +134,10 @@ argument_specs:
           by AWS, and more expensive. `endpoints`: VPC endpoints only, so hosts reach AWS but not the internet.
       primacy_fencing:
         type: dict
+        options:
+          method: {type: str, choices: [none, stop-instance, isolate], description: The fencing method.}
+          when_unanswered: {type: str, choices: [promote, wait], description: The action if EC2 does not confirm the fencing.}
+          undo: {type: str, choices: [person, automatic], description: Who brings a fenced node back.}
         default: "`{}`; with `ha_stack: pacemaker` `stop-instance`, `wait`, `automatic`"
         description: >-
           How a failed primary's instance is stopped or isolated before another node is promoted. `method`: `none`, `stop-instance` or
@@ -141,25 +151,21 @@ argument_specs:
           - >-
             Instance type per role: `db`, `app`, `nat`, and `quorum` for the quorum host of a two-node Pacemaker cluster (default
             `t3.nano`).
-          - Applies to new instances. Run `change_instance_type.yml` for existing ones.
       primacy_data_volume_gib:
         type: int
         description:
           - Size of each node's gp3 data volume, in GiB. The volume is kept when its instance is terminated.
-          - Only for new volumes; existing ones are not resized.
       primacy_kms_key:
         type: str
         description:
           - >-
             The KMS key for all volumes: `create` for a new key `alias/primacy-CLUSTER` with yearly rotation, or the ARN of your own key.
             Empty: the account's default EBS key.
-          - Only for new volumes.
       primacy_backup:
         type: bool
         default: "`false`"
         description:
           - Enables backups and WAL archiving to S3, for point-in-time recovery.
-          - On a running cluster, run `backup.yml`; it restarts PostgreSQL one node at a time.
       primacy_backup_retention_days:
         type: int
         default: "`7`"
@@ -191,7 +197,7 @@ argument_specs:
       primacy_secrets_dir:
         type: path
         default: "`inventory/NAME/.secrets`"
-        description: ["The directory on the controller that holds the cluster's passwords, keys and certificates.", "Restarts nothing."]
+        description: The directory on the controller that holds the cluster's passwords, keys and certificates.
       primacy_endpoint_urls:
         type: dict
         description: "The API endpoints that the nodes use: `ec2`, `dynamodb`, `s3`. Empty: the AWS defaults."
@@ -201,14 +207,13 @@ argument_specs:
         description: "Path of the CA file for the S3 endpoint, on the nodes. Empty: the system trust store."
       postgresql_adopt_host:
         type: str
-        description: ["The host whose existing server becomes the first node of the new cluster.", "Only for a new cluster."]
+        description: "The host whose existing server becomes the first node of the new cluster."
       postgresql_adopt_data_dir:
         type: raw
         description:
           - >-
             Path of the data directory to adopt. It is moved into place, or copied if it is on another file system. `true`: the data is
             already in `postgresql_data_dir`.
-          - Only for a new cluster.
       postgresql_adopt_stop:
         type: bool
-        description: ["Allow the adopted server to be stopped. Its systemd unit is then disabled.", "Only for a new cluster."]
+        description: "Allow the adopted server to be stopped. Its systemd unit is then disabled."

@@ -9,6 +9,18 @@ from . import Refused, sizes
 
 # Built-in settings whose string value can look like a size.
 _TEXTS = ("default_tablespace", "role", "search_path", "session_authorization", "temp_tablespaces")
+# Read-only settings that initdb or PostgreSQL's build determines.
+_PRESET = (
+    "block_size",
+    "data_checksums",
+    "lc_collate",
+    "lc_ctype",
+    "segment_size",
+    "server_encoding",
+    "server_version",
+    "wal_block_size",
+    "wal_segment_size",
+)
 _ESCAPED = {"\\": "\\\\", "'": "''", "\n": "\\n", "\r": "\\r", "\t": "\\t"}
 
 
@@ -34,6 +46,20 @@ def check_owner(settings: Mapping[str, object] | None, own: Sequence[str]) -> No
     if taken := sorted({str(name).lower() for name in settings or ()} & set(own)):
         hint = "leave it out; if it has its own variable, such as postgresql_port, set that instead."
         raise Refused("SettingNotYours", f"postgresql_settings names {', '.join(taken)}.", hint)
+
+
+def check_preset(settings: Mapping[str, object] | None) -> None:
+    """Raise Refused for settings that no configuration file can change."""
+    named = [
+        f"{k} to '{v}'" for k, v in (settings or {}).items() if str(k).lower() in _PRESET and v is not None
+    ]
+    if named:
+        raise Refused(
+            "SettingRefused",
+            f"postgresql_settings sets {', '.join(named)}, which is fixed when the data is created.",
+            "leave it out. New clusters have data checksums and 16 MB WAL segments; postgresql_databases"
+            " sets a new database's encoding and locale.",
+        )
 
 
 def check_placeholders(name: str, command: object, known: str) -> None:

@@ -13,12 +13,21 @@ Specs = Mapping[str, Mapping[str, Any]]  # from the roles' meta/argument_specs.y
 
 _MARKS = "\u201c\u201d\u201e\u201f\u2018\u2019\u201a\u201b\u00ab\u00bb"  # typographic quotes
 _INVISIBLE = re.compile("[\u00a0\u00ad\u200b-\u200f\u2028\u2029\u2060\ufeff]")
-_YES_OR_NO = ("yes", "no", "true", "false", "on", "off", "y", "n", "t", "f", "1", "0", "1.0", "0.0")
+# As Ansible's `bool` filter reads them. It takes anything else, such as `y`, for false.
+_YES_OR_NO = ("yes", "no", "true", "false", "on", "off", "1", "0")
+# Settings of other tools that have no counterpart here.
+_NO_SUCH = re.compile(
+    r"(primacy|postgresql|provision)_(\w+_)?"
+    r"(checksums|initdb\w*|wal_seg\w+|encoding|locale|iops|throughput|volume_type|file_?system|fstype|cipher\w*)"
+)
 # For these a null value means empty. The roles would misread a null in any other variable.
 _MAY_BE_EMPTY = re.compile(
     r"(postgresql|pgpool|pgbouncer)_settings|postgresql_(roles|databases|extensions|hba_entries|writable_paths|extension_packages)"
-    r"|primacy_endpoint_urls"
+    r"|primacy_(endpoint_urls|mode|backup)|failover_agent_nofailover|postgresql_adopt_stop"
 )
+# The roles compare these with "", which a null is not. Those of the backups are read only if backups are on.
+_NEVER_NULL = re.compile(r"primacy_(cluster|region|vpc_cidr|vpc_id|vip_writer|kms_key|app_\w+)")
+_NEVER_NULL_WITH_BACKUPS = re.compile(r"primacy_backup_(bucket|kms_key|copy_region)")
 _KINDS: dict[str, tuple[type | tuple[type, ...], str]] = {
     "list": (list | tuple, "a list, such as [{0}]"),  # type: ignore[dict-item]
     "dict": (Mapping, "a mapping, such as {{name: value}}"),
@@ -30,6 +39,13 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
     found = [
         told for name, value in values.items() if name in specs for told in _wrong(name, value, specs[name])
     ]
+    backups = is_true(values.get("primacy_backup"))
+    found += [
+        _told(name, "", "is empty", "give it a value, or remove the line for the default")
+        for name, value in values.items()
+        if value is None
+        and (_NEVER_NULL.fullmatch(name) or (backups and _NEVER_NULL_WITH_BACKUPS.fullmatch(name)))
+    ]
     if found:
         return found
     version = int(values.get("postgresql_version") or 17)
@@ -40,6 +56,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
         lambda: hba.lines(values.get("postgresql_hba_entries"), declared),
         lambda: conf.lines(values.get("postgresql_settings")),
         lambda: conf.check_owner(values.get("postgresql_settings"), own_settings),
+        lambda: conf.check_preset(values.get("postgresql_settings")),
         lambda: pooling.pgpool_lines(values.get("pgpool_settings")),
         lambda: pooling.pgbouncer_lines(values.get("pgbouncer_settings")),
         lambda: conf.check_placeholders(
@@ -56,6 +73,16 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
             if str(refused) not in found:
                 found.append(str(refused))
     return found
+
+
+def is_true(value: object) -> bool:
+    """Read a boolean as Ansible's `bool` filter does."""
+    return str(value).lower() in _YES_OR_NO[::2]
+
+
+def unsupported(names: Iterable[str], specs: Specs) -> list[str]:
+    """Return the variables that try to set what is the same in every cluster, such as the volume type."""
+    return sorted(name for name in names if name not in specs and _NO_SUCH.fullmatch(name))
 
 
 def misspelt(names: Iterable[str], specs: Specs) -> dict[str, str]:
@@ -82,20 +109,58 @@ def _wrong(name: str, value: Any, spec: Mapping[str, Any]) -> Iterator[str]:
             yield _told(name, text, "has an invisible character", f"retype it: {visible}")
             return
     kind = spec.get("type", "str")
-    if value is None:
-        if kind in ("int", "float", *_KINDS) and not _MAY_BE_EMPTY.fullmatch(name):
+    if "choices" in spec:
+        if value not in (None, "") or not _MAY_BE_EMPTY.fullmatch(name):
+            yield from _not_a_choice(name, value, [str(choice) for choice in spec["choices"]])
+    elif value is None:
+        if kind in ("int", "float", "bool", *_KINDS) and not _MAY_BE_EMPTY.fullmatch(name):
             yield _told(name, "", "is empty", "give it a value, or remove the line for the default")
     elif kind in _KINDS:
         wanted, example = _KINDS[kind]
         if value != "" and not isinstance(value, wanted):
             yield _told(name, value, f"is not a {kind}", f"write {example.format(_items(value))}")
+        else:
+            yield from _wrong_inside(name, value, spec.get("options", {}))
     elif isinstance(value, list | tuple | Mapping):
         if kind not in ("raw", "any"):
             yield _told(name, value, "has several values", "write one value, without brackets or hyphens")
     elif kind in ("int", "float") and not _is_number(value, kind):
         yield _told(name, value, "is not a number", f"write {_digits(value)}")
-    elif kind == "bool" and str(value).strip().lower() not in _YES_OR_NO:
+    elif name.endswith("_port") and not re.fullmatch(r"0|[1-9]\d*", str(value)):  # written to files as it is
+        yield _told(name, value, "is not a port number", f"write {_digits(value)}")
+    elif kind == "bool" and str(value).lower() not in _YES_OR_NO:
         yield _told(name, value, "is not a boolean", "write true or false")
+
+
+def _wrong_inside(name: str, value: Any, options: Specs) -> Iterator[str]:
+    """Check the choices in a mapping, or in each mapping of a list."""
+    for entry in [value] if isinstance(value, Mapping) else value:
+        for key, spec in options.items():
+            if "choices" in spec and isinstance(entry, Mapping) and key in entry:
+                yield from _wrong(f"{name}.{key}", entry[key], spec)
+
+
+def _not_a_choice(name: str, value: Any, choices: list[str]) -> Iterator[str]:
+    """Refuse all but the exact word: `-e` outranks any corrected value that a play could set."""
+    if str(value) in choices:
+        return
+    listed = ", ".join(choices)
+    if value in (None, ""):
+        yield _told(name, "", "is empty", f"write one of {listed}, or remove the line for the default")
+        return
+    what = f"is not one of {listed}"
+    plain = re.sub(r"[\s_]+", "-", str(value).strip().lower())
+    plain = re.sub(r"^0*(\d+)\.[\d.]+$", r"\1", plain)  # a minor version
+    if isinstance(value, bool):
+        what += f" (YAML reads {'yes and on' if value else 'no and off'} as {value})"
+    if plain in ("false", "no", "off"):
+        plain = "none"
+    meant = (
+        [] if plain.isdigit() and plain not in choices else difflib.get_close_matches(plain, choices, 1, 0.8)
+    )
+    yield _told(
+        name, value, what, f"write {name.rpartition('.')[2]}: {meant[0]}" if meant else "write one of these"
+    )
 
 
 def _texts(value: Any) -> Iterator[str]:

@@ -36,7 +36,7 @@ WORKS = {
 }
 REFUSED = {
     "no_number": ("postgresql_port: db", "postgresql_port: 'db'", "digits"),
-    "minor_version": ("postgresql_version: 17.2", "17.2", "such as 17"),
+    "minor_version": ("postgresql_version: 17.2", "17.2", "write postgresql_version: 17"),
     "unit": ("primacy_data_volume_gib: 100 GB", "100 GB", "such as 100"),
     "empty": ("postgresql_max_connections:", "postgresql_max_connections is empty", "remove the line"),
     "text_for_list": (

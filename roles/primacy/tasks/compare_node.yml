@@ -1,0 +1,28 @@
+---
+# Changes nothing. The time limit is for a hung data volume.
+- name: Read the settings that the node's data depends on
+  ansible.builtin.command:
+    argv: >-
+      {{ ['timeout', '30', '/usr/bin/python3', '-c', lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/read_node.py'),
+      '/'] + postgresql_databases | default([], true) | selectattr('encoding', 'defined') | map(attribute='encoding') | map('lower')
+      | map('regex_replace', '[^a-z0-9]', '') | list }}
+  register: primacy__node
+  changed_when: false
+  failed_when: primacy__node.rc | default(1) != 0 and not primacy__may_fail | default(false)
+  check_mode: false
+
+- name: Check that the inventory matches the node's data
+  ansible.builtin.assert:
+    that: primacy__problems | length == 0
+    quiet: true
+    fail_msg: |-
+      {% for problem in primacy__problems %}
+      {{ problem }}
+      {% endfor %}
+      {{ 'Nothing was changed.' if primacy__may_fail | default(false) else 'This node was not changed.' }}
+  any_errors_fatal: true
+  when: primacy__node.rc | default(1) == 0
+  vars:
+    primacy__problems: >-
+      {{ hostvars | primacy.primacy.node_changes(inventory_hostname, primacy__node.stdout | from_json,
+      hostvars['localhost'].check_may_differ | default([])) }}

@@ -1,0 +1,83 @@
+"""Print, as JSON, the settings with which this node's data was set up, or null if it has none.
+
+Usage: read_node.py ROOT [ENCODING…]. Each encoding is resolved to the name that PostgreSQL has for it.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+QUERY_TIMEOUT_S = 10
+QUERY = """
+select json_build_object(
+  'databases', (select json_object_agg(datname, to_jsonb(d) || jsonb_build_object('encoding',
+                pg_encoding_to_char(encoding))) from pg_database d),
+  'encodings', (select coalesce(json_object_agg(e, pg_encoding_to_char(pg_char_to_encoding(e::name))), '{}')
+                from unnest(string_to_array(:'encodings', ',')) e))
+"""
+
+
+def read(root: Path, encodings: list[str]) -> dict[str, Any] | None:
+    """Return None without data, so that a first run that failed can be repeated with other values."""
+    agent = _text(root / "etc/failover-agent/agent.yml")
+    named = re.search(r"(?m)^  data_dir: ['\"]?/(.*?)['\"]?$", agent)
+    if not named:
+        return None
+    data_dir, units = root / named[1], root / "etc/systemd/system"
+    mounts = (_text(unit) for unit in units.glob("*.mount"))
+    places = [_pairs(unit)["Where"] for unit in mounts if "Description=PostgreSQL's data volume" in unit]
+    mount = max(places, key=lambda place: (data_dir.is_relative_to(root / place[1:]), len(place)), default="")
+    version = _text(data_dir / "PG_VERSION").strip()
+    if not version and os.path.ismount(root / mount[1:]):  # an unmounted volume may have data
+        return None
+    has_backups = os.path.lexists(units / "timers.target.wants/failover-backup.timer")
+    conf = _pairs(_text(root / "etc/pgbackrest.conf")) if has_backups else {}
+    return {
+        "agent": agent,
+        "version": version,
+        "mount": mount,
+        "backup": {key: conf[key] for key in ("repo1-s3-bucket", "repo1-s3-kms-key-id") if key in conf},
+        **_databases(data_dir, encodings),
+    }
+
+
+def _databases(data_dir: Path, encodings: list[str]) -> dict[str, Any]:
+    """Return pg_database, or no rows if the server does not answer."""
+    found: dict[str, Any] = {"databases": {}, "encodings": {}}
+    try:
+        port, sockets = _text(data_dir / "postmaster.pid").splitlines()[3:5]
+        psql = ("psql", "-XAtqw", "-h", sockets, "-p", port, "-d", "postgres")
+        done = subprocess.run(
+            ("runuser", "-u", data_dir.owner(), "--", *psql, "-v", f"encodings={','.join(encodings)}"),
+            input=QUERY,
+            env={**os.environ, "PGOPTIONS": r"-c default_transaction_isolation=read\ committed"},
+            capture_output=True,
+            text=True,
+            timeout=QUERY_TIMEOUT_S,
+            check=True,
+        )
+        found = json.loads(done.stdout)
+    except (ValueError, subprocess.SubprocessError):
+        pass
+    return found
+
+
+def _text(path: Path) -> str:
+    try:
+        return path.read_text()
+    except FileNotFoundError:
+        return ""
+
+
+def _pairs(text: str) -> dict[str, str]:
+    return dict(re.findall(r"(?m)^([\w-]+)=(.*)$", text))
+
+
+if __name__ == "__main__":
+    json.dump(read(Path(sys.argv[1]), sys.argv[2:]), sys.stdout)

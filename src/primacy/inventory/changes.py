@@ -1,0 +1,168 @@
+"""Classifies every setting by what a change does to an existing cluster.
+
+`differences` compares the settings of kind REFUSED with the cluster. A playbook that makes one of these
+changes names the setting in the fact `check_may_differ` before it checks the inventory, as
+change_stack.yml does.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from enum import Enum
+
+
+class Kind(Enum):
+    APPLIED = "site.yml applies a change"
+    PLAYBOOK = "another playbook applies it, and site.yml names that playbook"
+    REFUSED = "a change stops every playbook that does not declare it"
+    CREATION = "read only when something is created"
+    ARGUMENT = "an argument of one run"
+
+
+_RESTORE = "restore the backups into a new cluster (`restore.yml`)"
+_NETWORK = f"To move the database to another network, {_RESTORE}."
+_ZONES = "Zones and their subnets can only be appended."
+_LAYOUT = f"For another value, {_RESTORE}."
+_BUCKET = "switch backups off with `backup.yml`, then on again with another `primacy_backup_bucket`"
+_GROW = (
+    "EBS volumes cannot shrink. To grow them, run `aws ec2 modify-volume` and {} for each, then raise the"
+    " setting. To use another size for new instances only, add `-e check_may_differ={}`."
+)
+_APPLIED = """
+    primacy_shared_route_table_ids primacy_client_cidrs primacy_vip_writer primacy_vip_reader primacy_vip_pool
+    primacy_endpoints primacy_pool_port primacy_pooler primacy_pool_connections primacy_mode primacy_profile
+    primacy_failsafe primacy_relay primacy_check_port primacy_way_out primacy_fencing primacy_endpoint_urls
+    primacy_backup_retention_days primacy_backup_window primacy_backup_copy_region primacy_backup_copy_kms_key
+    primacy_s3_ca_file
+    failover_agent_pip_args failover_agent_packages failover_agent_leave_after_s failover_agent_timings
+    failover_agent_liveness failover_agent_ballast_bytes failover_agent_lag_limit_bytes
+    failover_agent_nofailover failover_agent_archive_accepts_repeats failover_agent_copies_from
+    failover_agent_priority failover_agent_watchdog_s
+    postgresql_shared_buffers postgresql_effective_cache_size postgresql_max_connections
+    postgresql_min_wal_size postgresql_wal_keep_size postgresql_max_slot_wal_keep_size postgresql_wal_level
+    postgresql_replay_delay_min postgresql_archive_command postgresql_restore_command postgresql_settings
+    postgresql_hba_entries postgresql_writable_paths postgresql_extension_packages postgresql_roles
+    postgresql_extensions postgresql_max_wal_size
+    app_host_tcp_retries2 cluster_secrets_renew_days
+    host_base_packages host_base_time_servers host_base_journal_max host_base_sysctls host_base_masked_units
+    nat_instance_inside_cidrs nat_instance_sysctls
+    pgbouncer_pool_mode pgbouncer_max_clients pgbouncer_settings
+    pgpool_writer pgpool_max_pool pgpool_waiting_clients pgpool_writer_patterns pgpool_cached_for_s
+    pgpool_never_cached pgpool_settings
+"""
+_ARGUMENTS = """
+    failover_agent_restart preflight_asks_the_account prove_backup_to prove_backup_read_limit_min
+    prove_backup_limit_h remove_confirm remove_hosts remove_standbys remove_vip remove_backup
+    restore_cluster restore_to restore_to_name restore_to_xid restore_to_lsn restore_snapshot restore_timeline
+    restore_base_backup restore_allow_invalid_databases restore_bucket restore_kms_key
+    teardown_confirm teardown_data_volumes teardown_final_snapshot teardown_snapshot_within_s
+"""
+# The settings, their kind, and the remedy or effect. Without a text, the argument spec describes the effect.
+_ROWS = (
+    (
+        "primacy_cluster",
+        Kind.REFUSED,
+        "A cluster cannot be renamed. Another cluster needs its own inventory and secrets directory.",
+    ),
+    ("primacy_region", Kind.REFUSED, f"To move the database to another region, {_RESTORE}."),
+    ("primacy_vpc_id primacy_vpc_cidr", Kind.REFUSED, _NETWORK),
+    ("primacy_azs primacy_private_cidrs primacy_public_cidrs", Kind.REFUSED, _ZONES),
+    ("primacy_private_subnet_ids primacy_public_subnet_ids", Kind.REFUSED, _ZONES),
+    ("primacy_kms_key", Kind.REFUSED, f"A volume keeps its key. For another key, {_RESTORE}."),
+    ("primacy_data_volume_gib", Kind.REFUSED, _GROW.format("`resize2fs`", "primacy_data_volume_gib")),
+    (
+        "provision_root_volume_gib",
+        Kind.REFUSED,
+        _GROW.format("`growpart`, `resize2fs`", "provision_root_volume_gib"),
+    ),
+    ("primacy_secrets_dir", Kind.REFUSED, "Move or copy the cluster's secrets there first."),
+    ("primacy_store_table", Kind.REFUSED, f"The lease cannot move. {_LAYOUT}"),
+    (
+        "postgresql_version",
+        Kind.REFUSED,
+        "Primacy performs no major upgrades. Build a new cluster, and move the data with `pg_dump` or logical"
+        " replication.",
+    ),
+    ("postgresql_data_mount postgresql_data_dir", Kind.REFUSED, _LAYOUT),
+    ("postgresql_port failover_agent_replication_port failover_agent_peer_port", Kind.REFUSED, _LAYOUT),
+    (
+        "postgresql_databases",
+        Kind.REFUSED,
+        "A database keeps its encoding and locale; for others, declare a new one and copy the data with"
+        " `pg_dump`. New databases and owners are applied.",
+    ),
+    (
+        "primacy_backup_bucket",
+        Kind.REFUSED,
+        f"Existing backups stay in their bucket. To start over without them, {_BUCKET}.",
+    ),
+    (
+        "primacy_backup_kms_key",
+        Kind.REFUSED,
+        f"A key can be added, but existing backups need theirs. To replace it, {_BUCKET}.",
+    ),
+    ("ha_stack", Kind.PLAYBOOK, "Run `change_stack.yml`; PostgreSQL keeps running."),
+    (
+        "primacy_backup",
+        Kind.PLAYBOOK,
+        "On a running cluster, run `backup.yml`; it restarts PostgreSQL one node at a time.",
+    ),
+    (
+        "primacy_node_count",
+        Kind.PLAYBOOK,
+        "`site.yml` adds nodes, `shrink.yml` removes them; PostgreSQL keeps running.",
+    ),
+    (
+        "primacy_instance_types",
+        Kind.PLAYBOOK,
+        "Applies to new instances. Run `change_instance_type.yml` for existing ones.",
+    ),
+    (
+        "provision_image_owner provision_image_name",
+        Kind.CREATION,
+        "Applies to new instances; replace the others.",
+    ),
+    ("cluster_secrets_node_days cluster_secrets_ca_days", Kind.CREATION, "Applies to new certificates."),
+    (
+        "postgresql_adopt_host postgresql_adopt_data_dir postgresql_adopt_stop",
+        Kind.CREATION,
+        "Read only until the cluster exists.",
+    ),
+    (
+        "primacy_app_database primacy_app_user",
+        Kind.APPLIED,
+        "Creates it under the new name. The old one is kept, with its data.",
+    ),
+    (_APPLIED, Kind.APPLIED, ""),
+    (_ARGUMENTS, Kind.ARGUMENT, ""),
+)
+CHANGES = {name: (kind, text) for names, kind, text in _ROWS for name in names.split()}
+
+
+@dataclass(frozen=True, slots=True)
+class Difference:
+    """A setting whose value in the inventory is not the cluster's."""
+
+    setting: str
+    wanted: object
+    found: object
+    where: str  # the object that has the value `found`, such as "db1" or "the VPC vpc-…"
+
+
+def effect(name: str) -> str:
+    """Return the setting's text for the reference, or an empty string if its argument spec has it."""
+    kind, text = CHANGES.get(name, (Kind.APPLIED, ""))
+    return f"*Refused.* {text}" if kind is Kind.REFUSED else text
+
+
+def refusals(differences: Iterable[Difference], may_differ: Iterable[str] = ()) -> Iterator[str]:
+    """Yield one message per setting that differs, except for those that the playbook changes."""
+    told = set(may_differ)
+    for one in differences:
+        if one.setting not in told:
+            told.add(one.setting)
+            yield (
+                f"ChangeRefused: {one.setting} is '{one.wanted}' in the inventory, but {one.where} has"
+                f" '{one.found}'. HINT: use the cluster's value. {CHANGES[one.setting][1]}"
+            )
