@@ -31,9 +31,10 @@ def inventory_problems(hostvars: Variables, hosts: Iterable[str], only: str = ""
     judged, known = _specs()
     own = _read("postgresql/vars/main.yml")["postgresql__own_settings"]
     found: dict[str, None] = {}
-    compared = set(COMPOSED)  # hosts have nearly the same variables
+    compared: set[str] = set()  # hosts have nearly the same variables
     for variables in _scopes(hostvars, hosts):
         names = {str(name) for name in variables if re.match(only, str(name))}
+        names -= COMPOSED if "primacy_instance" in variables else set()
         for name, near in inventory.misspelt(names - compared, known).items():
             Display().warning(f"Nothing reads the variable {name}. HINT: did you mean {near}?")
         for name in inventory.unsupported(names - compared, known):
@@ -79,19 +80,13 @@ def _refusals(found: Iterable[Any], may_differ: str | list[str]) -> list[str]:
 
 def _wanted(variables: Variables, role: str) -> dict[str, Any]:
     """Return the settings as `role` sees them: a variable of its own overrides the setting behind it."""
-    names = [name for name, (kind, _) in changes.CHANGES.items() if kind is changes.Kind.REFUSED]
-    names += [
-        "primacy_backup",
-        "primacy_endpoints",
-        "primacy_vip_writer",
-        "primacy_vip_reader",
-        "primacy_vip_pool",
-    ]
+    fixed = [name for name, (kind, _) in changes.CHANGES.items() if kind is changes.Kind.REFUSED]
+    names = [*fixed, "primacy_backup", "primacy_endpoints", *differences.ADDRESSES]
     defaults = {
         name: value for name, value in _defaults().items() if name in names and "{{" not in str(value)
     }
     own = {
-        name: setting for name, setting in _aliases().items() if name.startswith(role) and setting in names
+        name: setting for name, setting in _aliases().items() if name.startswith(role) and setting in fixed
     }
     overrides = {own[name]: value for name, value in _values(variables, own).items()}
     return defaults | _values(variables, names) | overrides

@@ -76,7 +76,12 @@ _ROWS = (
         Kind.REFUSED,
         _GROW.format("`growpart`, `resize2fs`", "provision_root_volume_gib"),
     ),
-    ("primacy_secrets_dir", Kind.REFUSED, "Move or copy the cluster's secrets there first."),
+    (
+        "primacy_secrets_dir",
+        Kind.REFUSED,
+        "Copy the secrets there first. If they are lost, `-e check_may_differ=primacy_secrets_dir` generates"
+        " new ones, which existing instances do not trust.",
+    ),
     ("primacy_store_table", Kind.REFUSED, f"The lease cannot move. {_LAYOUT}"),
     (
         "postgresql_version",

@@ -14,6 +14,7 @@ from .changes import Difference
 from .variables import is_true
 
 Values = Mapping[str, Any]
+ADDRESSES = ("primacy_vip_writer", "primacy_vip_reader", "primacy_vip_pool")
 
 
 def in_aws(wanted: Values, found: Values, hosts: Sequence[Values]) -> Iterator[Difference]:
@@ -23,7 +24,9 @@ def in_aws(wanted: Values, found: Values, hosts: Sequence[Values]) -> Iterator[D
         yield from elsewhere
         return
     if found["instances"] and not found["has_secrets"]:
-        yield Difference("primacy_secrets_dir", wanted["primacy_secrets_dir"], "no ca.key", "that directory")
+        yield Difference(
+            "primacy_secrets_dir", wanted["primacy_secrets_dir"], "its secrets elsewhere", "the cluster"
+        )
     yield from _vpc(wanted, found) or _subnets(wanted, found)
     yield from _volumes(wanted, found)
 
@@ -174,7 +177,7 @@ def plain(name: object) -> str:
 
 def abandoned_addresses(wanted: Values, agent: Values) -> list[str]:
     """Return the node's virtual IPs that the inventory no longer has. Nothing deletes their routes."""
-    kept = [wanted.get(f"primacy_vip_{name}") for name in ("writer", "reader", "pool")]
+    kept = [wanted.get(name) for name in ADDRESSES]
     if "primacy_endpoints" in wanted:
         kept = [one.get("vip") for one in wanted["primacy_endpoints"]]
     return [one["vip"] for one in agent["endpoints"] if one["vip"] not in kept]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -32,11 +33,31 @@ WORKS = {
     "quoted_yes": CLEAN.replace("true", '"yes"').encode(),
     "all_commented_out": b"postgresql_settings:\n  # work_mem: 8MB\npostgresql_roles:\n",
     "users_own": b"team_contact: dba@example.org\npostgresql_backup_window: night\nprimacy_note: x\n",
+    "quoted_no": CLEAN.replace("true", '"False"').encode(),
+    "default_mode": b"primacy_mode:\nprimacy_vip_reader:\n",
     "archive": b"postgresql_archive_command: >\n  cp %p /archive/my\\ files/%f && date +%%F\n",
 }
 REFUSED = {
     "no_number": ("postgresql_port: db", "postgresql_port: 'db'", "digits"),
     "minor_version": ("postgresql_version: 17.2", "17.2", "write postgresql_version: 17"),
+    "version_as_float": ("postgresql_version: 17.0", "17.0", "write postgresql_version: 17"),
+    "capital_choice": ("primacy_mode: Quorum", "primacy_mode: 'Quorum'", "write primacy_mode: quorum"),
+    "trailing_space": (
+        'primacy_profile: "balanced "',
+        "fast, balanced, patient",
+        "primacy_profile: balanced",
+    ),
+    "off_for_none": ("primacy_pooler: off", "YAML reads no and off as False", "primacy_pooler: none"),
+    "inner_choice": ("primacy_fencing: {method: stop_instance}", "primacy_fencing.method", "stop-instance"),
+    "choice_in_list": ("primacy_endpoints: [{leads_to: Reader}]", "primacy_endpoints.leads_to", ": reader"),
+    "roles_own_name": ("failover_agent_mode: STRICT", "failover_agent_mode: 'STRICT'", ": strict"),
+    "another_role": ("remove_vip: Keep", "remove_vip: 'Keep'", "remove_vip: keep"),
+    "empty_choice": ("primacy_profile:", "primacy_profile is empty", "fast, balanced, patient"),
+    "y_is_false": ("teardown_final_snapshot: y", "teardown_final_snapshot: 'y'", "true or false"),
+    "empty_is_false": ("primacy_failsafe:", "primacy_failsafe is empty", "remove the line"),
+    "null_key": ("primacy_kms_key:", "primacy_kms_key is empty", "remove the line"),
+    "port_as_float": ("postgresql_port: 5432.0", "5432.0", "such as 5432"),
+    "initdb_option": ("postgresql_settings: {data_checksums: off}", "data_checksums", "leave it out"),
     "unit": ("primacy_data_volume_gib: 100 GB", "100 GB", "such as 100"),
     "empty": ("postgresql_max_connections:", "postgresql_max_connections is empty", "remove the line"),
     "text_for_list": (
@@ -122,3 +143,23 @@ def test_a_misspelt_variable_is_told_with_the_nearest_and_the_users_own_are_not(
     for name, near in MISSPELT.items():
         assert f"variable {name}. HINT: did you mean {near}?" in " ".join(shown.split())
     assert shown.count("Nothing reads the variable") == len(MISSPELT)
+
+
+def test_the_variables_of_hosts_yet_to_be_created_are_checked_at_the_start(tmp_path: Path) -> None:
+    files = {
+        "controller.yml": (ROOT / "inventory/lab/controller.yml").read_text(),
+        "host_vars/db4.yml": "failover_agent_copies_from: Backup\nfailover_agent_priority: '{{ later }}'",
+        "group_vars/db/server.yml": "postgresql_wal_level: Logical",
+    }
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+
+    argv = ("ansible-playbook", "-i", str(tmp_path), "playbooks/internal/check_values.yml")
+    done = subprocess.run(argv, cwd=ROOT, capture_output=True, text=True)
+
+    assert done.returncode != 0
+    assert set(re.findall(r"InventoryRefused: (\w+)", done.stdout)) == {
+        "failover_agent_copies_from",
+        "postgresql_wal_level",
+    }
