@@ -28,6 +28,12 @@
         timeout: 300
         sleep: 1
 
+    - name: Refuse changes on a node that did not answer at the start
+      ansible.builtin.include_role:
+        name: primacy
+        tasks_from: compare_node
+      when: inventory_hostname in groups['db'] and primacy__node.rc | default(1) != 0
+
     - name: Record the controller's time
       ansible.builtin.set_fact:
         preflight_asked_at_s: "{{ now().timestamp() }}"

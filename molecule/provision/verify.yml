@@ -61,7 +61,7 @@
           - "{{ ansible_playbook_python }}"
           - "{{ playbook_dir }}/files/try_rights.py"
           - "{{ primacy_region }}"
-          - "{{ primacy_store_table }}"
+          - "{{ primacy_store_table | default('primacy') }}"
           - "{{ primacy_cluster }}"
           - "{{ hostvars['db1'].primacy_instance.id }}"
         stdin: "{{ hostvars['db1'].verify_credentials.stdout }}"

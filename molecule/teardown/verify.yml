@@ -11,7 +11,7 @@
       - "{{ playbook_dir }}/files/what_is_left.py"
       - "{{ primacy_region }}"
       - "{{ primacy_cluster }}"
-      - "{{ primacy_store_table }}"
+      - "{{ primacy_store_table | default('primacy') }}"
   tasks:
     - name: Look at the check run
       ansible.builtin.include_tasks: ../shared/tasks/checked.yml

@@ -1,6 +1,5 @@
 ---
 # Variables derived from the inventory. Set only those that docs/reference/settings.md describes.
-primacy_store_table: primacy
 primacy_has_pacemaker: "{{ ha_stack | default('pgpool') == 'pacemaker' }}"
 # Poolers run on the group `pool` if the inventory has one, otherwise on the database nodes.
 primacy_pool_hosts: "{{ [] if primacy_pooler == 'none' else groups['pool'] | default(groups['db'] | default([])) | sort }}"

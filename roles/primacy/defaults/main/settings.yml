@@ -2,13 +2,14 @@
 # Defaults of settings. They are not in playbooks/group_vars, which would override an inventory's group_vars/all.
 # Networks that the nodes' security group and pg_hba.conf allow to connect to PostgreSQL.
 primacy_client_cidrs: ["{{ primacy_vpc_cidr }}"]
+primacy_store_table: primacy
 primacy_check_port: 0
 primacy_vip_reader: ""
 primacy_vip_pool: ""
 primacy_pool_port: 9999
 primacy_endpoints: >-
-  {{ [{'name': 'writer', 'vip': primacy_vip_writer, 'port': 5432}]
-  + ([{'name': 'reader', 'vip': primacy_vip_reader, 'port': 5432, 'leads_to': 'reader'}] if primacy_vip_reader else [])
+  {{ [{'name': 'writer', 'vip': primacy_vip_writer, 'port': postgresql_port | default(5432) | int}]
+  + ([{'name': 'reader', 'vip': primacy_vip_reader, 'port': postgresql_port | default(5432) | int, 'leads_to': 'reader'}] if primacy_vip_reader else [])
   + ([{'name': 'pool', 'vip': primacy_vip_pool, 'port': primacy_pool_port | int, 'leads_to': 'pool'}]
   if primacy_vip_pool else []) }}
 # Pacemaker promotes no node until the failed one is confirmed to be off.
