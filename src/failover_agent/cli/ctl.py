@@ -19,7 +19,14 @@ from failover_agent.adapters.linux.systemd import looks
 from failover_agent.cli import table
 from failover_agent.cli.backup import backup
 from failover_agent.cli.control import control_client
-from failover_agent.cli.output import confirm, json_option, print_json, report_errors, stdout_console
+from failover_agent.cli.output import (
+    Commands,
+    confirm,
+    json_option,
+    print_json,
+    report_errors,
+    stdout_console,
+)
 from failover_agent.cli.restore import restore
 from failover_agent.cli.version import own_version
 from failover_agent.cli.wait import wait
@@ -29,7 +36,7 @@ from failover_agent.errors import LossNotAccepted
 READ_S = 10.0  # a node reads the holder's lease update within this time, unless it cannot reach DynamoDB
 
 
-@click.group(context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})
 @click.option(
     "--config",
     "path",

@@ -1,6 +1,7 @@
 """The definition of a healthy cluster, and the wait for it.
 
-Needs only the standard library: playbooks send this file to nodes whose release has no `failoverctl wait`.
+Needs only the standard library: playbooks send this file to nodes whose release has no `failoverctl wait`,
+and to wait for a clone or rewind in calls that are short enough for an SSH tunnel.
 """
 
 from __future__ import annotations
@@ -14,6 +15,11 @@ from typing import Any
 
 Status = Mapping[str, Any]
 HEALTHY = ("running", "streaming", "delayed")  # states of a member
+Read = Callable[[float], Status | None]  # takes a timeout in seconds
+READ_S = 10.0
+STEP_S = 1800.0  # for one percent of a copy: 7 TB at 40 MB/s
+AGAIN = 3  # an exit status
+NO_ANSWER = "the agent does not answer"
 
 
 def problems(status: Status, nodes: Sequence[str] | None, routed: bool) -> Iterator[str]:
@@ -31,24 +37,75 @@ def problems(status: Status, nodes: Sequence[str] | None, routed: bool) -> Itera
 
 
 def wait(
-    read: Callable[[], Status | None], nodes: Sequence[str] | None, routed: bool, timeout_s: float
+    read: Read, nodes: Sequence[str] | None, routed: bool, timeout_s: float
 ) -> tuple[Status | None, list[str]]:
     """Poll until nothing is wrong or the time is up. Returns the last status and its problems."""
     deadline = time.monotonic() + timeout_s
     while True:
-        status = read()
-        found = list(problems(status, nodes, routed)) if status else ["the agent does not answer"]
+        status = read(min(READ_S, max(1.0, deadline - time.monotonic())) if timeout_s else READ_S)
+        found = list(problems(status, nodes, routed)) if status else [NO_ANSWER]
         if not (found and time.monotonic() < deadline):
             return status, found
         time.sleep(0.5)
 
 
-def _read_with_failoverctl() -> Status | None:
+class Progress:
+    """A `Read` that notes when an awaited node last reached a new state or a smaller lag.
+
+    A copy that fails and starts over only repeats old states, which is no progress.
+    """
+
+    def __init__(
+        self,
+        read: Read,
+        nodes: Sequence[str] | None,
+        noted: Status,
+        now: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self._read, self._nodes, self._now = read, nodes, now
+        # JSON, so that the next call can continue from it.
+        self.noted: dict[str, Any] = {"at": now(), "states": {}, "lags": {}, "copies": False, **noted}
+
+    def __call__(self, timeout_s: float) -> Status | None:
+        if (status := self._read(timeout_s)) is None:
+            return None
+        self.noted["copies"] = False
+        for member in status["members"]:
+            name, state, lag = member["name"], member["state"], member.get("lag_bytes")
+            if state in HEALTHY or (self._nodes is not None and name not in self._nodes):
+                continue
+            if state not in (states := self.noted["states"].setdefault(name, [])):
+                states.append(state)
+                self.noted["at"] = self._now()
+            if lag is not None and lag < self.noted["lags"].get(name, lag + 1):
+                self.noted["lags"][name], self.noted["at"] = lag, self._now()
+            self.noted["copies"] |= state == states[-1] and state.startswith(("clone", "rewind", "start"))
+        return status
+
+    def has_stalled(self, stalled_s: float) -> bool:
+        return bool(self._now() - self.noted["at"] > (STEP_S if self.noted["copies"] else stalled_s))
+
+
+def _read_with_failoverctl(_timeout_s: float) -> Status | None:
     done = subprocess.run(("failoverctl", "status", "--json"), capture_output=True, text=True)
     return None if done.returncode else dict(json.loads(done.stdout))
 
 
+def main(
+    nodes: Sequence[str] | None,
+    routed: bool,
+    timeout_s: float,
+    stalled_s: float = 0,
+    noted: Status | None = None,
+) -> int:
+    """Wait, and print the status or the problems. With `stalled_s`, return AGAIN while there is progress."""
+    progress = Progress(_read_with_failoverctl, nodes, noted or {})
+    status, found = wait(progress if stalled_s else _read_with_failoverctl, nodes, routed, timeout_s)
+    again = bool(found and stalled_s) and not progress.has_stalled(stalled_s)
+    told = {"value": ", ".join(found)} | ({"noted": progress.noted} if again else {})
+    print(json.dumps(told if found else status))
+    return AGAIN if again else int(bool(found))
+
+
 if __name__ == "__main__":
-    last, wrong = wait(_read_with_failoverctl, **json.loads(sys.argv[1]))
-    print(json.dumps({"value": ", ".join(wrong)} if wrong else last))
-    sys.exit(bool(wrong))
+    sys.exit(main(**json.loads(sys.argv[1])))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import functools
 import json
 import os
@@ -33,7 +34,25 @@ class _PipedConsole(Console):
         try:
             click.echo(re.sub(r" +\n", "\n", captured.get()), nl=False)
         except BrokenPipeError:  # `| head` has seen enough, which must not change the exit status
-            os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+            _discard_output()
+
+
+def _discard_output() -> None:
+    os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+
+
+class Commands(click.Group):
+    """A group of commands that report, without a traceback, that their output cannot be written."""
+
+    def main(self, *args: Any, **kwargs: Any) -> Any:
+        try:
+            return super().main(*args, **kwargs)
+        except OSError as error:
+            if error.filename or error.errno not in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
+                raise
+            _discard_output()  # or Python would try again when it exits
+            hint = "HINT: Redirect it elsewhere. The command itself may have been carried out."
+            sys.exit(f"cannot write the output: {error.strerror}\n{hint}")
 
 
 def stdout_console(min_width: int = 0, soft_wrap: bool = False) -> Console:

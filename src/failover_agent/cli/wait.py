@@ -21,7 +21,7 @@ from failover_agent.errors import AgentError, ClusterNotWhole
     type=click.FloatRange(0),
     default=300,
     metavar="SECONDS",
-    help="Default 300; 0 checks once. An agent that hangs can add 10 s.",
+    help="Default 300; 0 checks once, which can take 10 s.",
 )
 @json_option
 @click.pass_obj
@@ -35,9 +35,9 @@ def wait(
     control = control_client(path)
     errors: list[AgentError] = []
 
-    def read() -> health.Status | None:
+    def read(timeout_s: float) -> health.Status | None:
         try:
-            return control.cluster()
+            return control.cluster(timeout_s)
         except AgentError as error:  # the agent may be restarting
             errors[:] = [error]
             return None

@@ -2,11 +2,13 @@
 
 import json
 import os
+import socket
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
+from tests.support.one_agent import OneAgent
 
 from failover_agent.cli import healthy
 
@@ -38,13 +40,13 @@ def status(holder="db1", routed_to="db1", **states):
     ],
 )
 def test_a_healthy_cluster_has_one_primary_and_the_awaited_nodes_stream(seen, nodes, routed, is_healthy):
-    assert (healthy.wait(lambda: seen, nodes, routed, timeout_s=0)[1] == []) is is_healthy
+    assert (healthy.wait(lambda _: seen, nodes, routed, timeout_s=0)[1] == []) is is_healthy
 
 
 def test_it_outlasts_an_agent_that_restarts_and_a_standby_that_rejoins():
     answers = iter([None, status(db2="rewind"), status()])
 
-    assert healthy.wait(lambda: next(answers), None, False, timeout_s=600) == (status(), [])
+    assert healthy.wait(lambda _: next(answers), None, False, timeout_s=600) == (status(), [])
 
 
 @pytest.mark.parametrize(("seen", "exit_status"), [(status(), 0), (status(db2="stopped"), 1)])
@@ -73,3 +75,34 @@ def test_the_command_tells_an_unhealthy_cluster_from_an_agent_that_gives_no_stat
     done = agent.hears("wait", "--healthy", "--timeout", "0", "--json")
 
     assert (done.exit_code, json.loads(done.stdout)["error"]) == (1, error)
+
+
+def test_a_hung_agent_gets_no_more_time_than_is_left(tmp_path, monkeypatch):
+    hung, granted = OneAgent(tmp_path), []
+
+    class Watched(socket.socket):
+        def settimeout(self, seconds):
+            granted.append(seconds)
+            super().settimeout(seconds)
+
+    with socket.socket(socket.AF_UNIX) as never_accepts:
+        never_accepts.bind(str(hung.socket))
+        never_accepts.listen()
+        monkeypatch.setattr(socket, "socket", Watched)
+        done = hung.hears("wait", "--timeout", "1", "--json")
+
+    assert (done.exit_code, json.loads(done.stdout)["error"]) == (1, "NoAgent")
+    assert max(granted) <= 1
+
+
+@pytest.mark.parametrize("words", [("status", "--json"), ("wait",), ("explain", "streaming"), ("--help",)])
+def test_output_that_cannot_be_written_is_an_error_without_a_traceback(agent, words):
+    agent.answers["/cluster"] = lambda _: status()
+    command = (sys.executable, "-m", "failover_agent.cli.ctl", "--config", agent.config, *words)
+
+    with Path("/dev/full").open("w") as full:
+        done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True)
+
+    assert done.returncode == 1
+    assert "No space left" in done.stderr
+    assert "Traceback" not in done.stderr

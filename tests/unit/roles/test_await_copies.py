@@ -1,57 +1,103 @@
 """Playbooks wait for as long as a node's copy advances, and no longer."""
 
-import pytest
+import json
+import os
+import subprocess
+import sys
 
-from primacy.hosts import await_copies as program
+import pytest
+from tests.unit.roles.programs import ROLES
+
+from failover_agent.cli.healthy import Progress, problems
 
 HOUR_S = 3600
+AWAITED = ["db1", "db2"]
+
+
+def status(state, lag=None):
+    members = [
+        {"name": "db1", "state": "running"},
+        {"name": "db2", "state": state, "lag_bytes": lag},
+        {"name": "db3", "state": "silent"},  # not awaited
+    ]
+    return {"holder": "db1", "members": members}
 
 
 def waited_s(state_at, lag_at=lambda _: None):
-    """As the task does: it calls again until the program ends with 0. Also returns the longest call."""
-    clock, longest = [0.0], 0.0
+    """As the task does: in calls of a minute, each of which gets what the last one noted."""
+    now, noted = 0, "{}"
 
-    def look():
-        return [
-            {"name": "db1", "state": "running"},
-            {"name": "db2", "state": state_at(clock[0]), "lag_bytes": lag_at(clock[0])},
-            {"name": "db3", "state": "silent"},  # not awaited
-        ]
-
-    def sleep(seconds):
-        clock[0] += seconds
+    def read(_timeout_s):
+        return status(state_at(now), lag_at(now)) if state_at(now) else None
 
     while True:
-        began = clock[0]
-        status = program.wait(["db1", "db2"], look, lambda: clock[0], sleep)
-        longest = max(longest, clock[0] - began)
-        if status == 0:
-            return clock[0], longest
+        progress = Progress(read, AWAITED, json.loads(noted), lambda: now)  # noqa: B023  # the present value
+        for _ in range(12):
+            if (seen := progress(1)) and not list(problems(seen, AWAITED, routed=False)):
+                return now
+            now += 5
+        if progress.has_stalled(100):
+            return now
+        noted = json.dumps(progress.noted)
 
 
-def test_a_clone_of_14_hours_is_awaited_in_calls_that_a_tunnel_outlasts():
-    total, longest = waited_s(
-        lambda s: f"clone {s * 100 // (14 * HOUR_S):.0f} %" if s < 14 * HOUR_S else "streaming"
-    )
+def test_a_clone_of_14_hours_is_awaited_although_the_agent_sometimes_gives_no_answer():
+    def state_at(s):
+        if s >= 14 * HOUR_S:
+            return "streaming"
+        return None if s % 600 == 595 else f"clone {s * 100 // (14 * HOUR_S)} %"
 
-    assert total == pytest.approx(14 * HOUR_S, abs=5)
-    assert longest < HOUR_S
+    assert waited_s(state_at) == 14 * HOUR_S
 
 
 def test_a_standby_that_replays_from_the_archive_is_awaited():
-    total, _ = waited_s(lambda s: "not streaming" if s < HOUR_S else "streaming", lambda s: int(HOUR_S - s))
-
-    assert total == pytest.approx(HOUR_S, abs=5)
+    assert waited_s(lambda s: "not streaming" if s < HOUR_S else "streaming", lambda s: HOUR_S - s) == HOUR_S
 
 
 @pytest.mark.parametrize(
     ("state_at", "limit_s"),
     [
         (lambda _: "stopped", 120),
-        (lambda s: ("clone", "clone 1 %", "absent")[int(s // 7) % 3], 240),
+        (lambda _: None, 120),
+        (lambda s: ("clone", "clone 1 %", "absent")[s // 7 % 3], 240),
+        (lambda s: f"clone {s % 900 // 10} %" if s < 10 * HOUR_S else "streaming", HOUR_S),
         (lambda _: "clone 42 %", HOUR_S),
     ],
-    ids=["nothing happens", "a clone fails again and again", "a clone hangs"],
+    ids=["nothing happens", "no agent", "a clone fails at once", "a clone fails late", "a clone hangs"],
 )
 def test_a_node_that_does_not_advance_is_given_up(state_at, limit_s):
-    assert waited_s(state_at)[0] < limit_s
+    assert waited_s(state_at) <= limit_s
+
+
+@pytest.mark.playbook
+@pytest.mark.parametrize(
+    ("role", "tasks"), [("failover_agent", "await_copies"), ("rolling", "wait")], ids=["site", "rolling"]
+)
+def test_the_playbooks_show_the_progress_until_the_node_streams(tmp_path, role, tasks):
+    states = ("rewind 10 %", "clone 40 %", "clone 80 %", "streaming")
+    two_nodes = ({"holder": "db1", "members": status(state)["members"][:2]} for state in states)
+    (tmp_path / "answers").write_text("".join(json.dumps(one) + "\n" for one in two_nodes))
+    (tmp_path / "failoverctl").write_text(f"#!/bin/sh\ncd {tmp_path}; head -n 1 answers; sed -i 1d answers\n")
+    (tmp_path / "failoverctl").chmod(0o755)
+    task = {"ansible.builtin.include_role": {"name": role, "tasks_from": tasks}}
+    play = {
+        "hosts": "localhost",
+        "gather_facts": False,
+        "vars": {"failover_agent__call_s": 0},
+        "tasks": [task],
+    }
+    (tmp_path / "play.yml").write_text(json.dumps([play]))
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")}
+
+    done = subprocess.run(
+        (sys.executable, "-m", "ansible.cli.playbook", "play.yml"),
+        cwd=tmp_path,
+        env=inherited | {"PATH": f"{tmp_path}:{os.environ['PATH']}", "ANSIBLE_ROLES_PATH": str(ROLES)},
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+    )
+
+    assert done.returncode == 0, done.stdout
+    assert all(f"(item=db2 {state})" in done.stdout for state in states[:-1]), done.stdout
+    assert (tmp_path / "answers").read_text() == ""

@@ -16,8 +16,9 @@ case $1 in
 switchover) echo switchover >>log; [ -e stuck ] || echo db2 >holder ;;
 status) [ -e "silent-$NODE" ] && exit 1 ;;
 esac
-echo "{\\"holder\\": \\"$(cat holder)\\"}"
+echo "{\\"holder\\": \\"$(cat holder)\\", \\"members\\": []}"
 """
+AT_ONCE = ("-e", '{"failover_agent__call_s": 0, "failover_agent__stalled_s": 0}')
 PLAY = f"""
 - ansible.builtin.import_playbook: {ROLES.parent}/playbooks/internal/rolling.yml
   vars: {{rolling_hosts: db, rolling_role: step, rolling_tasks: main}}
@@ -37,7 +38,7 @@ def roll(place, *faults):
         (place / name).chmod(0o644 if name == "hosts" else 0o755)
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")}
     done = subprocess.run(
-        (sys.executable, "-m", "ansible.cli.playbook", "-i", "hosts", "-c", "local", "play.yml"),
+        (sys.executable, "-m", "ansible.cli.playbook", "-i", "hosts", "-c", "local", *AT_ONCE, "play.yml"),
         cwd=place,
         env=inherited | {"PATH": f"{place}:{os.environ['PATH']}", "ANSIBLE_ROLES_PATH": f"{place}:{ROLES}"},
         stdin=subprocess.DEVNULL,

@@ -53,9 +53,9 @@ class ControlClient:
     def __init__(self, socket: Path) -> None:
         self._socket = socket
 
-    def cluster(self) -> dict[str, Any]:
+    def cluster(self, timeout_s: float = QUICK_S) -> dict[str, Any]:
         """Return the cluster's status. Raises AgentError."""
-        status, answer = self._ask("GET", "/cluster", None, QUICK_S)
+        status, answer = self._ask("GET", "/cluster", None, timeout_s)
         if status >= HTTPStatus.BAD_REQUEST:
             raise _refused(status, answer, "status of the cluster")
         return answer
