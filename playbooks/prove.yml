@@ -1,6 +1,9 @@
 ---
 # Waits for the cluster to form, applies the declared roles, databases, extensions and replication mode, and verifies WAL archiving
 # and the writer endpoint. It is the last part of site.yml.
+- name: Check the values
+  ansible.builtin.import_playbook: internal/check_values.yml
+
 - name: Wait for the cluster to form
   hosts: db:&up
   any_errors_fatal: true
