@@ -54,11 +54,15 @@ def test_nothing_of_ours_counts_a_slow_server_or_client_as_dead() -> None:
     assert socket.TCP_USER_TIMEOUT not in [option for _level, option, _value in echo.OPTIONS]
 
 
-def test_the_kernel_of_our_application_hosts_gives_up_as_the_guide_says() -> None:
-    defaults = yaml.safe_load((ROOT / "roles/app_host/defaults/main.yml").read_text())
-    advice = f"`net.ipv4.tcp_retries2={defaults['app_host_tcp_retries2']}`"
+def test_no_host_of_ours_gives_up_after_one_unanswered_window_probe() -> None:
+    """A server that does not read answers at most two probes a second, and Linux sends the first faster."""
+    app, base = (
+        yaml.safe_load((ROOT / f"roles/{role}/defaults/main.yml").read_text())
+        for role in ("app_host", "host_base")
+    )
 
-    assert advice in (ROOT / "docs/how-to/connect.md").read_text()
+    assert app["app_host_tcp_retries2"] == 15
+    assert base["host_base_sysctls"]["net.ipv4.tcp_retries2"] >= 5
 
 
 def test_the_page_of_measurements_names_how_its_client_gives_up() -> None:

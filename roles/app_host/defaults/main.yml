@@ -4,5 +4,5 @@ app_host_secrets_dir: "{{ primacy_secrets_dir }}"
 app_host_database: "{{ primacy_app_database | default('app') }}"
 app_host_user: "{{ primacy_app_user | default('app') }}"
 app_host_endpoints: "{{ primacy_endpoints + primacy_pool_services }}"
-# TCP retransmissions before a connection fails, for the whole host: 1 is 1.7 s, 2 is 3.4 s, 3 is 6.8 s.
-app_host_tcp_retries2: 1
+# TCP retransmissions before a connection fails, for the whole host. 15 is Linux's default; 1 aborts uploads that stall.
+app_host_tcp_retries2: 15

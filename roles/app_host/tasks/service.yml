@@ -12,7 +12,7 @@
         content: "{{ lookup('ansible.builtin.template', 'pg_service.conf.j2') }}"
   no_log: true
 
-- name: Limit TCP retransmissions to a dead server
+- name: Set the TCP retransmission limit
   file_set:
     entries:
       - path: /etc/sysctl.d/70-primacy-client.conf

@@ -13,7 +13,7 @@ of a fault until the old primary streams again. Each fault follows one lease TTL
 within that time takes longer.
 
 The client has [tuned TCP timeouts](../how-to/connect.md) (`keepalives_idle=1`, `keepalives_interval=1`,
-`keepalives_count=1`, `tcp_retries2=1`) and drops a dead connection within two seconds. Others wait longer.
+`keepalives_count=1`), and the new primary resets its dead connection. Others may wait longer.
 """
 
 
