@@ -48,6 +48,15 @@ def lost_answers(paths: LabPaths, state: str) -> None:
     _order(paths, fault="lost-answers", value=float(state == "on"))
 
 
+@api.command(name="empty-bucket")
+@click.argument("action")
+@click.argument("state", type=click.Choice(["on", "off"]))
+@click.pass_obj
+def empty_bucket(paths: LabPaths, action: str, state: str) -> None:
+    """Throttle every call of ACTION, such as DescribeRouteTables."""
+    _order(paths, fault=f"empty-bucket:{action}", value=float(state == "on"))
+
+
 def _measured(kind: str) -> None:
     what, meaning = _MEASURED[kind]
 

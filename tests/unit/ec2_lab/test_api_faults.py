@@ -89,6 +89,18 @@ def test_a_throttled_api_refuses_the_hosts_and_nobody_else(lab: Lab, inside: Any
     inside.describe_vpcs()
 
 
+def test_an_empty_bucket_refuses_one_action_and_no_other(lab: Lab, inside: Any) -> None:
+    lab.api.region.api_fault("empty-bucket:DescribeRouteTables", 1)
+
+    with pytest.raises(ClientError) as refused:
+        inside.describe_route_tables()
+    inside.describe_vpcs()
+
+    assert refused.value.response["Error"]["Code"] == "RequestLimitExceeded"
+    lab.api.region.api_fault("empty-bucket:DescribeRouteTables", 0)
+    inside.describe_route_tables()
+
+
 def test_a_stale_api_shows_the_hosts_what_was(lab: Lab, inside: Any, ends: tuple[str, str]) -> None:
     first, second = ends
     lab.api.region.api_fault("stale", LONG_S)
