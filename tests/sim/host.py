@@ -155,6 +155,13 @@ class Addresses:
     def bound(self) -> frozenset[str]:
         return frozenset(self.here)
 
+    def is_in_use(self, vip: str) -> bool:
+        """Sessions come and go."""
+        return vip in self.here and self._host.scheduler.now % 20 < 10
+
+    def forward(self, plans: object) -> None:  # the port's
+        """Packets are not simulated."""
+
 
 class Host:
     def __init__(self, scheduler: Scheduler, name: str, index: int, az: str, dice: random.Random) -> None:

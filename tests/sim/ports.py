@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, TypeVar
 
@@ -122,15 +122,19 @@ class SimRoutes:
             self._host, world.network.ec2_ways, work, self._host.timings.request_timeout_s
         )
 
-    def targets(self, vip: str) -> Mapping[str, str] | Unknown:
-        readers = self._world.readers
-        if readers and vip == READER.vip:
-            return self._call(lambda: dict(readers.tables))
-        life = self._host.life
-        leads_here = set(self._world.shown_routes().values()) == {f"eni-{self._host.name}"}
+    def table_ids(self) -> tuple[str, ...]:
+        return tuple(self._world.tables)
+
+    def read(self, vips: Collection[str]) -> Mapping[str, Mapping[str, str]] | Unknown:
+        world, life = self._world, self._host.life
+        leads_here = set(world.shown_routes().values()) == {f"eni-{self._host.name}"}
         if life is not None and life.holds_lease() and not leads_here:
-            self._world.trigger(self._host, "routes")
-        return self._call(lambda: dict(self._world.shown_routes()))
+            world.trigger(self._host, "routes")
+
+        def shown(vip: str) -> dict[str, str]:
+            return dict(world.readers.tables if world.readers and vip == READER.vip else world.shown_routes())
+
+        return self._call(lambda: {vip: shown(vip) for vip in vips})
 
     def zones(self) -> Mapping[str, str] | Unknown:
         return self._call(lambda: {"rtb-a": "az-1", "rtb-b": "az-2"})

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, TypeVar
 
@@ -22,13 +22,15 @@ from failover_agent.core.model import (
     WriteOutcome,
 )
 from failover_agent.core.requests import OperatorRequest
-from failover_agent.errors import AgentError
+from failover_agent.errors import AgentError, ApiThrottled
 
 if TYPE_CHECKING:
     from failover_agent.runtime.agent import Agent
     from tests.support.world import World
 
 T = TypeVar("T")
+
+THROTTLED = Unknown("throttled", cause=ApiThrottled("RequestLimitExceeded", hint="It is a test."))
 
 
 @dataclass(slots=True)
@@ -73,32 +75,41 @@ class NodeRoutes:
     name: str
 
     calls: list[tuple[str, float]] = field(default_factory=list)  # "look" or "point", and when
+    throttled: set[str] = field(default_factory=set)  # of "look" and "point"
 
-    def targets(self, vip: str) -> Mapping[str, str] | Unknown:
+    def table_ids(self) -> tuple[str, ...]:
+        return tuple(self.world.tables)
+
+    def read(self, vips: Collection[str]) -> Mapping[str, Mapping[str, str]] | Unknown:
         self.calls.append(("look", self.world.clock.now()))
-        if vip in self.world.led:
-            self.world.clock.time += self.world.slow_ec2_s
-        return Unknown("cut") if self._is_cut() or vip in self.world.unread else dict(self._tables(vip))
+        if self._is_cut():
+            return Unknown("cut")
+        return THROTTLED if "look" in self.throttled else {vip: dict(self._tables(vip)) for vip in vips}
 
     def _tables(self, vip: str) -> dict[str, str]:
         return self.world.led.get(vip, self.world.tables)
 
     def zones(self) -> Mapping[str, str] | Unknown:
-        return Unknown("cut") if self._is_cut() else self.world.zones
+        self.calls.append(("look", self.world.clock.now()))
+        if self._is_cut():
+            return Unknown("cut")
+        return THROTTLED if "look" in self.throttled else self.world.zones
 
     def source_dest_check_on(self, interface_id: str) -> bool | Unknown:
         return Unknown("cut") if self.name in self.world.no_api else interface_id in self.world.checked
 
     def point(self, table_id: str, vip: str, interface_id: str) -> Unknown | None:
         self.calls.append(("point", self.world.clock.now()))
+        if vip in self.world.led:
+            self.world.clock.time += self.world.slow_ec2_s
         if self._is_cut():
             return Unknown("cut")
+        if "point" in self.throttled:
+            return THROTTLED
         if self.name in self.world.late_routes:
             self.world.on_their_way.append((table_id, interface_id))
             return Unknown("no answer")
         self._tables(vip)[table_id] = interface_id
-        if vip in self.world.led:
-            self.world.unread = ()
         return None
 
     def _is_cut(self) -> bool:
@@ -128,7 +139,7 @@ class NodePeers:
         holds, sent_at, agent = self.epoch(), self.world.clock.now(), self.world.nodes[name].agent
         report = agent.report_to(self.name, holds) if holds else agent.report_to_standby()
         if name in self.world.older:
-            report = replace(report, carries=None, led=(), pooler=None, clients=())
+            report = replace(report, carries=None, led=(), pooler=None, clients=(), forwards=False)
         if counts_as_heard(report, holds):
             self.heard_by(report, sent_at)
         return PeerReport(report, self.world.clock.now())

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from failover_agent.core.model import Unknown
 from failover_agent.errors import FenceRefused, RightMissing
+from tests.support.egress import THROTTLED
 
 if TYPE_CHECKING:
     from tests.support.world import World
@@ -22,6 +23,7 @@ class Cloud:
     refuses: set[str] = field(default_factory=set)  # machines under stop protection
     silent: bool = False
     hides: bool = False  # nobody has the right to look
+    throttles_reads: bool = False
     stopped: set[str] = field(default_factory=set)
     undoes: Mapping[str, str] = field(default_factory=dict)  # what `before` tells of every machine
     undone: list[Mapping[str, str]] = field(default_factory=list)
@@ -38,6 +40,8 @@ class NodeFence:
         return not self.world.cloud.silent and self.name not in self.world.no_api
 
     def is_fenced(self, instance_id: str) -> bool | Unknown:
+        if self.world.cloud.throttles_reads:
+            return THROTTLED
         if self.world.cloud.hides:
             missing = RightMissing("ec2:DescribeInstances is not allowed", hint="It is a test.")
             return Unknown("not allowed", cause=missing)

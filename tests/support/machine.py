@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from failover_agent.core.monitoring.liveness import Readings, Volume
+from failover_agent.core.network.forwarding import Forwarding
 from failover_agent.errors import GateFailed
 
 if TYPE_CHECKING:
@@ -109,6 +110,8 @@ class Dummy:
 
     def __init__(self) -> None:
         self.here: set[str] = set()
+        self.in_use: set[str] = set()
+        self.plans: tuple[Forwarding, ...] = ()
 
     def bind(self, vip: str) -> None:
         self.here.add(vip)
@@ -118,6 +121,12 @@ class Dummy:
 
     def bound(self) -> frozenset[str]:
         return frozenset(self.here)
+
+    def is_in_use(self, vip: str) -> bool:
+        return vip in self.in_use
+
+    def forward(self, plans: tuple[Forwarding, ...]) -> None:
+        self.plans = plans
 
 
 class Pages:

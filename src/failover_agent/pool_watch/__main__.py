@@ -9,6 +9,7 @@ import time
 import traceback
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
 from failover_agent.adapters.linux import sockets
@@ -47,14 +48,11 @@ class Address:
     def end(self, found: Collection[sockets.Connection]) -> int:
         return sockets.end(found)
 
-    def forget_idle(self) -> int:
-        return pooler.forget_idle()
-
     def follow(self) -> None:
         watch.follow(self, time.monotonic, time.sleep, self._say)
 
     def _say(self, moved: watch.Moved) -> None:
-        print(f"event=address-moved address={self.host} ended={moved.ended} told={moved.told}", flush=True)
+        print(f"event=address-moved address={self.host} ended={moved.ended}", flush=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,7 +97,6 @@ def reader(host: str, port: int) -> Address:
     def gone_past(address: str) -> None:
         """Terminate the connections to an unreachable reader, so that no session waits for them."""
         sockets.end(sockets.leading_to(address, port))
-        pooler.forget_idle()
 
     return Address(host, port, Silence(host, port, gone_past))
 
@@ -154,7 +151,8 @@ def main() -> None:
         parser.error("one of --writer, --reader and --forget is required")
     if asked.reader:
         silence.forget_all()
-    work = [host.follow for host in hosts]
+    work: list[Callable[[], None]] = [host.follow for host in hosts]
+    work += [partial(silence.keep_probing, host, asked.port) for host in asked.reader]
     if asked.metrics and asked.clients_port:
         work.append(Waiting(asked.clients_port, asked.metrics).watch)
     for each in work:

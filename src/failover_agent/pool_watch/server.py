@@ -71,9 +71,12 @@ class Connection:
                 return End.IN_ORDER
             except OSError:
                 return End.RESET
-            # An address that moves to or from this host breaks its connections without a reset.
-            if self._silent_s() > SILENT_S or _is_here(self.server.address) != self._was_here:
+            # Unbinding the address here breaks its connections without a reset. Binding it may not (R3).
+            is_here = _is_here(self.server.address)
+            if self._silent_s() > SILENT_S or (self._was_here and not is_here):
                 return End.SILENT
+            if is_here and not self._was_here:
+                return End.RESET
             if self._host != self.server.address and time.monotonic() - looked_up > LOOK_UP_AFTER_S:
                 looked_up = time.monotonic()
                 if not self._is_still_named():

@@ -12,14 +12,18 @@ import subprocess
 import time
 from collections.abc import Callable
 
+from failover_agent.adapters.linux import sockets
+
 BORNE_S = 5.0  # the agents have rerouted a virtual IP by then
+PROBE_S = 2.0
 MARK = 0x9001  # firewall mark of the watcher's own connections, which are never rejected
 NFT_TIMEOUT_S = 5.0
+# The priority is ahead of the agent's translation of the address to a node's (R3).
 _TABLE = f"""
 add table inet primacy_pool
 add set inet primacy_pool silent4 {{ type ipv4_addr . inet_service; }}
 add set inet primacy_pool silent6 {{ type ipv6_addr . inet_service; }}
-add chain inet primacy_pool out {{ type filter hook output priority filter; policy accept; }}
+add chain inet primacy_pool out {{ type filter hook output priority mangle; policy accept; }}
 flush chain inet primacy_pool out
 add rule inet primacy_pool out meta mark {MARK} accept
 add rule inet primacy_pool out ip daddr . tcp dport @silent4 reject with tcp reset
@@ -68,6 +72,24 @@ class Silence:
             f" {{ {address} . {self._port} }}\n"
             for address in self._refused
         )
+
+
+def keep_probing(host: str, port: int) -> None:
+    """Make this host's connections to a reader's virtual IP send a packet every few seconds, forever.
+
+    A session stays on its standby when the address moves, and the watcher's own connection does not. If that
+    standby fails, the packet draws a reset, even in a session that only waits for a result.
+    """
+    try:
+        ipaddress.IPv4Address(host)
+    except ValueError:
+        return  # not an address whose sessions the agents keep
+    try:
+        while True:
+            sockets.tickle_own(host, port)
+            time.sleep(PROBE_S)
+    except PermissionError:
+        print(f"event=cannot-probe host={host} needs=CAP_NET_RAW", flush=True)
 
 
 def forget_all() -> None:

@@ -66,9 +66,6 @@ class PoolerHost(Protocol[Connection]):
     def end(self, connections: Collection[Connection]) -> int:
         """Terminate the connections, and return how many still existed."""
 
-    def forget_idle(self) -> int:
-        """Tell the pooler to close its idle connections."""
-
 
 @dataclass(frozen=True, slots=True)
 class Moved:
@@ -76,7 +73,6 @@ class Moved:
 
     server: Server
     ended: int
-    told: int  # pooler processes signalled
 
 
 def follow(
@@ -101,9 +97,7 @@ def follow(
             moved = seen not in (None, held.server)
             restarted = how is not End.IN_ORDER and refused and now() - since > BLIP_S
             if restarted or (moved and (how is End.SILENT or not host.is_reader)):
-                say(Moved(held.server, host.end(dead), host.forget_idle()))
-            elif moved or refused:
-                host.forget_idle()
+                say(Moved(held.server, host.end(dead)))
             seen, refused = held.server, False
             how = held.wait()
             dead, since = host.connections(seen), now()

@@ -7,7 +7,7 @@ No response becomes `Unknown`, and an anticipated refusal an `AgentError`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Protocol
 
 from failover_agent.core.failover.fencing import Membership
@@ -26,6 +26,7 @@ from failover_agent.core.model import (
 )
 from failover_agent.core.monitoring.liveness import Readings
 from failover_agent.core.network.connection_reset import Connection
+from failover_agent.core.network.forwarding import Forwarding
 from failover_agent.core.network.nat import NatsSeen
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.ports.postgres import BackupCopies, InPlaceRestore, Postgres, Progress
@@ -134,6 +135,12 @@ class Addresses(Protocol):
 
     def bound(self) -> frozenset[str]: ...
 
+    def is_in_use(self, vip: str) -> bool:
+        """True if a connection of this host has `vip` as its local address. Raises VipNotBound."""
+
+    def forward(self, plans: tuple[Forwarding, ...]) -> None:
+        """Pass on the packets of other nodes' sessions (R3). Cheap if unchanged. Raises VipNotBound."""
+
 
 class Clients(Protocol):
     """The clients' TCP connections to the virtual IPs (R2)."""
@@ -174,8 +181,11 @@ class Pooler(Protocol):
 class RouteTables(Protocol):
     """The VPC's route tables. One attempt per call, no SDK retry (R1)."""
 
-    def targets(self, vip: str) -> Mapping[str, str] | Unknown:
-        """Map each route table ID to the interface of the VIP's /32; "" for no route or a blackhole."""
+    def table_ids(self) -> tuple[str, ...]:
+        """Return the configured tables, without a call."""
+
+    def read(self, vips: Collection[str]) -> Mapping[str, Mapping[str, str]] | Unknown:
+        """Map each VIP and table to its route's interface, in one call; "" for no route or a blackhole."""
 
     def point(self, table_id: str, vip: str, interface_id: str) -> Unknown | None:
         """Replace the route, or create a missing one. Raises RouteDidNotMove if EC2 refuses."""
@@ -269,7 +279,7 @@ class Peers(Protocol):
         """Have a member relay our lease write, once, unchanged (P4)."""
 
     def relay_targets(self, name: str, vip: str) -> Mapping[str, str] | Unknown:
-        """Have a member read the route tables, see `RouteTables.targets`."""
+        """Have a member read the route tables, see `RouteTables.read`."""
 
     def relay_point(self, name: str, change: RouteChange) -> Unknown | None:
         """Have a member change a route for us while our lease lasts (R1). Unknown: refused, or no answer."""

@@ -62,7 +62,7 @@ class Agent:
         self.observer = Observer(self.context)
         self.loop = Loop(self.context, self.observer)
         self.router = PrimaryRouter(self.context)
-        self.endpoint_router = EndpointRouter(self.context, lambda: self.loop.seen)
+        self.endpoint_router = EndpointRouter(self.context, self.router.routes, lambda: self.loop.seen)
         ports.peers.carry(self._epoch_held, self.keeper.heard_by)
         self._stopping = threading.Event()
         self._failure: BaseException | None = None
@@ -236,6 +236,7 @@ class Agent:
             way_out=self.context.way_out.told(),
             carries=self.endpoint_router.here,
             led=self.endpoint_router.told,
+            forwards=self.endpoint_router.forwards,
             pooler=self.endpoint_router.pooler,
             knows_schema=LEASE_SCHEMA_VERSION,
             archiving=self.context.slots.archiving,
@@ -316,7 +317,7 @@ class Agent:
 
     def ask_for_pacemaker(self, what: str, node: str) -> tuple[int, str]:
         """Handle a request from the local Pacemaker. Return an OCF exit code and the reason."""
-        return answer(self.context, what, node)
+        return answer(self.context, self.router, what, node)
 
     def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]:
         """Execute or forward an operator request, and wait. Raises Impossible, LocalOnly or ValueError."""

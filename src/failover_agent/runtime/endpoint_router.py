@@ -2,7 +2,7 @@
 
 Runs on its own thread. The holder's report assigns the addresses, each node binds its own and reports that,
 and only then is a route pointed at it (R1). The next candidate binds in advance, so one route change
-suffices.
+suffices. Sessions stay on a healthy node when the routes leave it (R3).
 """
 
 from __future__ import annotations
@@ -21,33 +21,35 @@ from failover_agent.core.model import (
     ZoneRoute,
 )
 from failover_agent.core.network import endpoints as e
+from failover_agent.core.network import forwarding
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
 from failover_agent.runtime.context import AgentContext
-from failover_agent.runtime.endpoints import RECONCILE_S, RETRY_S, Routes
+from failover_agent.runtime.endpoints import RETRY_S
+from failover_agent.runtime.routes import NOT_KNOWN, NOT_READ, Routes, Target
 
 ROUND_S = 1.0  # how soon a peer's report is noticed; timeouts wake the thread exactly when due
 ZONES_S = 600.0  # between two reads of which zone uses which route table
 ZONES_RETRY_S = 10.0
 EDGE_S = 0.001  # added to a deadline, so that rounding cannot wake the thread before it
 HICCUP_S = 0.5  # scheduling delay to tolerate on a busy host
-
-Target = tuple[str, str]  # an endpoint's address, a route table
+FORWARDING = "forwarding the packets of other nodes' sessions"
 
 
 class EndpointRouter:
-    def __init__(self, context: AgentContext, seen: Callable[[], Snapshot | None]) -> None:
+    def __init__(self, context: AgentContext, routes: Routes, seen: Callable[[], Snapshot | None]) -> None:
         """`seen` returns the snapshot of this node's last decision."""
         settings = context.settings
-        self._context, self._seen, self._routes = context, seen, Routes(context)
+        self._context, self._seen, self._routes = context, seen, routes
         self.endpoints = tuple(x for x in settings.endpoints if x.leads_to != "primary")
         self.told: tuple[EndpointRoutes, ...] = ()  # while this node holds the lease
         self.here: tuple[str, ...] | None = None  # their addresses bound on this node; None: not checked yet
         self.pooler: bool | None = None  # True if the local pooler is healthy; None: absent or unused
+        self.forwards = True  # False once the kernel has refused to
         self._azs = {m.name: m.az for m in (settings.me, *settings.others)}
         self._patience_s = e.patience_s(settings.timings)
         self._interfaces = {context.me: settings.interface_id}  # as last reported by each node
-        self._tables: dict[str, Mapping[str, str]] = {}  # address → table → interface, as last known
+        self._tables: dict[str, Mapping[str, str]] = {}  # address → table → interface, for this round
         self._zones: Mapping[str, str] = {}  # route table → the one zone that uses it
         self._zones_at = 0.0
         self._reset(0, context.ports.clock.now())
@@ -56,10 +58,11 @@ class EndpointRouter:
         """Reset what is known of the peers. It is valid for one epoch, and not across a suspension (N7)."""
         self._epoch, self._began, self._round_ended = epoch, now, now
         self._fitness: dict[tuple[str, str], e.Fitness] = {}  # by kind of endpoint and node
+        self._sessions: dict[tuple[str, str], e.Fitness] = {}  # the same, for keeping its sessions
         self._lacking: set[tuple[str, str]] = set()  # (address, node) pairs last reported as not bound
         self._lags: dict[str, int] = {}
         self._ends: dict[float, int] = {}  # this primary's end of WAL, by observation time
-        self._read_routes_at, self._settled = now, True
+        self._settled = True
         self.told = ()
 
     def begin(self) -> None:
@@ -108,18 +111,43 @@ class EndpointRouter:
         """Bind and unbind addresses as the holder assigns them. Without a holder, change nothing."""
         holders = [h.report for h in reports.values() if h.report.holds_lease]
         holder = max(holders, key=lambda report: report.epoch, default=None)
-        known = {x.vip for x in self.endpoints}
-        for led in holder.led if holder is not None else ():
-            if led.vip in known:
-                self._set_bound(led.vip, wanted=self._context.me in led.carriers)
+        if holder is not None and holder.led:
+            self._remember(holder.led)
+            self._apply(holder.led)
+
+    def _remember(self, told: tuple[EndpointRoutes, ...]) -> None:
+        """Keep the holder's view of the tables, so that this node can take over without reading them."""
+        for led in told:
+            known = (zone for zone in led.zones if zone.node in self._interfaces)
+            self._routes.assume(led.vip, {zone.table_id: self._interfaces[zone.node] for zone in known})
+            if any(zone.az for zone in led.zones):
+                self._zones = {zone.table_id: zone.az for zone in led.zones}
+                self._zones_at = self._context.ports.clock.now() + ZONES_RETRY_S
+
+    def _apply(self, told: tuple[EndpointRoutes, ...]) -> None:
+        """Forward packets and bind addresses as the holder says."""
+        context, settings = self._context, self._context.settings
+        addresses = {m.name: m.address for m in (settings.me, *settings.others)}
+        try:
+            context.ports.addresses.forward(forwarding.plan(told, self.endpoints, settings.me, addresses))
+            context.journal.resolved(FORWARDING)
+            self.forwards = True
+        except AgentError as error:
+            context.journal.problem(FORWARDING, error)
+            self.forwards = False
+        for led in told:
+            if any(led.vip == x.vip for x in self.endpoints):
+                self._set_bound(led.vip, wanted=context.me in led.carriers)
 
     def _set_bound(self, vip: str, *, wanted: bool) -> None:
-        """Bind or unbind `vip`. A failure is retried next round; no route points here until it is bound."""
+        """Bind `vip`, or unbind it once no connection uses it. A failure is retried next round."""
         if wanted == (vip in (self.here or ())):
             return
         addresses, journal = self._context.ports.addresses, self._context.journal
         where = f"{'binding' if wanted else 'unbinding'} {vip}"
         try:
+            if not wanted and self.forwards and addresses.is_in_use(vip):
+                return
             (addresses.bind if wanted else addresses.unbind)(vip)
             self.here = self._bound()
         except AgentError as error:
@@ -133,9 +161,8 @@ class EndpointRouter:
     def _route(self, epoch: int, now: float, reports: Mapping[str, PeerReport]) -> None:
         moment = e.Moment(now, self._patience_s, self._began + e.SETTLING_S)
         self._update_fitness(now, reports)
-        if now >= self._read_routes_at:
-            self._read_routes()
-            self._read_routes_at = now + RECONCILE_S
+        self._read_zones()
+        self._recall_routes()
         choices = self._choose(moment)
         self._settled = not (misrouted := self._misrouted(choices))
         if misrouted:
@@ -148,8 +175,7 @@ class EndpointRouter:
                     self._context.journal.event("endpoint-led", **told, because=choice.because)
             self._settled = not left
         self._publish(moment, choices)
-        for led in self.told:
-            self._set_bound(led.vip, wanted=self._context.me in led.carriers)
+        self._apply(self.told)
 
     def _update_fitness(self, now: float, reports: Mapping[str, PeerReport]) -> None:
         context, seen = self._context, self._seen()
@@ -169,9 +195,14 @@ class EndpointRouter:
                 self._fitness[kind, name] = e.remember(
                     self._fitness_of(kind, name), why_not, at, self._patience_s
                 )
+                ends = forwarding.why_no_sessions(kind, heard.report)
+                self._sessions[kind, name] = e.remember(
+                    self._sessions_of(kind, name), ends, at, self._patience_s
+                )
         refusing = context.ports.peers.refusing()
-        for key in (key for key in self._fitness if key[1] in refusing):
-            self._fitness[key] = e.excuse(self._fitness[key], now, self._patience_s, context.settings.timings)
+        for records in (self._fitness, self._sessions):
+            for key in (key for key in records if key[1] in refusing):
+                records[key] = e.excuse(records[key], now, self._patience_s, context.settings.timings)
         mine = e.why_no_pool(self.pooler)
         self._fitness["pool", context.me] = e.remember(
             self._fitness_of("pool", context.me), mine, now, self._patience_s
@@ -180,13 +211,27 @@ class EndpointRouter:
     def _fitness_of(self, kind: str, name: str) -> e.Fitness:
         return self._fitness.get((kind, name), e.Fitness(heard_at=self._began))
 
-    def _read_routes(self) -> None:
-        """Read all route tables, keeping the old value on failure. Occasionally reread their zones."""
-        context = self._context
-        context.workers.all([partial(self._routes.look, endpoint) for endpoint in self.endpoints])
-        self._tables |= {v: seen for v, seen in self._routes.seen.items() if not isinstance(seen, Unknown)}
-        now = context.ports.clock.now()
-        if now < self._zones_at:
+    def _sessions_of(self, kind: str, name: str) -> e.Fitness:
+        return self._sessions.get((kind, name), e.Fitness(heard_at=self._began))
+
+    def _keeps_sessions(self, endpoint: Endpoint, c: e.Candidate, moment: e.Moment) -> bool:
+        if c.is_primary:
+            is_well = endpoint.leads_to == "reader" or moment.is_fit(c.fitness)
+            return self.forwards and is_well and endpoint.vip in (self.here or ())
+        sessions = self._sessions_of(endpoint.leads_to, c.name)
+        return c.has_address and forwarding.keeps_sessions(sessions, moment)
+
+    def _recall_routes(self) -> None:
+        """Take the routes as last known. Only an agent that knows none waits for its first read to end."""
+        for endpoint in self.endpoints:
+            targets = self._routes.targets(endpoint.vip)
+            waits = self._routes.failure is NOT_READ and NOT_KNOWN in targets.values()
+            self._tables[endpoint.vip] = {} if waits else targets
+
+    def _read_zones(self) -> None:
+        """Occasionally reread the tables' zones, but not while reading the tables fails."""
+        context, now = self._context, self._context.ports.clock.now()
+        if now < self._zones_at or self._routes.failure is not None:
             return
         zones = context.ports.routes.zones()
         self._zones_at = now + (ZONES_RETRY_S if isinstance(zones, Unknown) else ZONES_S)
@@ -244,7 +289,7 @@ class EndpointRouter:
     def _move(
         self, misrouted: list[tuple[Endpoint, str]], choices: Mapping[Target, e.Choice], epoch: int
     ) -> None:
-        """Change the routes in parallel, each only to a node that has the address, then reread them."""
+        """Change the routes in parallel, each only to a node that has the address."""
         changes = []
         for endpoint, table in misrouted:
             node = choices[endpoint.vip, table].node
@@ -254,7 +299,7 @@ class EndpointRouter:
             to = self._interfaces[node]
             changes.append(partial(self._routes.point, table, endpoint, to, epoch, is_bound))
         self._context.workers.all(changes)
-        self._read_routes()
+        self._recall_routes()
 
     def _has_address(self, vip: str, node: str) -> bool:
         if node == self._context.me:
@@ -273,9 +318,10 @@ class EndpointRouter:
                 zones.append(ZoneRoute(table, self._zones.get(table, ""), leads_to, because))
                 wanted |= {choice.node, leads_to}
             candidates = self._candidates(endpoint)
-            if not zones:  # routes not read yet: no node loses the address over that
-                wanted = {c.name for c in candidates if c.has_address and not c.is_primary}
+            if not zones or NOT_KNOWN in self._tables[endpoint.vip].values():  # no node loses the address
+                wanted |= {c.name for c in candidates if c.has_address and not c.is_primary}
                 wanted |= {self._context.me} if endpoint.vip in (self.here or ()) else set()
             holders = e.address_holders(endpoint, candidates, wanted, moment)
-            told.append(EndpointRoutes(endpoint.vip, holders, tuple(zones)))
+            keep = tuple(c.name for c in candidates if self._keeps_sessions(endpoint, c, moment))
+            told.append(EndpointRoutes(endpoint.vip, holders, tuple(zones), keep))
         self.told = tuple(told)

@@ -1,93 +1,90 @@
 """Keep the routes of the primary's endpoints pointing at the lease holder, on a separate thread (R1).
 
 Routes only help clients find the holder. ReplaceRoute is unconditional, so a deposed holder's late call can
-still succeed. Its closed gate makes that harmless, and the holder repairs the route in its next round.
+still succeed. Its closed gate makes that harmless, and the holder repairs the route after its next read.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import partial
 
 from failover_agent.core.model import Endpoint, Unknown
 from failover_agent.core.monitoring import diagnostics
+from failover_agent.core.network.backoff import is_throttled
 from failover_agent.errors import AgentError
 from failover_agent.runtime.context import AgentContext
+from failover_agent.runtime.routes import IDLE_S, NOT_KNOWN, RECONCILE_S, Routes
 
-RECONCILE_S = 3.0  # while serving, between two checks of the route tables
-RETRY_S = 0.5  # while serving, after a comparison or a change that failed
+RETRY_S = 0.5  # while serving, after a change that failed
 CHECK_INTERFACE_S = 180.0  # between two reads of the source/destination check
-LOOK_S = 10.0  # while not serving, to know whether this node can reach the EC2 API
-
-
-class Routes:
-    """The route tables as this node last read them, and the only code that changes them (R1)."""
-
-    def __init__(self, context: AgentContext) -> None:
-        self._context = context
-        self.seen: dict[str, Mapping[str, str] | Unknown] = {}  # vip → what the tables showed last
-
-    def look(self, endpoint: Endpoint) -> None:
-        found = self._context.ports.routes.targets(endpoint.vip)
-        self.seen[endpoint.vip] = found
-        where = f"reading the routes of {endpoint.name}"
-        if isinstance(found, Unknown):
-            self._context.journal.problem(where, found)
-        else:
-            self._context.journal.resolved(where)
-
-    def point(
-        self, table: str, endpoint: Endpoint, interface: str, epoch: int, is_bound: Callable[[], bool]
-    ) -> None:
-        """Point one table to `interface`, if the lease is still ours right before the call."""
-        context = self._context
-        where = f"routing {endpoint.name} in {table}"
-        try:
-            if not is_bound():
-                return
-            mine = context.keeper.alone()  # last, after anything that can take time
-            if mine is None or mine.epoch != epoch:
-                return
-            answer = context.ports.routes.point(table, endpoint.vip, interface)
-        except AgentError as error:
-            context.journal.problem(where, error)
-            return
-        if isinstance(answer, Unknown):
-            context.journal.problem(where, answer)
-        else:
-            context.journal.resolved(where)
 
 
 class PrimaryRouter:
     def __init__(self, context: AgentContext) -> None:
         self._context = context
-        self._routes = Routes(context)
+        self.routes = Routes(context)
         self._endpoints = [e for e in context.settings.endpoints if e.leads_to == "primary"]
+        self._epoch = 0  # in which this node is primary, as of the last round
+        self._holders_epoch = 0  # the latest in which another node was
         self._routed_epoch = 0
-        self._settled = True
         self._interface_at = 0.0
         self._drops_strangers = False
 
     def round(self) -> None:
-        """Read the routes, and repair them if this node is serving or about to.
+        """Point the routes here if this node is serving or about to. Then read them, if that is due.
 
         Routes move during the promotion, as both take time. Clients are refused until the gate opens anyway.
         """
+        context = self._context
+        self._notice_new_holder()
         self._tickle()  # if the routes moved before the gate opened, do not wait for the API
+        self._repair()
+        if context.ports.clock.now() >= self.routes.read_due_at():
+            was_routed = self.is_routed()
+            self.routes.read([endpoint.vip for endpoint in context.settings.endpoints])
+            if was_routed:
+                self._repair()
+
+    def _notice_new_holder(self) -> None:
         epoch = self._context.keeper.gate.epoch_as_primary()
-        settled = [self._reconcile(endpoint, epoch) for endpoint in self._endpoints]
+        theirs = max((h.report.epoch for h in self._context.fresh_heard() if h.report.holds_lease), default=0)
+        if epoch != self._epoch or theirs > self._holders_epoch:
+            self.routes.expect_changes()
+        if epoch and epoch != self._epoch:
+            self.routes.postpone_read()
+            for vip in self._context.settings.vips():
+                self.routes.assume(vip, dict.fromkeys(self.routes.targets(vip), NOT_KNOWN))
+        self._epoch, self._holders_epoch = epoch, max(theirs, self._holders_epoch)
+
+    def _repair(self) -> None:
+        """Change every route that is not known to point here."""
+        context, epoch = self._context, self._epoch
+        if not epoch:
+            return
+        mine = context.settings.interface_id
+        context.workers.all(
+            [
+                partial(self.routes.point, table, endpoint, mine, epoch, partial(self._is_bound, endpoint))
+                for endpoint, table in self._elsewhere()
+            ]
+        )
         self._tickle()
-        self._settled = all(settled)
-        if epoch and self._settled and self._context.keeper.holds(epoch) and epoch != self._routed_epoch:
+        if self.is_routed() and context.keeper.holds(epoch) and epoch != self._routed_epoch:
             self._routed_epoch = epoch
-            self._context.journal.phase("routed", epoch)
+            context.journal.phase("routed", epoch)
+
+    def is_routed(self) -> bool:
+        """True if this node is primary, and EC2 has accepted or shown all its routes in this epoch."""
+        epoch = self._context.keeper.gate.epoch_as_primary()
+        return bool(epoch) and epoch == self._epoch and not self._elsewhere()
 
     def _tickle(self) -> None:
         context = self._context
         epoch, mine = context.keeper.serving_epoch(), context.settings.interface_id
         if not epoch or not context.connection_reset.are_awaited(epoch):
             return
-        if any(not isinstance(tables, Unknown) and mine in tables.values() for tables in self.seen.values()):
+        if any(mine in self.routes.targets(endpoint.vip).values() for endpoint in self._endpoints):
             context.connection_reset.round(epoch, context.ports.clock.now())
 
     def look_at_interface(self) -> None:
@@ -99,7 +96,7 @@ class PrimaryRouter:
         answer = self._context.ports.routes.source_dest_check_on(mine)
         where = "reading the source/destination check"
         if isinstance(answer, Unknown):
-            self._interface_at = now + LOOK_S
+            self._interface_at = now + IDLE_S
             self._context.journal.problem(where, answer)
             return
         self._context.journal.resolved(where)
@@ -113,46 +110,36 @@ class PrimaryRouter:
         return diagnostics.source_dest_check(self._context.settings.interface_id, on=self._drops_strangers)
 
     def pause_s(self) -> float:
-        if not self._context.keeper.gate.epoch_as_primary():
-            return LOOK_S
-        pause_s = RECONCILE_S if self._settled else RETRY_S
-        due_at = self._context.connection_reset.due_at(self._context.keeper.serving_epoch())
-        if due_at is None or not self._settled:
-            return pause_s
-        return min(pause_s, max(0.0, due_at - self._context.ports.clock.now()))
+        now = self._context.ports.clock.now()
+        due = [now + RECONCILE_S, self.routes.read_due_at()]
+        tickle_at = self._context.connection_reset.due_at(self._context.keeper.serving_epoch())
+        if self._context.keeper.gate.epoch_as_primary() and not self.is_routed():
+            due.append(now + RETRY_S)
+        elif tickle_at is not None:
+            due.append(tickle_at)
+        return max(0.0, min(due) - now)
 
     def reaches_ec2(self) -> bool:
-        return bool(self.seen) and not any(isinstance(t, Unknown) for t in self.seen.values())
+        """True if EC2 answered the last read, even by throttling it, and egress has not failed since."""
+        failure = self.routes.failure
+        return (failure is None or is_throttled(failure)) and self._context.way_out.told() != "closed"
 
     @property
     def seen(self) -> Mapping[str, Mapping[str, str] | Unknown]:
-        return self._routes.seen
+        """The primary's routes by address and table. The holder knows those that it set without a read."""
+        failure = None if self.is_routed() else self.routes.failure
+        return {
+            vip: failure or {table: to for table, to in self.routes.targets(vip).items() if to != NOT_KNOWN}
+            for vip in self._context.settings.vips()
+        }
 
-    def _reconcile(self, endpoint: Endpoint, epoch: int) -> bool:
-        """Repair the endpoint's routes. True if all point here, or if this node is not the primary."""
-        self._routes.look(endpoint)
-        if not epoch:
-            return True
-        astray = self._tables_elsewhere(endpoint)
-        if astray is None:
-            return False
-        if not astray:
-            return True
-        mine, is_bound = self._context.settings.interface_id, partial(self._is_bound, endpoint)
-        point = self._routes.point
-        self._context.workers.all(
-            [partial(point, table, endpoint, mine, epoch, is_bound) for table in astray]
-        )
-        self._routes.look(endpoint)
-        return self._tables_elsewhere(endpoint) == []
-
-    def _tables_elsewhere(self, endpoint: Endpoint) -> list[str] | None:
-        """Return the tables that point elsewhere, or None if they could not be read."""
-        found = self.seen[endpoint.vip]
-        if isinstance(found, Unknown):
-            return None
-        mine = self._context.settings.interface_id
-        return sorted(table for table, target in found.items() if target != mine)
+    def _elsewhere(self) -> list[tuple[Endpoint, str]]:
+        return [
+            (endpoint, table)
+            for endpoint in self._endpoints
+            for table, target in sorted(self.routes.targets(endpoint.vip).items())
+            if target != self._context.settings.interface_id
+        ]
 
     def _is_bound(self, endpoint: Endpoint) -> bool:
         return endpoint.vip in self._context.ports.addresses.bound()

@@ -52,7 +52,6 @@ class SmallWorld:
         self.no_api: set[str] = set()
         self.no_ec2: set[str] = set()
         self.late_routes: set[str] = set()
-        self.unread: set[str] = set()
         self.clock = HandClock()
 
 
@@ -68,14 +67,14 @@ def test_a_route_is_created_then_replaced_and_each_table_is_its_own(
     routes: RouteTables, vpc: tuple[list[str], list[str]]
 ) -> None:
     (one, two), (first, second) = vpc
-    assert routes.targets(VIP) == {one: "", two: ""}
+    assert routes.read([VIP]) == {VIP: {one: "", two: ""}}
 
     assert routes.point(one, VIP, first) is None
-    assert routes.targets(VIP) == {one: first, two: ""}
+    assert routes.read([VIP]) == {VIP: {one: first, two: ""}}
 
     assert routes.point(one, VIP, second) is None
     assert routes.point(two, VIP, second) is None
-    assert routes.targets(VIP) == {one: second, two: second}
+    assert routes.read([VIP]) == {VIP: {one: second, two: second}}
 
 
 def test_each_address_has_a_route_of_its_own(ec2: Any, vpc: tuple[list[str], list[str]]) -> None:
@@ -84,7 +83,7 @@ def test_each_address_has_a_route_of_its_own(ec2: Any, vpc: tuple[list[str], lis
 
     assert routes.point(one, VIP, first) is None
 
-    assert routes.targets("172.16.52.2") == {one: "", two: ""}
+    assert routes.read(["172.16.52.2"]) == {"172.16.52.2": {one: "", two: ""}}
 
 
 def test_a_refusal_is_an_error_and_names_what_was_to_move(ec2: Any, vpc: tuple[list[str], list[str]]) -> None:
@@ -101,7 +100,7 @@ def test_a_table_that_is_gone_makes_the_answer_unknown_not_empty(
 ) -> None:
     (one, _), _ = vpc
 
-    assert isinstance(over(ec2, [one, "rtb-00000000"]).targets(VIP), Unknown)
+    assert isinstance(over(ec2, [one, "rtb-00000000"]).read([VIP]), Unknown)
 
 
 def test_silence_is_unknown_and_bounded() -> None:
@@ -109,7 +108,7 @@ def test_silence_is_unknown_and_bounded() -> None:
         url = f"http://127.0.0.1:{deaf.getsockname()[1]}"
         routes = over(client("ec2", url, 30), ["rtb-1"], timeout_s=0.1)
         begun = SystemClock().now()
-        assert isinstance(routes.targets(VIP), Unknown)
+        assert isinstance(routes.read([VIP]), Unknown)
         assert isinstance(routes.point("rtb-1", VIP, "eni-1"), Unknown)
         assert SystemClock().now() - begun < 10
 
@@ -118,7 +117,7 @@ def test_without_tables_there_is_nothing_to_ask() -> None:
     def never() -> Any:
         raise AssertionError("the API was asked")
 
-    assert Ec2RouteTables(never, table_ids=(), request_timeout_s=1).targets(VIP) == {}
+    assert Ec2RouteTables(never, table_ids=(), request_timeout_s=1).read([VIP]) == {VIP: {}}
 
 
 def test_a_server_that_ignores_a_dry_run_is_named_and_loses_nothing_by_it(
@@ -134,7 +133,7 @@ def test_a_server_that_ignores_a_dry_run_is_named_and_loses_nothing_by_it(
         inspector.prove_may_route(seen, VIP, second)
 
     assert ignored.value.expected == "DryRunOperation"
-    assert over(ec2, [one]).targets(VIP) == {one: first}
+    assert over(ec2, [one]).read([VIP]) == {VIP: {one: first}}
 
 
 def test_a_table_belongs_to_the_zone_of_its_subnets_where_that_is_one(ec2: Any) -> None:

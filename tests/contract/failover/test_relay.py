@@ -215,9 +215,9 @@ def test_a_route_is_moved_and_seen_through_a_peer(way: Way) -> None:
     first, second = way.interfaces
 
     assert way.routes.point(way.table_id, VIP, first) is None
-    assert way.routes.targets(VIP) == {way.table_id: first}
+    assert way.routes.read([VIP]) == {VIP: {way.table_id: first}}
     assert way.routes.point(way.table_id, VIP, second) is None
-    assert way.routes.targets(VIP) == {way.table_id: second}
+    assert way.routes.read([VIP]) == {VIP: {way.table_id: second}}
 
 
 def test_a_route_stays_for_who_does_not_hold_the_lease_any_more(way: Way) -> None:
@@ -225,4 +225,4 @@ def test_a_route_stays_for_who_does_not_hold_the_lease_any_more(way: Way) -> Non
     way.good.write(moved_on, only_if=Absent())
 
     assert isinstance(way.routes.point(way.table_id, VIP, way.interfaces[0]), Unknown)
-    assert way.routes.targets(VIP) == {way.table_id: ""}
+    assert way.routes.read([VIP]) == {VIP: {way.table_id: ""}}

@@ -191,6 +191,20 @@ def test_what_may_pass_is_no_answer(error: Exception) -> None:
     assert len(asked) == 1, "one attempt per call"
 
 
+def test_a_throttled_read_is_not_repeated_at_once() -> None:
+    asked = []
+
+    class Busy:
+        def describe_instances(self, **wish: Any) -> None:
+            asked.append(wish)
+            raise api("RequestLimitExceeded", status=503)
+
+    fence = StopInstance(Busy, request_timeout_s=30)
+
+    assert all(isinstance(fence.is_fenced("i-1"), Unknown) for _ in range(100))
+    assert len(asked) < 10
+
+
 def test_throttling_is_no_answer_either() -> None:
     """cluster-glue #33: it was taken for a fence."""
     answer, _ = stop(api("RequestLimitExceeded", status=503))

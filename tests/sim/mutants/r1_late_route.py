@@ -1,4 +1,4 @@
-from failover_agent.runtime.endpoints import Routes
+from failover_agent.runtime.routes import Routes
 from tests.sim.mutants import Mutant
 
 MUTANT = Mutant(

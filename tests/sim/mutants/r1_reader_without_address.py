@@ -13,6 +13,6 @@ MUTANT = Mutant(
         wrong="and that is not rechecked before the call",
         function=EndpointRouter._has_address,
         text="isinstance(heard, PeerReport) and",
-        instead="isinstance(heard, PeerReport) or",
+        instead="True or",
     ),
 )

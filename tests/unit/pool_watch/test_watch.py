@@ -39,7 +39,6 @@ class Host:
         self.is_reader = is_reader
         self._opened = 0
         self.ended: set[int] = set()
-        self.forgotten = 0
         self.time = 0.0
 
     def connect(self) -> Held:
@@ -58,10 +57,6 @@ class Host:
         self.ended |= set(connections)
         return len(connections)
 
-    def forget_idle(self) -> int:
-        self.forgotten += 1
-        return 1
-
     def sleep(self, seconds: float) -> None:
         self.time += seconds
 
@@ -78,7 +73,7 @@ def test_what_leads_to_the_old_server_is_ended_when_the_new_one_answers() -> Non
     host = Host((DB1, RESET), REFUSED, (DB2, IN_ORDER))
 
     assert [moved.server for moved in told(host)] == [DB2]
-    assert (host.ended, host.forgotten) == ({0}, 1)
+    assert host.ended == {0}
 
 
 def test_what_was_opened_after_the_last_failed_attempt_lives_on() -> None:
@@ -94,7 +89,6 @@ def test_a_server_that_only_ends_logins_that_take_too_long_is_left_alone() -> No
     host = Host((DB1, IN_ORDER), (DB1, IN_ORDER), (DB1, IN_ORDER))
 
     assert told(host) == []
-    assert host.forgotten == 0
 
 
 def test_a_lost_packet_ends_nothing() -> None:
@@ -118,11 +112,10 @@ def test_an_address_that_moved_without_a_gap_is_noticed_too() -> None:
 
 
 def test_a_reader_that_lives_on_elsewhere_costs_no_session() -> None:
-    """A planned change: sessions that write go on, one that reads is told at its next read."""
+    """A planned change: the sessions stay on the old server (R3)."""
     host = Host((DB1, RESET), (DB2, IN_ORDER), is_reader=True)
 
     assert told(host) == []
-    assert host.forgotten == 1
 
 
 def test_a_reader_that_is_gone_leaves_nobody_waiting() -> None:

@@ -78,6 +78,48 @@ def test_a_standby_that_lags_gets_no_reads_and_gets_them_back() -> None:
     world.run_until(lambda: led(world)["rtb-b"] == "db2")
 
 
+def passed_to(world: World, name: str) -> set[str]:
+    """The nodes to which `name` passes the packets of sessions that are not its own."""
+    (plan,) = world.nodes[name].addresses.plans
+    return {n for n, node in world.nodes.items() if node.agent.context.settings.me.address in plan.nodes}
+
+
+def test_sessions_stay_on_a_standby_that_lags_until_they_end_or_it_fails() -> None:
+    """R3."""
+    world = World("db1", "db2", "db3", heartbeats=True, endpoints=(READER,), lag_limit_bytes=100)
+    world.bring_up()
+    world.run_until(lambda: led(world)["rtb-b"] == "db2")
+    world.nodes["db2"].addresses.in_use.add(READER.vip)
+    world.nodes["db3"].addresses.in_use.add(READER.vip)
+
+    world.lagging |= {"db2", "db3"}
+    world.run_until(lambda: set(led(world).values()) == {"db1"}, limit_s=10)
+    world.run(CALM_S)
+    assert endpoint_router(world) == passed_to(world, "db1") == passed_to(world, "db2") == set(world.nodes)
+    assert {node.addresses.plans[0].target for node in world.nodes.values()} == {
+        world.nodes["db1"].agent.context.settings.me.address
+    }
+
+    world.nodes["db2"].addresses.in_use.clear()
+    world.run_until(lambda: passed_to(world, "db1") == {"db1", "db3"})
+    world.power_off("db3")
+    world.run_until(lambda: passed_to(world, "db1") == {"db1"}, limit_s=MOVED_WITHIN_S)
+
+
+@pytest.mark.parametrize("name", ["db1", "db2"])
+def test_a_restarted_agent_ends_no_session_of_an_earlier_target(world: World, name: str) -> None:
+    def none_is_left_out() -> bool:
+        assert all(passed_to(world, one) == {"db2", "db3"} for one in world.nodes)
+        return world.clock.now() > until
+
+    world.stop_agent(name)
+    until = world.clock.now() + (3 if name == "db2" else 1)
+    world.run_until(none_is_left_out)
+    world.start_agent(name)
+    until += CALM_S
+    world.run_until(none_is_left_out)
+
+
 def test_a_primary_that_is_alone_serves_all_and_gives_the_readers_back() -> None:
     world = with_readers("db1", "db2")
     assert set(led(world).values()) == {"db2"}
@@ -225,7 +267,7 @@ def test_a_replaced_machine_gets_its_readers_through_its_new_interface(world: Wo
 
 
 def test_a_slow_api_delays_a_move_and_does_not_prevent_it() -> None:
-    """A look that takes longer than the pause between two is no sleep, which would excuse every silence."""
+    """A call that takes longer than the pause between two is no sleep, which would excuse every silence."""
     world = World("db1", "db2", "db3", endpoints=(READER,), timings=PROFILES["patient"])
     world.bring_up()
     world.run_until(lambda: led(world)["rtb-b"] == "db2")
@@ -233,15 +275,6 @@ def test_a_slow_api_delays_a_move_and_does_not_prevent_it() -> None:
     world.power_off("db2")
 
     world.run_until(lambda: set(led(world).values()) == {"db3"}, limit_s=25)
-
-
-def test_an_endpoint_whose_routes_are_read_late_holds_up_no_other() -> None:
-    """They are first seen right after the other's were moved, when nobody was chosen for them yet."""
-    late = Endpoint("analytics", "172.16.52.4", 5432, "reader", ("db3",))
-    world = World("db1", "db2", "db3", heartbeats=True, endpoints=(READER, late))
-    world.unread = {late.vip}
-
-    world.run_until(lambda: set(world.led[late.vip].values()) == {"eni-db3"})
 
 
 def test_an_agent_of_a42a8e5_as_standby_gets_no_readers_and_as_holder_moves_none() -> None:

@@ -1,11 +1,20 @@
-"""When the route tables are read and when they are written (R1: compare, write, prove)."""
+"""When the route tables are read and when they are written (R1)."""
 
 from __future__ import annotations
+
+from itertools import pairwise
 
 import pytest
 from tests.support.egress import NodeRoutes
 from tests.support.requests import place
 from tests.support.world import World
+
+from failover_agent.core.model import Endpoint
+from failover_agent.runtime.egress.watch import LOOK_S
+from failover_agent.runtime.routes import CHANGING_S, RECONCILE_S, THROTTLED_CHANGE_S, THROTTLED_READ_S
+
+READER = Endpoint("reader", "172.16.52.2", 5432, "reader")
+POOL = Endpoint("pool", "172.16.52.3", 9999, "pool")
 
 
 def routes(world: World, name: str) -> NodeRoutes:
@@ -14,25 +23,84 @@ def routes(world: World, name: str) -> NodeRoutes:
     return found
 
 
-def after_a_power_loss() -> list[tuple[str, float]]:
-    """What db2 asked of the tables from its claim until they all pointed to it."""
-    world = World("db1", "db2")
+def with_all_endpoints() -> World:
+    world = World("db1", "db2", "db3", heartbeats=True, endpoints=(READER, POOL))
     world.bring_up()
-    world.run(5)
+    world.run(CHANGING_S + 20)
+    for name in world.nodes:
+        routes(world, name).calls.clear()
+    return world
+
+
+def count(world: World, kind: str, name: str) -> int:
+    return [made for made, _ in routes(world, name).calls].count(kind)
+
+
+def throttle(world: World, kind: str) -> None:
+    for name in world.nodes:
+        routes(world, name).throttled.add(kind)
+
+
+def test_a_new_holder_moves_every_endpoint_although_no_read_is_answered() -> None:
+    world = with_all_endpoints()
+    throttle(world, "look")
     world.power_off("db1")
-    routes(world, "db2").calls.clear()
+
+    world.run_until(lambda: set(world.tables.values()) == {"eni-db2"}, limit_s=10)
+    world.run_until(lambda: set(world.led[READER.vip].values()) == {"eni-db3"}, limit_s=20)
+    world.run_until(lambda: "eni-db1" not in world.led[POOL.vip].values(), limit_s=10)
+    assert world.nodes["db2"].agent.ask_for_pacemaker("route", "")[0] == 0
+
+
+def test_a_holder_that_has_never_read_the_tables_replaces_a_lost_reader() -> None:
+    world = with_all_endpoints()
+    world.stop_agent("db1")
+    world.start_agent("db1")
+    throttle(world, "look")
+    world.power_off("db2")
+
+    world.run_until(lambda: set(world.led[READER.vip].values()) == {"eni-db3"}, limit_s=20)
+
+
+def test_throttled_reads_back_off_with_jitter_and_are_not_relayed() -> None:
+    world = with_all_endpoints()
+    throttle(world, "look")
+    world.run(180)
+
+    moments = {name: [at for _, at in routes(world, name).calls] for name in world.nodes}
+    assert all(180 / THROTTLED_READ_S / 2 < len(made) < 15 for made in moments.values())
+    assert len({round(b - a) for a, b in pairwise(moments["db1"][3:])}) > 2
+    assert all(node.agent.report().reaches_ec2 for node in world.nodes.values())
+
+
+def test_throttled_changes_back_off_and_are_not_relayed() -> None:
+    world = with_all_endpoints()
+    throttle(world, "point")
+    world.tables["rtb-a"] = "eni-stranger"
+    world.run(60)
+    assert 0 < count(world, "point", "db1") < 30
+    assert count(world, "point", "db2") + count(world, "point", "db3") == 0
+
+    routes(world, "db1").throttled.clear()
+    world.run_until(lambda: world.tables["rtb-a"] == "eni-db1", limit_s=THROTTLED_CHANGE_S + 1)
+
+
+def test_an_idle_cluster_reads_the_tables_rarely_whatever_its_endpoints() -> None:
+    world = with_all_endpoints()
+    world.run(120)
+
+    nat_watch = 3 * 3600 / LOOK_S
+    assert 30 * sum(count(world, "look", name) for name in world.nodes) + nat_watch <= 3178 / 5
+
+
+def test_a_late_change_by_the_old_holder_is_repaired_sooner_than_an_idle_holder_reads() -> None:
+    world = with_all_endpoints()
+    world.power_off("db1")
     world.run_until(lambda: set(world.tables.values()) == {"eni-db2"})
-    world.run(0.1)
-    return routes(world, "db2").calls
 
-
-def test_a_new_holder_compares_before_it_writes_and_proves_what_it_wrote() -> None:
-    kinds = [kind for kind, _ in after_a_power_loss()]
-
-    first, last = kinds.index("point"), len(kinds) - 1 - kinds[::-1].index("point")
-    assert "look" in kinds[:first]
-    assert "look" in kinds[last + 1 :]
-    assert kinds.count("point") == 2, "one change per table"
+    for _ in range(3):
+        world.tables["rtb-a"] = "eni-db1"
+        world.run_until(lambda: world.tables["rtb-a"] == "eni-db2", limit_s=RECONCILE_S + 0.5)
 
 
 def test_no_route_comes_before_the_lease_and_the_address_and_the_end_of_old_sessions() -> None:
@@ -95,6 +163,7 @@ def test_a_lease_lost_while_the_address_is_looked_at_moves_no_route(monkeypatch:
     world.tables["rtb-a"] = "eni-stranger"
     routes_of.calls.clear()
     monkeypatch.setattr(type(node.addresses), "bound", bound_and_asleep)
+    node.agent.router.routes.read(node.agent.context.settings.vips())
     node.agent.router.round()
 
     assert [kind for kind, _ in routes_of.calls if kind == "point"] == []

@@ -31,6 +31,7 @@ from rehearsal.scenarios.faults import (
     postmaster_killed,
     slow_fence,
     storage_hung,
+    throttled_power_loss,
 )
 from rehearsal.scenarios.sealing import replay_blocked
 from rehearsal.scenarios.steps import StepResult, TestRun, power_loss, switchover
@@ -53,6 +54,7 @@ STEPS: dict[str, Perform] = {
     "disk_full": disk_full,
     "replay_blocked": replay_blocked,
     "slow_fence": slow_fence,
+    "throttled_power_loss": throttled_power_loss,
 }
 LONG = ("agent_stopped", "host_paused")
 DEFAULT = tuple(STEPS)[:6]

@@ -51,6 +51,13 @@ def slow_fence(run: TestRun) -> StepResult:
         return replace(power_loss(run), name="slow_fence")
 
 
+def throttled_power_loss(run: TestRun) -> StepResult:
+    """Cut the power while EC2 throttles every DescribeRouteTables of the hosts."""
+    bucket = ("empty-bucket", "DescribeRouteTables")
+    with api_fault(run.cluster.lab, *bucket, "on", undo=" ".join((*bucket, "off"))):
+        return replace(power_loss(run), name="throttled_power_loss")
+
+
 def cut_off(run: TestRun) -> StepResult:
     """Drop all packets to and from the primary's host until another node is primary."""
     fault = _fault(run.cluster.lab, "cut", "heal")

@@ -7,6 +7,7 @@ accepted request or a missing response (cluster-glue #33 took a throttled respon
 from __future__ import annotations
 
 import functools
+import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
@@ -15,6 +16,7 @@ from botocore.exceptions import BotoCoreError, ClientError, ParamValidationError
 from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.core.model import Unknown
+from failover_agent.core.network.backoff import backoff_s, is_throttled
 from failover_agent.errors import (
     AgentError,
     ApiRefused,
@@ -25,6 +27,8 @@ from failover_agent.errors import (
 )
 
 T = TypeVar("T")
+
+THROTTLED_S = 4.0  # the longest pause after a throttled read, for which a promotion may wait
 
 _DOWN = frozenset({"stopped", "terminated"})
 # Transient errors: EC2 is busy, or the instance is between two states.
@@ -42,12 +46,22 @@ class _Ec2:
         self._client = functools.cache(client)  # created on first use: EC2's model is slow to load
         self._timeout_s = request_timeout_s * 4  # as for route tables
         self._bounded = TimeoutPool("fence")
+        self._throttled: dict[str, tuple[int, float, Unknown]] = {}  # by action: how often, until, the answer
 
     def read(self, about: str, action: str, call: Callable[[Any], T]) -> T | Unknown:
+        """Make a Describe call. After a throttled one, repeat that answer for a while instead."""
+        failures, until, answer = self._throttled.get(action, (0, 0.0, Unknown("")))
+        if time.monotonic() < until:
+            return answer
+        self._throttled.pop(action, None)
         try:
             return self._bounded.call(lambda: call(self._client()), self._timeout_s)
         except (ClientError, BotoCoreError, CallTimedOut, OSError) as error:
-            return aws.unknown(error, about=about, action=f"ec2:{action}")
+            answer, now = aws.unknown(error, about=about, action=f"ec2:{action}"), time.monotonic()
+        if is_throttled(answer):
+            until = now + backoff_s(failures + 1, THROTTLED_S, str(now))
+            self._throttled[action] = (failures + 1, until, answer)
+        return answer
 
     def change(self, about: str, action: str, call: Callable[[Any], object]) -> Unknown | None:
         """Request a change. Raises FenceRefused if EC2 rejects it permanently."""

@@ -1,10 +1,10 @@
-"""Changes the VPC's route tables (R1): compare before writing, one attempt, never delete."""
+"""Changes the VPC's route tables (R1): one attempt, never delete."""
 
 from __future__ import annotations
 
 import functools
 import ipaddress
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, TypeVar
 
 from botocore.exceptions import BotoCoreError, ClientError
@@ -47,16 +47,19 @@ class Ec2RouteTables:
         self._timeout_s = request_timeout_s * _SLOWER
         self._bounded = TimeoutPool("ec2")
 
-    def targets(self, vip: str) -> Mapping[str, str] | Unknown:
+    def table_ids(self) -> tuple[str, ...]:
+        return self._table_ids
+
+    def read(self, vips: Collection[str]) -> Mapping[str, Mapping[str, str]] | Unknown:
         if not self._table_ids:
-            return {}
+            return {vip: {} for vip in vips}
         answer = self._describe("describing route tables")
         if isinstance(answer, Unknown):
             return answer
-        found = {table["RouteTableId"]: _target(table, _cidr(vip)) for table in answer["RouteTables"]}
-        if missing := set(self._table_ids) - set(found):
+        tables = {table["RouteTableId"]: table for table in answer["RouteTables"]}
+        if missing := set(self._table_ids) - set(tables):
             return Unknown(f"route table {', '.join(sorted(missing))} is missing from EC2's response")
-        return found
+        return {vip: {name: _target(table, _cidr(vip)) for name, table in tables.items()} for vip in vips}
 
     def _describe(self, about: str) -> Any:
         return self._ask(

@@ -13,15 +13,18 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from failover_agent.adapters.linux import programs, rtnetlink
+from failover_agent.adapters.linux import forwarding, programs, rtnetlink, sockets
+from failover_agent.core.network.forwarding import Forwarding
 from failover_agent.errors import VipNotBound
 
 INTERFACE = "primacy-vip"
 LOOPBACK = "lo"
 IP_TIMEOUT_S = 3.0
 LOOK_AGAIN_S = 10.0  # even without a notification from the kernel
+RELOAD_S = 60.0  # the forwarding table, in case `nft flush ruleset` removed it
 
 _HINT = "The agent must run as root; check `ip address`."
+_NFT_HINT = "Sessions end when their address moves. The kernel needs nft_socket, nft_dup_ipv4 and nft_nat."
 _NO_DUMMY = ("Unknown device type", "Operation not supported", "not supported")
 
 
@@ -35,6 +38,8 @@ class DummyAddresses:
         self._found: dict[str, list[str]] | None = None  # as last listed
         self._found_at = 0.0
         self._has_no_dummy = False
+        self._forwarding: tuple[Forwarding, ...] | None = None  # as last loaded
+        self._forwarding_at = 0.0
 
     def bind(self, vip: str) -> None:
         if vip in self.bound():
@@ -75,6 +80,26 @@ class DummyAddresses:
 
     def bound(self) -> frozenset[str]:
         return frozenset(self._where())
+
+    def is_in_use(self, vip: str) -> bool:
+        try:
+            return bool(sockets.ends_at(frozenset({vip})))
+        except OSError as error:
+            raise VipNotBound(f"cannot list the connections at {vip}: {error}", hint=_HINT) from error
+
+    def forward(self, plans: tuple[Forwarding, ...]) -> None:
+        now = time.monotonic()
+        if plans == self._forwarding and now < self._forwarding_at + RELOAD_S:
+            return
+        try:
+            done = programs.run(
+                ("nft", "-f", "-"), stdin=forwarding.table_text(plans), timeout_s=IP_TIMEOUT_S
+            )
+        except (programs.TookTooLong, OSError) as error:
+            raise VipNotBound(f"nft could not be run: {error}", hint=_NFT_HINT) from error
+        if not done.ok:
+            raise VipNotBound(f"nft refused table {forwarding.TABLE}: {done.last_words()}", hint=_NFT_HINT)
+        self._forwarding, self._forwarding_at = plans, now
 
     def _where(self) -> dict[str, list[str]]:
         """Return the interfaces that have each address, considering only the dummy interface and lo."""

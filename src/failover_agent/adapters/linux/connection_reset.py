@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import socket
-import struct
 
 from failover_agent.adapters.linux import sockets
 from failover_agent.core.network.connection_reset import Connection
@@ -13,8 +12,6 @@ from failover_agent.ports import Clock
 
 LISTED_FOR_S = 1.0  # every member asks, and each listing scans the kernel's entire connection table
 SEND_TIMEOUT_S = 1.0
-_HEADER = struct.Struct(">HHIIBBHHH")  # RFC 9293, 3.1
-_FIVE_WORDS, _ACK, _WINDOW = 5 << 4, 0x10, 1024
 
 
 class TcpClients:
@@ -47,20 +44,10 @@ class TcpClients:
                     raw.settimeout(SEND_TIMEOUT_S)
                     for one in (one for one in connections if one.vip == vip):
                         with contextlib.suppress(OSError):  # no route, or the gate has closed again
-                            raw.sendto(segment(family, one), (one.client, 0))
+                            ack = sockets.tickle_ack(family, (vip, one.port), (one.client, one.client_port))
+                            raw.sendto(ack, (one.client, 0))
             except OSError as error:
                 raise ClientsNotTold(
                     f"cannot send from {vip}: {error}",
                     hint="The agent needs CAP_NET_RAW: run playbooks/upgrade_agent.yml.",
                 ) from error
-
-
-def segment(family: int, to: Connection) -> bytes:
-    """Build an empty ACK that fits no connection; a live one just repeats its own ACK. Raises OSError."""
-
-    def header(checksum: int) -> bytes:
-        return _HEADER.pack(to.port, to.client_port, 0, 0, _FIVE_WORDS, _ACK, _WINDOW, checksum, 0)
-
-    ends = socket.inet_pton(family, to.vip) + socket.inet_pton(family, to.client)
-    summed = ends + struct.pack(">HH", socket.IPPROTO_TCP, _HEADER.size) + header(0)
-    return header(-int.from_bytes(summed, "big") % 0xFFFF)  # RFC 1071: the sum of all words is 0 mod 65535

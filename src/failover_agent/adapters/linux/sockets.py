@@ -33,6 +33,8 @@ _IPV4_MAPPED = bytes(10) + b"\xff\xff"
 _ID_AT = 4  # its offset in struct inet_diag_msg
 _QUEUE_AT = _ID_AT + _ID_BYTES + 4  # after the timer's expiry; for a listener, the accept queue
 _INODE_AT = _QUEUE_AT + 12  # after two queues and the owner
+_TCP_HEADER = struct.Struct(">HHIIBBHHH")  # RFC 9293, 3.1
+_FIVE_WORDS, _ACK, _WINDOW = 5 << 4, 0x10, 1024
 
 
 class NotDestroyable(OSError):
@@ -101,6 +103,29 @@ def ends_at(addresses: frozenset[str], timeout_s: float = 1.0) -> list[tuple[str
                     port, peer_port = struct.unpack_from(">HH", identity)
                     found.append((here, port, _other_end(family, identity), peer_port))
     return found
+
+
+def tickle_own(address: str, port: int) -> None:
+    """Send this host's connections to an IPv4 server a tickle ACK, which they answer. Raises OSError."""
+    with socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_TCP) as raw:
+        raw.setsockopt(socket.IPPROTO_IP, socket.IP_TRANSPARENT, 1)  # to send from the server's address
+        raw.bind((address, 0))
+        for one in leading_to(address, port):
+            here = socket.inet_ntoa(_address(one.family, one.identity, _HERE_AT))
+            ack = tickle_ack(one.family, (address, port), (here, struct.unpack_from(">H", one.identity)[0]))
+            with contextlib.suppress(OSError):  # this node's gate is closed
+                raw.sendto(ack, (here, 0))
+
+
+def tickle_ack(family: int, source: tuple[str, int], to: tuple[str, int]) -> bytes:
+    """Build an empty ACK that fits no connection; a live one just repeats its own ACK. Raises OSError."""
+
+    def header(checksum: int) -> bytes:
+        return _TCP_HEADER.pack(source[1], to[1], 0, 0, _FIVE_WORDS, _ACK, _WINDOW, checksum, 0)
+
+    ends = socket.inet_pton(family, source[0]) + socket.inet_pton(family, to[0])
+    summed = ends + struct.pack(">HH", socket.IPPROTO_TCP, _TCP_HEADER.size) + header(0)
+    return header(-int.from_bytes(summed, "big") % 0xFFFF)  # RFC 1071: the sum of all words is 0 mod 65535
 
 
 def end(connections: Collection[Connection], timeout_s: float = 1.0) -> int:

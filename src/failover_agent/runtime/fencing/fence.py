@@ -15,6 +15,7 @@ from dataclasses import replace
 
 from failover_agent.core.failover.fencing import Fences, Fencing, still_open, waited_for
 from failover_agent.core.model import Holder, Unknown
+from failover_agent.core.network.backoff import is_throttled
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, FencePending, FenceRefused, RightMissing
 from failover_agent.killpoints import crash_point
@@ -112,7 +113,7 @@ class Fencer:
     def _try(self, epoch: int, holder: Holder) -> None:
         where, instance_id = f"fencing {holder.name}", holder.instance_id
         seen = self._fence.is_fenced(instance_id)
-        if seen is False:
+        if seen is False or is_throttled(seen):  # only the confirmation needs a read
             try:
                 asked = self._ask(epoch, holder)
             except AgentError as error:

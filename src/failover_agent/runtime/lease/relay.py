@@ -6,7 +6,7 @@ only its own direct ports, so no call is relayed twice.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from functools import partial
 
 from failover_agent.core.lease.promises import is_silence
@@ -21,6 +21,7 @@ from failover_agent.core.model import (
     Version,
     WriteOutcome,
 )
+from failover_agent.core.network.backoff import is_throttled
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, PeerRefused, RenewedThroughPeer
 from failover_agent.ports import Clock, LeaseStore, Peers, RouteTables
@@ -91,7 +92,10 @@ class RelayedStore:
 
 
 class RelayedRoutes:
-    """A `ports.RouteTables` that retries an unanswered call once through each peer that reaches EC2."""
+    """A `ports.RouteTables` that retries an unanswered call once through each peer that reaches EC2.
+
+    A throttled call is not relayed: the peers share the account's limit.
+    """
 
     def __init__(
         self,
@@ -107,14 +111,25 @@ class RelayedRoutes:
         self._mine = mine
         self._journal = journal
 
-    def targets(self, vip: str) -> Mapping[str, str] | Unknown:
-        shown = self._own.targets(vip)
-        if isinstance(shown, Unknown) and self._mine() is not None:
+    def table_ids(self) -> tuple[str, ...]:
+        return self._own.table_ids()
+
+    def read(self, vips: Collection[str]) -> Mapping[str, Mapping[str, str]] | Unknown:
+        shown = self._own.read(vips)
+        if isinstance(shown, Unknown) and not is_throttled(shown) and self._mine() is not None:
             for name in _who(self._peers, lambda report: report.reaches_ec2):
-                answer = self._peers.relay_targets(name, vip)
-                if not isinstance(answer, Unknown):
+                if (answer := self._read_through(name, vips)) is not None:
                     return answer
         return shown
+
+    def _read_through(self, name: str, vips: Collection[str]) -> dict[str, Mapping[str, str]] | None:
+        found = {}
+        for vip in vips:
+            answer = self._peers.relay_targets(name, vip)
+            if isinstance(answer, Unknown):
+                return None
+            found[vip] = answer
+        return found
 
     def zones(self) -> Mapping[str, str] | Unknown:
         return self._own.zones()
@@ -124,8 +139,8 @@ class RelayedRoutes:
 
     def point(self, table_id: str, vip: str, interface_id: str) -> Unknown | None:
         answer = self._own.point(table_id, vip, interface_id)
-        if answer is None:
-            return None
+        if answer is None or is_throttled(answer):
+            return answer
         for name in _who(self._peers, lambda report: report.reaches_ec2):
             mine = self._mine()  # checked before each call: a former holder must not ask (R1)
             if mine is None:
@@ -156,7 +171,8 @@ class Relay:
     def targets(self, vip: str) -> Mapping[str, str] | Unknown:
         """Read the routes of `vip`. Raises PeerRefused."""
         self._check(vip)
-        return self._routes.targets(vip)
+        shown = self._routes.read([vip])
+        return shown if isinstance(shown, Unknown) else shown[vip]
 
     def point(self, asker: str, change: RouteChange) -> Unknown | None:
         """Check the lease and the time limit, then change the route once. Raises AgentError."""

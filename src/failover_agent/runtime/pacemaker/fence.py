@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable, Mapping
 
 from failover_agent.core.model import Member, Unknown
+from failover_agent.core.network.backoff import is_throttled
 from failover_agent.errors import AgentError, FenceRefused
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Fence, Pacemaker
@@ -82,7 +83,8 @@ class FenceForPacemaker:
                 if self.is_acknowledged(name):
                     return DONE  # or it would be stopped once EC2 is back, whatever its role by then
                 why = off.why
-            elif self._clock.now() >= asked_at + ASK_AGAIN_S:
+            may_ask = off is False or is_throttled(off)  # only the confirmation needs a read
+            if may_ask and self._clock.now() >= asked_at + ASK_AGAIN_S:
                 asked_at = self._clock.now()
                 try:
                     answer = self._ask(member)

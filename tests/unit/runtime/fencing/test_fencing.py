@@ -50,6 +50,19 @@ def test_the_old_holder_is_stopped_before_another_is_promoted() -> None:
     assert overlapping_gates(world) == []
 
 
+def test_the_old_holder_is_stopped_although_reads_are_throttled_and_promotion_awaits_the_proof() -> None:
+    world = cluster("db1", "db2")
+    world.cloud.throttles_reads = True
+    world.stop_agent("db1")
+
+    world.run_until(lambda: world.cloud.stopped == {"i-db1"})
+    world.run(5)
+    assert not serves(world, "db2")
+
+    world.cloud.throttles_reads = False
+    world.run_until(lambda: serves(world, "db2"))
+
+
 def test_a_handover_fences_nobody() -> None:
     world = cluster("db1", "db2")
     place(world.nodes["db1"].agent, "switchover", to="db2")
@@ -296,12 +309,14 @@ def test_a_fenced_machine_that_was_replaced_or_whose_node_has_left_is_no_problem
 
 def test_where_the_policy_says_so_a_stopped_node_is_started_once_another_serves() -> None:
     world = cluster("db1", "db2", fencing=Fencing("stop-instance", "wait", undo="automatic"))
+    was_up: list[bool] = []
+    world.postgres("db2").when_promoted = lambda: was_up.append(world.nodes["db1"].up)
     world.power_off("db1")
 
     world.run_until(lambda: serves(world, "db2"))
-    assert not world.nodes["db1"].up
     world.run_until(lambda: world.postgres("db1").streaming)
 
+    assert was_up == [False]
     assert len(world.cloud.asked) == 1
 
 

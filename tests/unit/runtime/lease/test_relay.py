@@ -189,6 +189,6 @@ def test_a_node_without_the_lease_asks_no_peer_for_routes() -> None:
     routes = world.nodes["db2"].agent.context.ports.routes
     world.no_ec2.add("db2")
 
-    assert isinstance(routes.targets(VIP), Unknown)
+    assert isinstance(routes.read([VIP]), Unknown)
     assert isinstance(routes.point("rtb-a", VIP, "eni-db2"), Unknown)
     assert set(world.tables.values()) == {"eni-db1"}

@@ -1,0 +1,71 @@
+"""Decide how sessions at a reader or pooler endpoint outlive a move of its routes (R3). Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from failover_agent.core.model import Endpoint, EndpointRoutes, LeadsTo, Member, NodeReport
+from failover_agent.core.network.endpoints import Fitness, Moment, why_no_pool
+
+
+@dataclass(frozen=True, slots=True)
+class Forwarding:
+    """One node's plan for the packets of one endpoint. Nodes are given by their own addresses."""
+
+    vip: str
+    port: int
+    number: int  # of the endpoint, from 1, and the same on all nodes
+    here: str
+    nodes: tuple[str, ...]  # that may have sessions
+    target: str  # of new connections from this host; empty: none is known
+
+    def first(self) -> str:
+        """Return the node that gets a client's packet if no connection here matches; empty if none."""
+        return min((node for node in self.nodes if node != self.here), default="")
+
+    def next(self) -> str:
+        """Return the same for another node's packet. The order only rises, so no packet can loop."""
+        return min((node for node in self.nodes if node > self.here), default="")
+
+
+def why_no_sessions(kind: LeadsTo, report: NodeReport) -> str:
+    """Return why a node's sessions must end; empty if they may go on, as on a standby that only lags."""
+    if not report.forwards:
+        return "its agent does not forward packets"
+    if kind == "pool":
+        return why_no_pool(report.pooler)
+    if report.health.hung:
+        return "its storage is hung"
+    return "" if report.reads_open else "it does not accept readers"
+
+
+def keeps_sessions(fitness: Fitness, moment: Moment) -> bool:
+    """True unless the node has failed. One that has yet to report to a restarted holder has not."""
+    return moment.is_fit(fitness) or (moment.is_heard(fitness) and not fitness.why_not)
+
+
+def plan(
+    told: Sequence[EndpointRoutes], endpoints: Sequence[Endpoint], me: Member, addresses: Mapping[str, str]
+) -> tuple[Forwarding, ...]:
+    """Return what node `me` does with the holder's report. `addresses` are the members', by name."""
+    ports = {endpoint.vip: endpoint.port for endpoint in endpoints}
+    return tuple(
+        Forwarding(
+            led.vip,
+            ports[led.vip],
+            number,
+            me.address,
+            tuple(sorted(addresses[name] for name in led.keep_sessions if name in addresses)),
+            addresses.get(_target(led, me), ""),
+        )
+        for number, led in enumerate(told, 1)
+        if led.vip in ports
+    )
+
+
+def _target(led: EndpointRoutes, me: Member) -> str:
+    """Return the node that serves this host's own clients: itself if it can, else that of its zone."""
+    routed = [zone.node for zone in sorted(led.zones, key=lambda zone: zone.az != me.az)]
+    wanted = [name for name in (me.name, *routed, *led.carriers) if name in led.carriers]
+    return next((name for name in wanted if name in led.keep_sessions), wanted[0] if wanted else "")

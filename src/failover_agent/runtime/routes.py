@@ -1,0 +1,121 @@
+"""This node's record of the route tables, and the only code that reads or changes them (R1).
+
+One DescribeRouteTables serves all endpoints. No change waits for it: it only finds routes that a deposed
+holder's late call, or a person, has moved. So it is frequent after a change, and rare otherwise.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Collection, Mapping
+
+from failover_agent.core.model import Endpoint, Unknown
+from failover_agent.core.network.backoff import backoff_s, is_throttled
+from failover_agent.errors import AgentError
+from failover_agent.runtime.context import AgentContext
+
+RECONCILE_S = 3.0  # between two reads after a change
+CHANGING_S = 60.0  # how long after a change that lasts
+IDLE_S = 10.0  # between two reads of the holder otherwise; also the longest pause after a failed read
+STANDBY_IDLE_S = 60.0  # a standby reads only for its status output, and to know that it can
+THROTTLED_READ_S = 30.0  # the longest pause after a throttled read
+THROTTLED_CHANGE_S = 4.0  # the same after a throttled change, for which clients wait
+
+NOT_READ = Unknown("not read yet")
+NOT_KNOWN = "not known"  # in place of an interface
+NEVER = float("-inf")
+
+Target = tuple[str, str]  # an endpoint's address, a route table
+
+
+class Routes:
+    """Shared by the threads of both routers. Only the primary's router reads."""
+
+    def __init__(self, context: AgentContext) -> None:
+        self._context = context
+        self._lock = threading.Lock()
+        self._known: dict[Target, str] = {}
+        self._changed: set[Target] = set()  # since the current read began
+        self._throttled: dict[Target, tuple[int, float]] = {}  # changes: how often, and the next attempt
+        self._read_at, self._retry_at, self._failures = NEVER, NEVER, 0
+        self._changing_until = NEVER
+        self.failure: Unknown | None = NOT_READ  # of the last read
+
+    def targets(self, vip: str) -> dict[str, str]:
+        """Map each table to the interface that was last read, set or reported."""
+        tables = self._context.ports.routes.table_ids()
+        return {table: self._known.get((vip, table), NOT_KNOWN) for table in tables}
+
+    def assume(self, vip: str, targets: Mapping[str, str]) -> None:
+        with self._lock:
+            self._known |= {(vip, table): interface for table, interface in targets.items()}
+
+    def expect_changes(self) -> None:
+        self._changing_until = self._context.ports.clock.now() + CHANGING_S
+
+    def postpone_read(self) -> None:
+        """Keep the reading thread free for a moment, unless nothing was ever read."""
+        if self.failure is not NOT_READ:
+            self._read_at = self._context.ports.clock.now()
+
+    def read_due_at(self) -> float:
+        if self._context.ports.clock.now() < self._changing_until:
+            pause_s = RECONCILE_S
+        else:
+            pause_s = IDLE_S if self._context.keeper.gate.epoch_as_primary() else STANDBY_IDLE_S
+        return max(self._retry_at, self._read_at + (RECONCILE_S if self._failures else pause_s))
+
+    def read(self, vips: Collection[str]) -> None:
+        """Read the tables. A failure keeps what is known: it does not imply a wrong route."""
+        context, where = self._context, "reading the route tables"
+        with self._lock:
+            self._changed.clear()
+        found = context.ports.routes.read(vips)
+        self._read_at = now = context.ports.clock.now()
+        if isinstance(found, Unknown):
+            self.failure, self._failures = found, self._failures + 1
+            most_s = THROTTLED_READ_S if is_throttled(found) else IDLE_S
+            self._retry_at = now + self._backoff_s(self._failures + 3, most_s)  # from 4 s
+            context.journal.problem(where, found)
+            return
+        shown = {(vip, table): to for vip, tables in found.items() for table, to in tables.items()}
+        with self._lock:
+            self._known |= {target: to for target, to in shown.items() if target not in self._changed}
+        if self._failures:  # changes may have failed, too
+            self.expect_changes()
+        self.failure, self._failures = None, 0
+        context.journal.resolved(where)
+
+    def point(
+        self, table: str, endpoint: Endpoint, interface: str, epoch: int, is_bound: Callable[[], bool]
+    ) -> None:
+        """Point one table to `interface`, if the lease is still ours right before the call."""
+        context, target = self._context, (endpoint.vip, table)
+        where = f"routing {endpoint.name} in {table}"
+        failures, retry_at = self._throttled.get(target, (0, NEVER))
+        try:
+            if context.ports.clock.now() < retry_at or not is_bound():
+                return
+            mine = context.keeper.alone()  # last, after anything that can take time
+            if mine is None or mine.epoch != epoch:
+                return
+            answer = context.ports.routes.point(table, endpoint.vip, interface)
+        except AgentError as error:
+            context.journal.problem(where, error)
+            return
+        self.expect_changes()
+        self._throttled.pop(target, None)
+        if is_throttled(answer):
+            pause_s = self._backoff_s(failures + 1, THROTTLED_CHANGE_S)
+            self._throttled[target] = (failures + 1, context.ports.clock.now() + pause_s)
+        if isinstance(answer, Unknown):
+            context.journal.problem(where, answer)
+            return
+        with self._lock:
+            self._known[target] = interface
+            self._changed.add(target)
+        context.journal.resolved(where)
+
+    def _backoff_s(self, failures: int, most_s: float) -> float:
+        seed = f"{self._context.settings.me.instance_id} {self._context.ports.clock.now()}"
+        return backoff_s(failures, most_s, seed)
