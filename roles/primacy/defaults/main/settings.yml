@@ -9,7 +9,8 @@ primacy_vip_pool: ""
 primacy_pool_port: 9999
 primacy_endpoints: >-
   {{ [{'name': 'writer', 'vip': primacy_vip_writer, 'port': postgresql_port | default(5432) | int}]
-  + ([{'name': 'reader', 'vip': primacy_vip_reader, 'port': postgresql_port | default(5432) | int, 'leads_to': 'reader'}] if primacy_vip_reader else [])
+  + ([{'name': 'reader', 'vip': primacy_vip_reader, 'port': postgresql_port | default(5432) | int, 'leads_to': 'reader'}]
+  if primacy_vip_reader else [])
   + ([{'name': 'pool', 'vip': primacy_vip_pool, 'port': primacy_pool_port | int, 'leads_to': 'pool'}]
   if primacy_vip_pool else []) }}
 # Pacemaker promotes no node until the failed one is confirmed to be off.
