@@ -14,6 +14,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 echo "$authority" | base64 -d >"$work/ca.crt"
 echo "$credentials" | base64 -d >"$work/cluster.p12"
+systemctl stop corosync-qdevice.service # the next task starts it, in this run or another
 rm -rf nssdb
 corosync-qdevice-net-certutil -i -c "$work/ca.crt" >&2
 corosync-qdevice-net-certutil -m -c "$work/cluster.p12" >&2

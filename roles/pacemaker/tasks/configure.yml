@@ -1,11 +1,13 @@
 ---
-- name: Wait until all running nodes have joined Corosync
-  ansible.builtin.command: crm_node --partition
-  register: pacemaker__partition
+# Membership in Corosync is not enough: until it has joined the controller, a new node shows its own, empty configuration.
+- name: Wait until all running nodes have joined Pacemaker
+  ansible.builtin.command:
+    argv: [cibadmin, --query, --no-children, --xpath, "//node_state[@join='member']"]
+  register: pacemaker__joined
   changed_when: false
   check_mode: false
-  until: pacemaker__partition.rc == 0 and ansible_play_hosts | difference(pacemaker__partition.stdout.split()) | length == 0
-  retries: 60
+  until: ansible_play_hosts | difference(pacemaker__joined.stdout | regex_findall('uname="([^"]+)"')) | length == 0
+  retries: 90
   delay: 1
   run_once: true
 

@@ -1,9 +1,16 @@
 ---
-- name: Write the configuration and the resource agents
+- name: Write the unit settings and the resource agents
   file_set:
     entries: "{{ pacemaker__files }}"
   register: pacemaker__written
-  notify: Reload the Corosync configuration
+
+- name: Write the Corosync configuration, or unload the replaced nodes
+  ansible.builtin.command:
+    argv: "{{ pacemaker__reload + ['check' if ansible_check_mode else 'prepare'] + ansible_play_hosts }}"
+    stdin: "{{ pacemaker__corosync }}"
+  register: pacemaker__prepared
+  changed_when: pacemaker__prepared.stdout != ''
+  check_mode: false
 
 - name: Install the Corosync key
   file_set:
@@ -32,5 +39,27 @@
     state: started
     daemon_reload: "{{ pacemaker__written is changed }}"
   loop: [corosync.service, pacemaker.service]
-  register: pacemaker__started
   when: not (ansible_check_mode and pacemaker__installed is changed)
+
+# Two tasks, because every node must have its file before one of them reloads all.
+- name: Reload Corosync
+  when: pacemaker__prepared.stdout == 'reload pending' and not ansible_check_mode
+  block:
+    - name: Write the new node list
+      ansible.builtin.command:
+        argv: "{{ pacemaker__reload + ['write'] }}"
+        stdin: "{{ pacemaker__corosync }}"
+      changed_when: true
+
+    - name: Reload Corosync, and wait for the new nodes
+      ansible.builtin.command:
+        argv: "{{ pacemaker__reload + ['reload'] + ansible_play_hosts }}"
+        stdin: "{{ pacemaker__corosync }}"
+      changed_when: true
+
+- name: Limit the log file of a Pacemaker that started with one
+  ansible.builtin.command:
+    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'limit_log.sh') }}"]
+    expand_argument_vars: false
+  register: pacemaker__limited
+  changed_when: pacemaker__limited.stdout != ''

@@ -14,9 +14,6 @@
 - name: Install and configure Pacemaker
   ansible.builtin.import_tasks: install.yml
 
-- name: Run the pending handlers
-  ansible.builtin.meta: flush_handlers
-
 - name: Configure the quorum device client
   ansible.builtin.import_tasks: third_vote.yml
 

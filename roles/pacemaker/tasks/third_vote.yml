@@ -15,7 +15,7 @@
   ansible.builtin.systemd_service:
     name: corosync-qdevice.service
     enabled: true
-    state: "{{ 'restarted' if pacemaker__enrolled is changed else 'started' }}"
+    state: started
   when: pacemaker__has_third_vote and not (ansible_check_mode and pacemaker__installed is changed)
 
 - name: Check for a quorum device client that is no longer needed

@@ -13,8 +13,6 @@ pacemaker__packages: >-
 # Written before the packages are installed, because installation starts their services.
 pacemaker__files:
   - {path: /etc/corosync, state: directory}
-  - path: /etc/corosync/corosync.conf
-    content: "{{ lookup('ansible.builtin.template', 'corosync.conf.j2') }}"
   # pcsd would allow password logins, and no node serves as a quorum device.
   - {path: /etc/systemd/system/pcsd.service, link: /dev/null}
   - {path: /etc/systemd/system/corosync-qnetd.service, link: /dev/null}
@@ -35,13 +33,8 @@ pacemaker__key:
   path: /etc/corosync/authkey
   content: "{{ lookup('ansible.builtin.file', pacemaker_secrets_dir ~ '/corosync-key') }}"
   mode: "0400"
-pacemaker__teller: >-
-  {%- set before = [] -%}
-  {%- for name in ansible_play_hosts if hostvars[name].pacemaker__started is defined
-  and hostvars[name].pacemaker__started is not changed and hostvars[name].pacemaker__started is not skipped -%}
-  {{- before.append(name) -}}
-  {%- endfor -%}
-  {{ before | first | default('') }}
+pacemaker__corosync: "{{ lookup('ansible.builtin.template', 'corosync.conf.j2') }}"
+pacemaker__reload: [python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/reload_corosync.py') }}"]
 # The first node on which Pacemaker is running.
 pacemaker__speaker: >-
   {%- set able = [] -%}

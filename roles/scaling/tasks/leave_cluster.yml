@@ -25,6 +25,14 @@
   retries: 120
   delay: 1
 
+- name: Lower the votes that the remaining nodes need for quorum
+  ansible.builtin.command:
+    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'keep_quorum.sh') }}", keep_quorum.sh, "{{ primacy_node_count | string }}"]
+    expand_argument_vars: false
+  changed_when: true
+  delegate_to: "{{ groups['shrink_stays'] | sort | first }}"
+  when: primacy_has_pacemaker
+
 # Otherwise Pacemaker would treat the next step as a failure and fence this node. It stops PostgreSQL itself.
 - name: Remove the node from the Pacemaker cluster
   ansible.builtin.systemd_service:

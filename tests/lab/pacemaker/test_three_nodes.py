@@ -13,6 +13,7 @@ from rehearsal.scenarios.steps import StepResult, TestRun, give_power_back, powe
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
 from tests.lab.labs import copy_of, written_to
+from tests.lab.logs import unbounded_logs
 
 from .looks import SOON_S, runs_postgresql, serving, shown, wait_until_agreed, why_no_primary
 
@@ -116,3 +117,8 @@ def test_postgresql_is_stopped_without_its_agent_and_nobody_is_fenced_for_it(run
     with frozen_agent(cluster, node):
         wait_for("PostgreSQL's end", lambda: not runs_postgresql(cluster, node), SOON_S, every_s=1)
         assert "Online: [ db1 db2 db3 ]" in shown(cluster, node)
+
+
+def test_after_all_that_no_log_and_no_series_of_scheduler_inputs_is_without_a_limit(cluster: Cluster) -> None:
+    assert unbounded_logs(cluster.lab) == set()
+    assert int(cluster.lab.execute("db1", "crm_attribute", "--name=pe-error-series-max", "--query", "-q")) > 0

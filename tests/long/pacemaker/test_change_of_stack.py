@@ -22,6 +22,7 @@ from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
 from tests.lab.labs import fresh_lab, written_to
 from tests.lab.pacemaker.looks import SOON_S, serving, shown, wait_until_agreed
+from tests.long.pacemaker.interruptions import kill_at
 
 pytestmark = pytest.mark.long
 
@@ -29,7 +30,7 @@ AGENTS = ClusterSpec(3, "agents", "quorum", "patient")
 PACEMAKER = replace(AGENTS, stack="pacemaker")
 BACKED_UP = ("-e", "primacy_backup=true")
 # Tasks of the role `pacemaker`. The playbook is killed when one of them is to begin.
-THERE = ("Wait until all running nodes have joined Corosync", "Check for an unfinished change of stack")
+THERE = ("Wait until all running nodes have joined Pacemaker", "Check for an unfinished change of stack")
 BACK = (
     "Put Pacemaker into maintenance mode",
     "Look up which stack controls failover",
@@ -44,10 +45,6 @@ DECIDE_STEPS = (
     "crm_resource --refresh --resource postgresql-clone",
     "property maintenance-mode --delete",
 )
-
-
-class Killed(Exception):
-    pass
 
 
 @pytest.fixture(scope="module")
@@ -83,7 +80,7 @@ def test_on_the_way_to_pacemaker_the_primary_serves_on(run: TestRun, tmp_path: P
     cluster = run.cluster
     before = cluster.wait_until_healthy(AGENTS.nodes)
     for task in THERE:
-        kill_at(task, cluster, PACEMAKER, tmp_path)
+        kill_at(task, cluster, "change_stack.yml", PACEMAKER, tmp_path, *BACKED_UP)
         assert_one_authority_at_most(run, before["epoch"])
     for step in DECIDE_STEPS:
         cluster.lab.execute("db1", "sh", "-c", DECIDE[: DECIDE.index(step)] + step, timeout_s=SOON_S)
@@ -97,12 +94,12 @@ def test_on_the_way_to_pacemaker_the_primary_serves_on(run: TestRun, tmp_path: P
     assert wait_until_agreed(cluster) != before["holder"]
 
 
-def test_on_the_in_place_restore_the_primary_serves_on(run: TestRun, tmp_path: Path) -> None:
+def test_on_the_way_back_the_primary_serves_on(run: TestRun, tmp_path: Path) -> None:
     cluster = run.cluster
     before = cluster.wait_until_healthy(AGENTS.nodes)
     assert before["stack"] == "pacemaker", "the test before this one leaves it so"
     for task in BACK:
-        kill_at(task, cluster, AGENTS, tmp_path)
+        kill_at(task, cluster, "change_stack.yml", AGENTS, tmp_path, *BACKED_UP)
         assert_one_authority_at_most(run, before["epoch"])
 
     cluster.play("change_stack.yml", AGENTS, print, tmp_path / "back.log", *BACKED_UP)
@@ -139,17 +136,6 @@ def tell_the_longest_pause(run: TestRun) -> None:
     acks = run.recorder.acks()
     gap = longest_gap(acks, "writer", acks[0].received, acks[-1].received)
     print(f"longest pause of the writer: {gap.seconds if gap else None} s")
-
-
-def kill_at(task: str, cluster: Cluster, spec: ClusterSpec, logs: Path) -> None:
-    def hear(heading: str) -> None:
-        if heading == f"pacemaker : {task}":
-            raise Killed
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("ANSIBLE_DISPLAY_SKIPPED_HOSTS", "true")  # else a task is named when it has ended
-        with pytest.raises(Killed):
-            cluster.play("change_stack.yml", spec, hear, logs / "killed.log", *BACKED_UP)
 
 
 def assert_one_authority_at_most(run: TestRun, epoch: int) -> str:
