@@ -51,6 +51,7 @@ class HostSpec:
     mac: str
     authorized_key: str  # OpenSSH public key of its key pair, empty when it has none
     volumes: tuple[Volume, ...] = ()  # data volumes, without the root volume
+    user_data: bytes = b""
 
 
 @dataclass(frozen=True, slots=True)

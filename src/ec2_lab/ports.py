@@ -22,6 +22,9 @@ class Machines(Protocol):
     def crash(self, instance_id: str) -> None:
         """Cut the power, losing unsynced writes. The caller must silence the network first."""
 
+    def console(self, instance_id: str) -> bytes:
+        """Return what the host has written to its console."""
+
     def pause(self, instance_id: str) -> None: ...
 
     def resume(self, instance_id: str) -> None: ...

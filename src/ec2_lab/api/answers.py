@@ -1,4 +1,4 @@
-"""Error responses in AWS's four wire protocols, in the format that SDKs expect.
+"""Responses in AWS's four wire protocols, in the format that SDKs expect.
 
 The formats follow botocore's `ec2`, `query`, `json` and `rest-xml` parsers.
 """
@@ -36,6 +36,15 @@ class Answer:
     @property
     def succeeded(self) -> bool:
         return self.status.startswith("2")
+
+
+def ec2_answer(call: Call, members: str) -> Answer:
+    """Format a successful EC2 response around the XML of its members."""
+    body = (
+        f'<{call.action}Response xmlns="http://ec2.amazonaws.com/doc/2016-11-15/">'
+        f"<requestId>{uuid.uuid4()}</requestId>{members}</{call.action}Response>"
+    ).encode()
+    return Answer("200 OK", [("Content-Type", "text/xml"), ("Content-Length", str(len(body)))], body)
 
 
 def refusal(call: Call, refused: Refused) -> Answer:

@@ -34,6 +34,8 @@ from typing import Any
 
 from ec2_lab.api import (
     calls,
+    connect_endpoints,
+    console,
     faults,
     moto_patches,
     moto_state,
@@ -224,7 +226,7 @@ class ApiFrontend:
         self.iam.check(call, self.engine.backend)
         if call.service != "ec2":
             if call.service == "iam" and call.action == "SimulatePrincipalPolicy":
-                return simulator.simulate(call), []
+                return simulator.simulate(call, self.iam.organization), []
             answer = self.quotas.answer(call) or self._ask_moto(environ)
             # CloudFormation and Auto Scaling also change EC2 state, though rarely.
             changes = call.service in ("cloudformation", "autoscaling") and not call.action.startswith(_READS)
@@ -233,7 +235,8 @@ class ApiFrontend:
             self.engine.notice_shutdowns()
         if call.action.startswith(_READS):
             rules.check(call, self.engine.backend)
-            return self._read(call, environ), []
+            own = connect_endpoints.answer(call, self.engine.backend) or console.answer(call, self.engine)
+            return own or self._read(call, environ), []
         if remembered := self._remembered(call):
             return remembered, []
         rules.check(call, self.engine.backend)
@@ -262,7 +265,7 @@ class ApiFrontend:
             self._past.forget()
         if call.action == "DetachVolume" and not call.params.get("InstanceId"):
             self._name_the_instance(call, environ)
-        answer = self._ask_moto(environ)
+        answer = connect_endpoints.answer(call, self.engine.backend) or self._ask_moto(environ)
         if not answer.succeeded:
             return answer, []
         waits = self.engine.follow(call, self.faults.hits(faults.SLOW_STOPS, call))

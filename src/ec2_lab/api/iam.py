@@ -12,6 +12,10 @@ Simulated:
 - [documented] starting an instance whose volumes use a customer managed key requires kms:CreateGrant, from
   the caller's policy or the key's; without it the call succeeds but the instance stays stopped, with reason
   Client.InternalError <github.com/aws-solutions/instance-scheduler-on-aws: issue 9>
+- [documented] a role needs the permission of the organization's service control policies too
+  <Organizations user guide: SCP evaluation>
+- [documented] calls have `aws:MultiFactorAuthPresent` if their session used MFA <IAM user guide: global
+  condition keys>
 - [assumed] the controller (on loopback) and callers with the lab's own key have full access
 - [not simulated] permissions boundaries, session policies, user policies, non-KMS resource policies
 """
@@ -20,7 +24,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ec2_lab.api import ACCOUNT, REGION
@@ -47,6 +51,8 @@ class Authorizer:
 
     def __init__(self) -> None:
         self._trusted: set[str] = set()
+        self.organization: list[dict[str, Any]] = []  # statements of its SCPs; empty: no organization
+        self.with_mfa: set[str] = set()  # access keys
 
     def trust(self, access_key: str) -> None:
         """Grant this key full access from any address."""
@@ -62,9 +68,12 @@ class Authorizer:
                 raise _unknown_key(call)
             return
         statements = list(statements_of(principal.role))
-        for request in requests(call, ec2):
+        mfa = {"aws:multifactorauthpresent": ("true",)} if call.access_key in self.with_mfa else {}
+        for request in (replace(one, context={**one.context, **mfa}) for one in requests(call, ec2)):
             try:
                 decision = decide(statements, request)
+                if self.organization and decision is Decision.ALLOWED:
+                    decision = decide(self.organization, request)
             except UnknownCondition as condition:
                 raise Refused("UnsupportedOperation", f"The lab cannot evaluate {condition}") from condition
             if decision is not Decision.ALLOWED:

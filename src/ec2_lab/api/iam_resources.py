@@ -4,6 +4,9 @@ Simulated:
 - [documented] resources and condition keys of the calls in `_EC2`; Describe actions have no resource, so only
   `*` matches them <Service Authorization Reference: Amazon EC2>
 - [assumed] other EC2 calls, and calls to other services, match any resource that a statement names
+- [documented] the requested region of every IAM call is us-east-1 <IAM user guide: aws:RequestedRegion>
+- [documented] creating a role or an instance profile with tags needs the permission to tag it <Service
+  Authorization Reference: IAM>
 - [assumed] a resource that does not exist has no tags, so a condition on them denies the call
 - [assumed] ReplaceNetworkAclAssociation is authorized on the new ACL and the subnet, not on the old ACL
 - [documented] DynamoDB calls are authorized on the table and the requested partition keys
@@ -43,6 +46,7 @@ _EC2 = {
         ("instance", "InstanceId"),
     ),
 }
+_TAGGED_BY = {"CreateRole": "TagRole", "CreateInstanceProfile": "TagInstanceProfile"}
 _KEY_EQUALS = re.compile(r"(#?[\w.-]+)\s*=\s*(:\w+)")
 
 
@@ -55,7 +59,11 @@ def requests(call: Call, ec2: Any) -> list[Request]:
         return list(_of_dynamodb(call))
     if call.service == "ec2":
         return [Request(f"ec2:{call.action}", arn, context) for arn, context in _of_ec2(call, ec2)]
-    return [Request(f"{service}:{call.action}", None, _REGION)]
+    region = {"aws:requestedregion": ("us-east-1",)} if service == "iam" else _REGION
+    actions = [call.action]
+    if call.action in _TAGGED_BY and "Tags.member.1.Key" in call.params:
+        actions.append(_TAGGED_BY[call.action])
+    return [Request(f"{service}:{action}", None, region) for action in actions]
 
 
 def _of_ec2(call: Call, ec2: Any) -> Iterator[tuple[str | None, _Context]]:

@@ -18,6 +18,12 @@ Simulated:
   gateway, or a non-default network ACL, route table or security group: DependencyViolation <EC2 API:
   DeleteVpc>
 - [documented] same ClientToken, other parameters: IdempotentParameterMismatch <EC2 API: ensuring idempotency>
+- [documented] deleting a security group that an interface uses: DependencyViolation <EC2 API:
+  DeleteSecurityGroup>
+- [documented] an instance type and an AMI of different architectures: InvalidParameterValue <EC2 user guide:
+  troubleshoot instance launch issues>
+- [documented (the limit), assumed (code)] changing an instance to a type of another architecture:
+  InvalidInstanceAttributeValue <EC2 user guide: compatibility for changing the instance type>
 - [not supported by the lab] an instance with more than one interface
 """
 
@@ -28,7 +34,9 @@ import re
 from collections.abc import Callable
 from typing import Any
 
-from ec2_lab.api import moto_gateways
+from moto.ec2.models.instance_types import INSTANCE_TYPES
+
+from ec2_lab.api import connect_endpoints, moto_gateways
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
 from ec2_lab.api.keys import key_is_usable
@@ -46,6 +54,7 @@ def check(call: Call, backend: Any) -> None:
     if call.flag("DryRun"):
         raise Refused("DryRunOperation", "Request would have succeeded, but DryRun flag is set.", 412)
     moto_gateways.settle(backend)
+    connect_endpoints.settle(backend)
     for rule in _RULES.get(call.action, ()):
         rule(call, backend)
 
@@ -144,6 +153,41 @@ def _vpc_is_empty(call: Call, backend: Any) -> None:
         raise Refused("DependencyViolation", f"The vpc '{vpc}' has dependencies and cannot be deleted.")
 
 
+def _group_is_unused(call: Call, backend: Any) -> None:
+    group = call.params.get("GroupId", "")
+    if any(used.id == group for eni in backend.enis.values() for used in eni.group_set):
+        raise Refused("DependencyViolation", f"resource {group} has a dependent object")
+
+
+def _image_fits_the_type(call: Call, backend: Any) -> None:
+    image = backend.amis.get(call.params.get("ImageId", ""))
+    supported = _architectures(call.params.get("InstanceType", ""))
+    if image and supported and image.architecture not in supported:
+        raise Refused(
+            "InvalidParameterValue",
+            f"The architecture '{','.join(supported)}' of the specified instance type does not match the"
+            f" architecture '{image.architecture}' of the specified AMI. Specify an instance type and an AMI"
+            " that have matching architectures, and try again.",
+        )
+
+
+def _type_fits_the_instance(call: Call, backend: Any) -> None:
+    wanted = call.params.get("InstanceType.Value", "")
+    if supported := _architectures(wanted):
+        instance = _instance(backend, call.params.get("InstanceId", ""))
+        if instance.architecture not in supported:
+            raise Refused(
+                "InvalidInstanceAttributeValue",
+                f"'{wanted}' is not a valid instance type for instance '{instance.id}' of architecture"
+                f" '{instance.architecture}'.",
+            )
+
+
+def _architectures(instance_type: str) -> list[str]:
+    described = INSTANCE_TYPES.get(instance_type, {})
+    return list(described.get("ProcessorInfo", {}).get("SupportedArchitectures", ()))
+
+
 def _state_is_one_of(verb: str, *allowed: str) -> Callable[[Call, Any], None]:
     def rule(call: Call, backend: Any) -> None:
         for instance_id in call.listed("InstanceId"):
@@ -233,7 +277,15 @@ _RULES: dict[str, tuple[Callable[[Call, Any], None], ...]] = {
     "CreateRoute": (_destination_is_allowed, _route_is_new, _target_exists),
     "ReplaceRoute": (_destination_is_allowed, _target_exists),
     "ReplaceNetworkAclAssociation": (_acl_and_association_exist,),
-    "RunInstances": (_one_interface, _interface_is_available, _addresses_are_free, key_is_usable),
+    "RunInstances": (
+        _one_interface,
+        _interface_is_available,
+        _addresses_are_free,
+        _image_fits_the_type,
+        key_is_usable,
+    ),
+    "ModifyInstanceAttribute": (_type_fits_the_instance,),
+    "DeleteSecurityGroup": (_group_is_unused,),
     "CreateVolume": (key_is_usable,),
     "CreateVpcEndpoint": (_tables_reach_the_service_once, moto_gateways.dns_is_on),
     "ModifyVpcEndpoint": (_tables_reach_the_service_once,),

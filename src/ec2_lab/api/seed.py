@@ -1,8 +1,9 @@
-"""The initial state of a region: no default VPC, and one AMI named like Debian's.
+"""The initial state of a region: no default VPC, and AMIs named like Debian's.
 
 Simulated:
-- [documented] AMI owner 136693071363, name `debian-RELEASE-amd64-DATE-SERIAL`, root device /dev/xvda
-  <wiki.debian.org/Cloud/AmazonEC2Image>
+- [documented] AMI owner 136693071363, name `debian-RELEASE-ARCH-DATE-SERIAL` for amd64 and arm64, root
+  device /dev/xvda <wiki.debian.org/Cloud/AmazonEC2Image>
+- [not simulated] arm64 processors: every host runs the same x86-64 image
 - [documented (it can be deleted)] the account has no default VPC <VPC user guide: default VPCs>
 - [assumed] the S3 and DynamoDB prefix lists contain the lab's address for that service
 """
@@ -32,7 +33,8 @@ def fresh_region(debian: int) -> Any:
     BackendDict.reset()
     backend = ec2()
     _remove_default_vpc(backend)
-    _register_debian(backend, debian)
+    _register_debian(backend, debian, f"ami-0d1ab0debaa0000{debian}", "amd64", "x86_64")
+    _register_debian(backend, debian, f"ami-0d1ab0debaa6400{debian}", "arm64", "arm64")
     for prefix_list in backend.managed_prefix_lists.values():
         service = prefix_list.prefix_list_name.rpartition(".")[2]
         if service in SERVICE_ADDRESSES:
@@ -54,19 +56,19 @@ def _remove_default_vpc(backend: Any) -> None:
         things.clear()
 
 
-def _register_debian(backend: Any, debian: int) -> None:
+def _register_debian(backend: Any, debian: int, image_id: str, port: str, architecture: str) -> None:
     from moto.ec2.models.amis import Ami
 
-    name = f"debian-{debian}-amd64-{IMAGE_BUILT}"
+    name = f"debian-{debian}-{port}-{IMAGE_BUILT}"
     ami = Ami(
         backend,
-        f"ami-0d1ab0debaa0000{debian}",
+        image_id,
         name=name,
         description=f"Debian {debian} ({IMAGE_BUILT})",
         owner_id=DEBIAN_OWNER,
         public=True,
         virtualization_type="hvm",
-        architecture="x86_64",
+        architecture=architecture,
         hypervisor="xen",
         image_location=f"amazon/{name}",
         root_device_type="ebs",

@@ -5,7 +5,10 @@ Simulated:
   missing context keys <IAM API: SimulatePrincipalPolicy>
 - [assumed] one result per action and resource; the default resource is `*`
 - [assumed] the controller's user is simulated with the full access that it has in the lab
-- [not simulated] context entries, resource policies, permissions boundaries, RunInstances scenarios
+- [documented] conditions see only the context entries of the request <IAM API: SimulatePrincipalPolicy>
+- [documented (field), assumed (no missing keys are named)] a denial by a service control policy has
+  `AllowedByOrganizations` false <IAM API: OrganizationsDecisionDetail>
+- [not simulated] resource policies, permissions boundaries, RunInstances scenarios
 """
 
 from __future__ import annotations
@@ -15,7 +18,6 @@ from collections.abc import Iterator
 from typing import Any
 from xml.sax.saxutils import escape
 
-from ec2_lab.api import REGION
 from ec2_lab.api.answers import Answer
 from ec2_lab.api.calls import Call
 from ec2_lab.api.iam import statements_of
@@ -24,12 +26,17 @@ from ec2_lab.api.policies import Decision, Request, decide, several
 _ALL: list[dict[str, Any]] = [{"Effect": "Allow", "Action": "*", "Resource": "*"}]
 
 
-def simulate(call: Call) -> Answer:
+def simulate(call: Call, organization: list[dict[str, Any]]) -> Answer:
     source = call.params.get("PolicySourceArn", "")
     statements = list(statements_of(source.rpartition("/")[2])) if ":role/" in source else _ALL
     resources = call.listed("ResourceArns.member") or ["*"]
+    context = {
+        name.lower(): call.listed(key.removesuffix("Name") + "Values.member")
+        for key, name in call.params.items()
+        if key.endswith(".ContextKeyName")
+    }
     members = "".join(
-        _member(statements, Request(action, resource, {"aws:requestedregion": (REGION,)}))
+        _member(statements, organization, Request(action, resource, context))
         for action in call.listed("ActionNames.member")
         for resource in resources
     )
@@ -43,22 +50,30 @@ def simulate(call: Call) -> Answer:
     return Answer("200 OK", headers, body)
 
 
-def _member(statements: list[dict[str, Any]], request: Request) -> str:
+def _member(statements: list[dict[str, Any]], organization: list[dict[str, Any]], request: Request) -> str:
     decision = decide(statements, request)
     lacked = sorted(set(_lacked(statements, request))) if decision is not Decision.ALLOWED else []
     keys = "".join(f"<member>{escape(key)}</member>" for key in lacked)
+    detail = ""
+    if organization:
+        theirs = decide(organization, request)
+        decision = decision if theirs is Decision.ALLOWED else theirs
+        allowed = (
+            f"<AllowedByOrganizations>{str(theirs is Decision.ALLOWED).lower()}</AllowedByOrganizations>"
+        )
+        detail = f"<OrganizationsDecisionDetail>{allowed}</OrganizationsDecisionDetail>"
     return (
         f"<member><EvalActionName>{escape(request.action)}</EvalActionName>"
         f"<EvalResourceName>{escape(request.resource or '*')}</EvalResourceName>"
-        f"<EvalDecision>{decision.value}</EvalDecision><MatchedStatements/>"
+        f"<EvalDecision>{decision.value}</EvalDecision><MatchedStatements/>{detail}"
         f"<MissingContextValues>{keys}</MissingContextValues></member>"
     )
 
 
 def _lacked(statements: list[dict[str, Any]], request: Request) -> Iterator[str]:
-    """Yield the missing condition keys of Allow statements that otherwise match the request."""
+    """Yield the missing condition keys of the statements that otherwise match the request."""
     for statement in statements:
         bare = {key: value for key, value in statement.items() if key != "Condition"}
-        if statement.get("Effect") == "Allow" and decide([bare], request) is Decision.ALLOWED:
+        if decide([bare], request) is not Decision.NOT_ALLOWED:
             for tests in several(list(statement.get("Condition", {}).values())):
                 yield from (key for key in tests if key.lower() not in request.context)

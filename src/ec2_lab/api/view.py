@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import ipaddress
 from collections.abc import Set
 from typing import Any
@@ -87,6 +88,7 @@ def host(backend: Any, instance: Any) -> HostSpec:
         mac=eni.mac_address,
         authorized_key=key.public_key.strip() if key else "",
         volumes=data_volumes(instance),
+        user_data=base64.b64decode(str(instance.user_data or "")),
     )
 
 

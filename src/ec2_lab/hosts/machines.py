@@ -175,6 +175,10 @@ class Hosts:
             return Power.OFF
         return Power.PAUSED if cgroup.frozen() else Power.RUNNING
 
+    def console(self, instance_id: str) -> bytes:
+        file = self._run_file(instance_id, "console")
+        return file.read_bytes() if file.exists() else b""
+
     def leader_pid(self, instance_id: str) -> int | None:
         return HostCgroup(self._paths, instance_id).init_pid()
 

@@ -1,4 +1,4 @@
-"""Replace cloud-init: provide the host name, /etc/hosts and the SSH key in an overlay layer.
+"""Replace cloud-init: provide the host name, /etc/hosts, the SSH key and user data in an overlay layer.
 
 The layer is below the host's writable one, so it can be rebuilt at each boot without undoing local changes.
 
@@ -7,7 +7,9 @@ Simulated:
 - [documented] the key pair's public key is in the default user's authorized_keys <EC2 user guide: key pairs>
 - [assumed (AWS: set by cloud-init after boot)] the host name and the key are set before init starts
 - [assumed (AWS uses public CAs)] hosts have the CA certificate for the lab's S3 in a separate file
-- [not simulated] user data
+- [documented] user data that begins with `#!` runs as root, during the first boot only <EC2 user guide: run
+  commands at launch>
+- [not simulated] other kinds of user data
 """
 
 from __future__ import annotations
@@ -19,6 +21,15 @@ from pathlib import Path
 from ec2_lab.model import HostSpec
 
 S3_AUTHORITY = "etc/ssl/certs/ec2-lab-s3.pem"
+USER_DATA_UNIT = """\
+[Unit]
+Description=Run the instance's user data
+ConditionPathExists=!/var/lib/user-data.ran
+
+[Service]
+ExecStartPre=touch /var/lib/user-data.ran
+ExecStart=/etc/user-data
+"""
 
 
 def hostname(private_ip: str) -> str:
@@ -41,6 +52,8 @@ def write(seed: Path, spec: HostSpec, image_root: Path, s3_authority: Path) -> N
         _folder(seed, image_root, "etc/ssl")
         _folder(seed, image_root, "etc/ssl/certs")
         shutil.copyfile(s3_authority, seed / S3_AUTHORITY)
+    if spec.user_data.startswith(b"#!"):
+        _user_data(seed, image_root, spec.user_data)
     if spec.authorized_key:
         _folder(seed, image_root, "home")
         _folder(seed, image_root, "home/admin")
@@ -51,6 +64,16 @@ def write(seed: Path, spec: HostSpec, image_root: Path, s3_authority: Path) -> N
         keys.chmod(0o600)
         for path in (keys.parent, keys):
             os.chown(path, home.st_uid, home.st_gid)
+
+
+def _user_data(seed: Path, image_root: Path, script: bytes) -> None:
+    (seed / "etc/user-data").write_bytes(script)
+    (seed / "etc/user-data").chmod(0o700)
+    wanted = "etc/systemd/system/multi-user.target.wants"
+    for name in ("etc/systemd", "etc/systemd/system", wanted):
+        _folder(seed, image_root, name)
+    (seed / "etc/systemd/system/user-data.service").write_text(USER_DATA_UNIT)
+    (seed / wanted / "user-data.service").symlink_to("../user-data.service")
 
 
 def _folder(seed: Path, image_root: Path, name: str) -> None:

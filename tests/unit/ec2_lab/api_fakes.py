@@ -64,6 +64,7 @@ class RecordingMachines:
         self.hold = threading.Event()
         self.hold.set()
         self.fail_boot: Exception | None = None
+        self.on_console = b""  # of every host that has booted
 
     def boot(self, spec: HostSpec, netns: str) -> None:
         self.hold.wait(30)
@@ -80,6 +81,9 @@ class RecordingMachines:
     def crash(self, instance_id: str) -> None:
         self.log.append(("crash", instance_id))
         self.powers[instance_id] = Power.OFF
+
+    def console(self, instance_id: str) -> bytes:
+        return self.on_console if instance_id in self.specs else b""
 
     def pause(self, instance_id: str) -> None:
         if self.power(instance_id) is Power.OFF:
