@@ -28,6 +28,16 @@
   vars:
     type_differs: "{{ ec2_instance_type != primacy_instance_types[primacy_role] | default(ec2_instance_type) }}"
 
+- name: Check the new instance types
+  hosts: ~^type_(db|other)$ # a regular expression avoids the warning about a missing group
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Refuse a change of architecture
+      ansible.builtin.include_role:
+        name: scaling
+        tasks_from: check_architecture
+
 - name: Resize the database nodes
   ansible.builtin.import_playbook: internal/rolling.yml
   vars:

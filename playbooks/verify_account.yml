@@ -8,7 +8,7 @@
   gather_facts: false
   vars_prompt:
     - name: verify_account_confirm
-      prompt: This creates a VPC and one t3.nano for about five minutes (less than 0.01 USD), then deletes them. Type yes to continue
+      prompt: This creates a VPC and two nano instances for about five minutes (less than 0.01 USD), then deletes them. Type yes to continue
       private: false
   tasks:
     - name: Check the confirmation
@@ -29,7 +29,8 @@
           - "{{ primacy_region }}"
           - "{{ primacy_azs | first }}"
           - "{{ provision_image_owner | default('136693071363') }}"
-          - "{{ provision_image_name | default('debian-13-amd64-*') }}"
+          - "{{ provision_image_name | default('debian-13-{arch}-*') }}"
+          - "{{ primacy_instance_types.db | default('t3.nano') }}"
       register: verify_account_told
       changed_when: false
 

@@ -61,4 +61,4 @@ preflight_table: "{{ primacy_store_table | default('primacy') }}"
 # The instances that `provision` plans, if that role is in the play.
 preflight_machines: "{{ provision_machines | default([]) }}"
 preflight_image_owner: "{{ provision_image_owner | default('136693071363') }}"
-preflight_image_name: "{{ provision_image_name | default('debian-13-amd64-*') }}"
+preflight_image_name: "{{ provision_image_name | default('debian-13-{arch}-*') }}"

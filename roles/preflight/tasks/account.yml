@@ -30,6 +30,8 @@
         shared: "{{ preflight_shared_route_table_ids }}"
         endpoints: "{{ preflight_endpoints }}"
         way_out: "{{ preflight_way_out }}"
+      fencing: "{{ preflight_fencing.method | default('none') }}"
+      connect_endpoint: "{{ provision_connect_endpoint | default(false) | bool }}"
       ssh_arguments: "{{ ansible_ssh_common_args | default('') }}"
 
 - name: Report the checks that AWS did not answer

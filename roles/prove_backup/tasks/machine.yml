@@ -39,12 +39,19 @@
         restore_cluster: "{{ prove_backup__restore.cluster }}"
         restore_to: "{{ prove_backup__restore.to }}"
 
-    - name: Look up the newest AMI
-      amazon.aws.ec2_ami_info:
-        region: "{{ prove_backup_region }}"
-        owners: ["{{ provision_image_owner | default('136693071363') }}"]
-        filters: {name: "{{ provision_image_name | default('debian-13-amd64-*') }}", state: available}
+    - name: Look up the newest AMI for the instance type's architecture
+      ansible.builtin.command:
+        chdir: "{{ role_path }}/../../src"
+        argv:
+          - "{{ ansible_playbook_python }}"
+          - -mprimacy.controller.images
+          - choose
+          - "{{ prove_backup_region }}"
+          - "{{ provision_image_owner | default('136693071363') }}"
+          - "{{ provision_image_name | default('debian-13-{arch}-*') }}"
+          - "{{ prove_backup_instance_type }}"
       register: prove_backup__images
+      changed_when: false
 
     # The instance uses the nodes' IAM role to read the backups, and their egress route.
     - name: Launch the test instance
@@ -52,7 +59,7 @@
         region: "{{ prove_backup_region }}"
         name: "{{ prove_backup_cluster }}-proof"
         count: 1 # never reuse an existing instance
-        image_id: "{{ (prove_backup__images.images | sort(attribute='creation_date') | last).image_id }}"
+        image_id: "{{ (prove_backup__images.stdout | from_json)[prove_backup_instance_type] }}"
         instance_type: "{{ prove_backup_instance_type }}"
         key_name: "{{ prove_backup_cluster }}"
         vpc_subnet_id: "{{ prove_backup__node.ec2_subnet_id }}"
@@ -92,7 +99,9 @@
   rescue:
     - name: Record why the restore failed
       ansible.builtin.set_fact:
-        prove_backup__wrong: "{{ (ansible_failed_result | default({})).msg | default('the test instance was not created', true) }}"
+        prove_backup__wrong: >-
+          {{ prove_backup__images.stderr if prove_backup__images.rc | default(0) != 0
+          else (ansible_failed_result | default({})).msg | default('the test instance was not created', true) }}
 
 - name: Yield to a restore test that started earlier
   when: prove_backup__first != prove_backup__began | string

@@ -20,7 +20,12 @@ provision_store_table: "{{ primacy_store_table }}"
 
 # Debian's official AMIs (https://wiki.debian.org/Cloud/AmazonEC2Image).
 provision_image_owner: "136693071363"
-provision_image_name: debian-13-amd64-*
+provision_image_name: debian-13-{arch}-*
+
+# True if SSH uses the VPC's EC2 Instance Connect Endpoint.
+provision_connect_endpoint: >-
+  {{ 'ec2-instance-connect open-tunnel' in ansible_ssh_common_args | default('')
+  and '--instance-connect-endpoint-id' not in ansible_ssh_common_args }}
 
 provision_instance_types: "{{ {'quorum': 't3.nano'} | combine(primacy_instance_types) }}"
 provision_root_volume_gib: 16

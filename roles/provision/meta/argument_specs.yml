@@ -21,7 +21,12 @@ argument_specs:
       provision_secrets_dir: {type: path, description: "The secrets directory on the controller, with the SSH key."}
       provision_store_table: {type: str, description: "The DynamoDB table that holds the lease."}
       provision_image_owner: {type: str, description: "The AWS account that publishes the AMI."}
-      provision_image_name: {type: str, description: "Name pattern of the AMI. The newest match is used."}
+      provision_image_name:
+        type: str
+        description: "Name pattern of the AMI. The newest match is used. `{arch}` stands for amd64 or arm64, by instance type."
+      provision_connect_endpoint:
+        type: bool
+        description: "Create an EC2 Instance Connect Endpoint unless the VPC has one. By default, if the inventory's SSH uses one."
       provision_instance_types: {type: dict, description: "Instance type per role: db, app, nat."}
       provision_root_volume_gib: {type: int, description: "Size of the root volumes, in GiB."}
       provision_data_volume_gib: {type: int, description: "Size of the nodes' data volumes, in GiB."}

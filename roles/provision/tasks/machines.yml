@@ -8,11 +8,16 @@
     tags: "{{ provision_tags }}"
     purge_tags: false
 
-- name: Look up the newest AMI
-  amazon.aws.ec2_ami_info:
-    owners: ["{{ provision_image_owner }}"]
-    filters: {name: "{{ provision_image_name }}", state: available}
+- name: Look up the newest AMI for each new instance's architecture
+  ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
+    argv: >-
+      {{ [ansible_playbook_python, '-mprimacy.controller.images', 'choose', provision_region, provision_image_owner | string,
+      provision_image_name] + provision_new_types }}
   register: provision_images
+  changed_when: false
+  check_mode: false
+  when: provision_new_types | length > 0
 
 # Runs in parallel. An existing instance keeps its type, profile and security groups: to change types, the module would stop and start all
 # instances at once, including fenced ones (playbooks/change_instance_type.yml does it one at a time). The state is present, not running,
@@ -26,7 +31,7 @@
       tag:primacy:cluster: "{{ provision_cluster }}"
       vpc-id: "{{ provision_vpc.vpc.id }}"
       instance-state-name: [pending, running, stopping, stopped]
-    image_id: "{{ provision_image_id }}"
+    image_id: "{{ omit if provision_there else (provision_images.stdout | from_json)[provision_instance_types[item.role]] }}"
     instance_type: "{{ omit if provision_there else provision_instance_types[item.role] }}"
     key_name: "{{ provision_cluster }}"
     vpc_subnet_id: >-
@@ -51,7 +56,6 @@
   changed_when: false
   register: provision_machine_jobs
   vars:
-    provision_image_id: "{{ (provision_images.images | sort(attribute='creation_date') | last).image_id }}"
     provision_there: "{{ provision_before.instances | selectattr('tags.Name', 'equalto', item.name) | first | default({}) }}"
 
 - name: Wait for the instances

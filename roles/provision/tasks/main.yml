@@ -14,6 +14,12 @@
 - name: Create the network and its security groups
   ansible.builtin.include_tasks: network.yml
 
+- name: Start to create the Instance Connect Endpoint
+  ansible.builtin.include_tasks: connect_endpoint.yml
+  when: provision_connect_endpoint | bool and not ansible_check_mode
+  vars:
+    primacy_instance: {id: i-0} # a placeholder for the inventory's ProxyCommand
+
 - name: Set up IAM for the nodes
   ansible.builtin.include_tasks: rights.yml
 
@@ -47,3 +53,8 @@
 
 - name: Verify the provisioned resources
   ansible.builtin.include_tasks: verify.yml
+
+- name: Finish the Instance Connect Endpoint
+  ansible.builtin.include_tasks: await_connect_endpoint.yml
+  loop: "{{ (provision_connect.stdout | from_json).awaited if provision_connect is defined else [] }}"
+  loop_control: {loop_var: provision_awaited}

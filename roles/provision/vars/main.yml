@@ -41,6 +41,9 @@ provision_quorum_azs: >-
   {{ (provision_azs | difference(provision_node_azs))[:1]
   if provision_ha_stack == 'pacemaker' and provision_node_count | int == 2
   and groups['quorum'] | default([]) | difference(['quorum1']) | length == 0 else [] }}
+provision_new_types: >-
+  {{ provision_machines | rejectattr('name', 'in', provision_before.instances | map(attribute='tags.Name', default='') | list)
+  | map(attribute='role') | map('extract', provision_instance_types) | unique | list }}
 
 provision_subnets: >-
   {%- set subnets = [] -%}
@@ -58,6 +61,11 @@ provision_subnets: >-
 # Existing subnets are used as they are.
 provision_named_subnets: "{{ provision_subnets | selectattr('id') }}"
 provision_own_subnets: "{{ provision_subnets | rejectattr('id') }}"
+# Subnets for the Instance Connect Endpoint, those without nodes first: a subnet with another network interface is never isolated.
+provision_connect_subnets: >-
+  {%- set private = provision_subnets | rejectattr('public') | reverse | list -%}
+  {{ (provision_subnets | selectattr('public') | list + private | rejectattr('az', 'in', provision_node_azs) | list
+  + (private if provision_fencing_method != 'isolate' else [])) | map(attribute='name') | list }}
 
 provision_tags:
   primacy:cluster: "{{ provision_cluster }}"

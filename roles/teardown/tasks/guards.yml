@@ -11,11 +11,6 @@
     state: absent
   loop: "{{ teardown_acls.nacls | map(attribute='nacl_id') }}"
 
-- name: Look up the security groups
-  amazon.aws.ec2_security_group_info:
-    filters: {vpc-id: "{{ teardown_vpc_id }}", tag:primacy:cluster: "{{ teardown_cluster }}"}
-  register: teardown_groups
-
 - name: Delete the security groups
   amazon.aws.ec2_security_group:
     group_id: "{{ item }}"

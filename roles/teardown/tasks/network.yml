@@ -15,6 +15,22 @@
     filters: "{{ teardown_here }}"
   register: teardown_subnets
 
+- name: Look up the security groups
+  amazon.aws.ec2_security_group_info:
+    filters: {vpc-id: "{{ teardown_vpc_id }}", tag:primacy:cluster: "{{ teardown_cluster }}"}
+  register: teardown_groups
+
+# The endpoint's security group shows that the cluster created one, even if the inventory no longer uses it.
+- name: Remove the Instance Connect Endpoint
+  ansible.builtin.include_tasks: connect_endpoint.yml
+  when:
+    - not ansible_check_mode
+    - >-
+      teardown_cluster ~ '-connect' in teardown_groups.security_groups | map(attribute='group_name')
+      or 'ec2-instance-connect open-tunnel' in ansible_ssh_common_args | default('')
+  vars:
+    primacy_instance: {id: i-0} # a placeholder for the inventory's ProxyCommand
+
 - name: Delete the VPC endpoints
   amazon.aws.ec2_vpc_endpoint:
     vpc_endpoint_id: "{{ item }}"
@@ -40,7 +56,7 @@
     vpc_id: "{{ teardown_vpc_id }}"
     cidr: "{{ item }}"
     state: absent
-  loop: "{{ teardown_subnets.subnets | rejectattr('id', 'in', teardown_named_ids) | map(attribute='cidr_block') }}"
+  loop: "{{ teardown_own_subnets | map(attribute='cidr_block') }}"
 
 - name: Remove the network ACLs and security groups
   ansible.builtin.include_tasks: guards.yml

@@ -2,6 +2,7 @@
 teardown_here: >-
   {{ {'vpc-id': teardown_vpc_id}
   | combine({'tag:primacy:cluster': teardown_cluster} if teardown_vpc_id == teardown_named_vpc_id else {}) }}
+teardown_own_subnets: "{{ teardown_subnets.subnets | rejectattr('id', 'in', teardown_named_ids) }}"
 # A route table that serves a retained subnet is kept, whatever its tags.
 teardown_used_table_ids: >-
   {%- set used = [] -%}

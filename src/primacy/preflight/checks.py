@@ -10,7 +10,8 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
-from primacy.preflight import backups, caller, controller, instances, network
+from primacy.preflight import backups, caller, controller, instances, network, permissions
+from primacy.preflight.connect_endpoint import ConnectEndpoint
 from primacy.preflight.findings import Finding, Problem, Unknown
 
 CALL_TIMEOUT_S = 8
@@ -36,12 +37,25 @@ def look(wish: dict[str, Any]) -> dict[str, object]:
         account = clients["sts"].get_caller_identity()["Account"]
         bucket = backups.Bucket(session.client("s3", config=config), wish, account)
     there = instances.Instances(clients["ec2"], wish)
+    endpoint = ConnectEndpoint(clients["ec2"], wish)
+
+    def rights() -> list[Finding]:
+        wanted = permissions.wanted(
+            wish,
+            cluster=there.is_new(),
+            bucket=bool(bucket and bucket.is_to_be_made()),
+            connect_endpoint=endpoint.is_to_be_made(),
+        )
+        return caller.rights(clients, wish, wanted)
+
     looks: dict[str, Callable[[], list[Finding]]] = {
         "the VPC": network.Named(clients["ec2"], wish, there.interfaces()).look,
         "the image": there.image,
+        "the nodes' architecture": there.architecture,
         "the instance types": there.offerings,
         "the vCPU quota": lambda: there.quota(clients["service-quotas"]),
-        "the caller's permissions": lambda: caller.rights(clients, wish, bucket, new=there.is_new()),
+        "the caller's permissions": rights,
+        "the Instance Connect Endpoint": lambda: endpoint.look(new=there.is_new()),
     }
     if bucket:
         looks["the backup bucket"] = bucket.look

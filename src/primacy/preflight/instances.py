@@ -1,12 +1,10 @@
-"""Checks the instances yet to be launched: image, instance types per zone, and vCPU quota."""
+"""Checks the instances yet to be launched: image, architecture, instance types per zone, and vCPU quota."""
 
 from __future__ import annotations
 
-import functools
 from typing import Any
 
-from botocore.exceptions import ClientError
-
+from primacy.controller import images
 from primacy.preflight.findings import Finding, Problem
 
 # "Running On-Demand Standard (A, C, D, H, I, M, R, T, Z) instances", in vCPUs.
@@ -40,7 +38,37 @@ class Instances:
         return {i["NetworkInterfaceId"] for found in self._ours for i in found["NetworkInterfaces"]}
 
     def image(self) -> list[Finding]:
-        return [] if not self._missing or self._images() else [self._no_image()]
+        """Check that there is an image for the architecture of each role's instance type."""
+        owner, name = self._wish["image"]["owner"], self._wish["image"]["name"]
+        told: dict[Finding, None] = {}
+        for role in sorted({machine["role"] for machine in self._missing}):
+            wanted = images.architecture(self._ec2, self._wish["types"][role])
+            if not wanted:
+                continue  # `offerings` reports an unknown type
+            found = images.newest(self._ec2, owner, pattern := images.pattern(name, wanted))
+            if wanted not in found:
+                told[self._other_image(role, wanted, found) if found else self._no_image(pattern)] = None
+        return list(told)
+
+    def architecture(self) -> list[Finding]:
+        """Check that a new node has the others' architecture, as physical replication requires."""
+        if not any(machine["role"] == "db" for machine in self._missing):
+            return []
+        name = self._wish["types"]["db"]
+        wanted = images.architecture(self._ec2, name)
+        theirs = {found["Architecture"] for found in self._ours if _tags(found).get("primacy:role") == "db"}
+        if not wanted or not theirs or wanted in theirs:
+            return []
+        return [
+            Problem(
+                "ArchitectureDiffers",
+                "primacy_instance_types.db",
+                f"{name} ({wanted})",
+                f"an {min(theirs)} type, because a standby needs its primary's architecture",
+                "Choose such a type, or build a new cluster and copy the data with pg_dump or logical"
+                " replication.",
+            )
+        ]
 
     def offerings(self) -> list[Finding]:
         """Check that each instance type is offered in the zone that needs it."""
@@ -90,19 +118,20 @@ class Instances:
         pages = self._ec2.get_paginator("describe_instances").paginate(PaginationConfig={"PageSize": 500})
         return [i for page in pages for r in page["Reservations"] for i in r["Instances"]]
 
-    def _images(self) -> list[dict[str, Any]]:
-        wanted = self._wish["image"]
-        filters = [{"Name": "name", "Values": [wanted["name"]]}, {"Name": "state", "Values": ["available"]}]
-        found: list[dict[str, Any]] = self._ec2.describe_images(Owners=[wanted["owner"]], Filters=filters)[
-            "Images"
-        ]
-        return found
+    def _other_image(self, role: str, wanted: str, found: dict[str, str]) -> Problem:
+        return Problem(
+            "ImageArchitectureDiffers",
+            f"provision_image_name for the role {role}",
+            f"{self._wish['image']['name']} ({', '.join(sorted(found))})",
+            f"an {wanted} image, because primacy_instance_types.{role} is {self._wish['types'][role]}",
+            f"Write {images.PLACEHOLDER} in place of amd64 or arm64 in provision_image_name, or change"
+            f" primacy_instance_types.{role}.",
+        )
 
-    def _no_image(self) -> Problem:
-        wanted = self._wish["image"]
+    def _no_image(self, name: str) -> Problem:
         return Problem(
             "ImageMissing",
-            f"image {wanted['name']} of account {wanted['owner']} in {self._wish['region']}",
+            f"image {name} of account {self._wish['image']['owner']} in {self._wish['region']}",
             "none is available",
             "at least one",
             "Debian publishes its images in every region that is enabled by default. Elsewhere, set"
@@ -120,19 +149,8 @@ class Instances:
         )
 
     def _cpus(self, name: str) -> int:
-        return _vcpus(self._ec2, name)
-
-
-@functools.cache
-def _vcpus(ec2: Any, name: str) -> int:
-    """Return the type's vCPUs, or 0 for an unknown type, which `offerings` reports."""
-    try:
-        found = ec2.describe_instance_types(InstanceTypes=[name])["InstanceTypes"]
-    except ClientError as error:
-        if error.response["Error"]["Code"] != "InvalidInstanceType":
-            raise
-        return 0
-    return int(found[0]["VCpuInfo"]["DefaultVCpus"]) if found else 0
+        """Return the type's vCPUs, or 0 for an unknown type, which `offerings` reports."""
+        return int(images.described(self._ec2, name).get("VCpuInfo", {}).get("DefaultVCpus", 0))
 
 
 def _is_standard(name: str) -> bool:

@@ -1,6 +1,6 @@
 """Test Primacy's assumptions about EC2 on a real account, in a temporary VPC.
 
-Usage: verify_account REGION ZONE IMAGE_OWNER IMAGE_NAME
+Usage: verify_account REGION ZONE IMAGE_OWNER IMAGE_NAME [NODE_TYPE]
 Prints [{"behaviour", "as_assumed", "found", "means"}…]. Leftovers of a killed run are removed first.
 """
 
@@ -12,17 +12,20 @@ import sys
 
 import boto3
 
+from primacy.controller import images
 from primacy.verify_account.behaviours import look
 from primacy.verify_account.stage import Stage
 
 
 def main() -> None:
-    region, zone, owner, image = sys.argv[1:]
+    region, zone, owner, image, *node_type = sys.argv[1:]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # raises, so that the cleanup runs
     stage = Stage(boto3.client("ec2", region_name=region))
     stage.clear()
     try:
-        stage.build(zone, owner, image)
+        graviton = any(images.architecture(stage.ec2, name) == "arm64" for name in node_type)
+        instance_type = "t4g.nano" if graviton else "t3.nano"
+        stage.build(zone, images.choose(stage.ec2, owner, image, instance_type), instance_type)
         found = look(stage)
     finally:
         stage.clear()

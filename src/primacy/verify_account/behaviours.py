@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
 from collections.abc import Callable
 from typing import Any
 
 from botocore.exceptions import ClientError
 
+from primacy.verify_account import connection_reset
 from primacy.verify_account.stage import Stage, wait
 
 VIP = "172.16.52.1/32"
 SHOWN_WITHIN_S = 5.0
 STOPPED_WITHIN_S = 60.0  # the default timeout_s of primacy_fencing
+REPORTED_WITHIN_S = 420.0  # the client boots, connects and waits; then EC2 shows its console
 
 
 def look(stage: Stage) -> list[dict[str, object]]:
@@ -42,6 +45,7 @@ def look(stage: Stage) -> list[dict[str, object]]:
             "`failoverctl doctor` cannot tell whether a node may move the virtual IP: try a switchover",
         ),
         _shown_soon(stage, route),
+        _connection_is_reset(stage),
         _acl_shown_soon(stage),
         *_stopped(stage),
     ]
@@ -57,6 +61,23 @@ def _shown_soon(stage: Stage, route: dict[str, str]) -> dict[str, object]:
         took_s <= SHOWN_WITHIN_S,
         f"after {took_s:.1f} s",
         "agents repeat the change until it is visible: harmless, but each failover makes more calls",
+    )
+
+
+def _connection_is_reset(stage: Stage) -> dict[str, object]:
+    def reported() -> str:
+        console = stage.ec2.get_console_output(InstanceId=stage.client, Latest=True)
+        return connection_reset.reported(console.get("Output", ""))
+
+    with contextlib.suppress(TimeoutError):  # the other tests can still run
+        wait("the client's report", reported, within_s=REPORTED_WITHIN_S)
+    found = reported()
+    return _told(
+        "the segment that resets a dead primary's connections passes security groups",
+        found == connection_reset.RESET,
+        found or "the client reported nothing",
+        "after a power loss, a client that waits for a response may wait until its own timeout: set"
+        " keepalives and tcp_user_timeout as in docs/how-to/connect.md",
     )
 
 
@@ -80,7 +101,7 @@ def _acl_shown_soon(stage: Stage) -> dict[str, object]:
 def _stopped(stage: Stage) -> list[dict[str, object]]:
     began = time.monotonic()
     stage.ec2.stop_instances(InstanceIds=[stage.machine], Force=True, SkipOsShutdown=True)
-    wait("the instance to stop", lambda: stage.state() == "stopped", 1.0)
+    wait("the instance to stop", lambda: stage.state(stage.machine) == "stopped", 1.0)
     took_s = time.monotonic() - began
     time.sleep(SHOWN_WITHIN_S)  # the delay is part of the test: EC2 must show the state by then
     state = _route(stage).get("State", "")

@@ -1,4 +1,4 @@
-"""A small test VPC with one instance. Everything is tagged, so that a later run can find it."""
+"""A small test VPC with two instances. Everything is tagged, so that a later run can find it."""
 
 from __future__ import annotations
 
@@ -7,6 +7,8 @@ from collections.abc import Callable
 from typing import Any
 
 from botocore.exceptions import ClientError
+
+from primacy.verify_account.connection_reset import CLIENT, ENDS, SERVER
 
 TAG, VALUE = "primacy:verify", "account"
 OURS = [{"Name": f"tag:{TAG}", "Values": [VALUE]}]
@@ -21,9 +23,9 @@ class Stage:
     def __init__(self, ec2: Any) -> None:
         self.ec2 = ec2
         self.vpc = self.subnet = self.table = self.gateway = self.acl = ""
-        self.machine = self.interface = ""
+        self.machine = self.interface = self.client = ""
 
-    def build(self, zone: str, owner: str, image: str) -> None:
+    def build(self, zone: str, image: str, instance_type: str) -> None:
         ec2 = self.ec2
         self.vpc = ec2.create_vpc(CidrBlock=NETWORK, **_tagged("vpc"))["Vpc"]["VpcId"]
         wait("the VPC", lambda: ec2.describe_vpcs(Filters=OURS)["Vpcs"])
@@ -38,28 +40,47 @@ class Stage:
         ec2.attach_internet_gateway(InternetGatewayId=self.gateway, VpcId=self.vpc)
         made = ec2.create_network_acl(VpcId=self.vpc, **_tagged("network-acl"))
         self.acl = made["NetworkAcl"]["NetworkAclId"]
-        self._start(owner, image)
+        self._start(image, instance_type)
 
-    def _start(self, owner: str, image: str) -> None:
-        found = self.ec2.describe_images(Owners=[owner], Filters=[{"Name": "name", "Values": [image]}])
-        newest = max(found["Images"], key=lambda one: one["CreationDate"])["ImageId"]
-        made = self.ec2.run_instances(
-            ImageId=newest,
-            InstanceType="t3.nano",
-            MinCount=1,
-            MaxCount=1,
-            SubnetId=self.subnet,
-            **_tagged("instance"),
-        )["Instances"][0]
+    def _start(self, image: str, instance_type: str) -> None:
+        def launch(group: str, address: str, user_data: str) -> Any:
+            return self.ec2.run_instances(
+                ImageId=image,
+                InstanceType=instance_type,
+                MinCount=1,
+                MaxCount=1,
+                SubnetId=self.subnet,
+                SecurityGroupIds=[group],
+                PrivateIpAddress=address,
+                UserData=user_data,
+                **_tagged("instance"),
+            )["Instances"][0]
+
+        server, client = self._group("server"), self._group("client")
+        rule = {
+            "IpProtocol": "tcp",
+            "FromPort": ENDS.port,
+            "ToPort": ENDS.port,
+            "IpRanges": [{"CidrIp": NETWORK}],
+        }
+        self.ec2.authorize_security_group_ingress(GroupId=server, IpPermissions=[rule])
+        made = launch(server, ENDS.vip, SERVER)
         self.machine = made["InstanceId"]
         self.interface = made["NetworkInterfaces"][0]["NetworkInterfaceId"]
-        wait("the instance to run", lambda: self.state() == "running")
+        self.client = launch(client, ENDS.client, CLIENT)["InstanceId"]
+        wait("the instances to run", lambda: self.state(self.machine) == self.state(self.client) == "running")
 
-    def state(self) -> str:
+    def _group(self, name: str) -> str:
+        made = self.ec2.create_security_group(
+            GroupName=name, Description=name, VpcId=self.vpc, **_tagged("security-group")
+        )
+        by_id = [{"Name": "group-id", "Values": [made["GroupId"]]}]
+        wait("the security group", lambda: self.ec2.describe_security_groups(Filters=by_id)["SecurityGroups"])
+        return str(made["GroupId"])
+
+    def state(self, machine: str) -> str:
         found = self.ec2.describe_instances(Filters=OURS)["Reservations"]
-        states = [
-            i["State"]["Name"] for r in found for i in r["Instances"] if i["InstanceId"] == self.machine
-        ]
+        states = [i["State"]["Name"] for r in found for i in r["Instances"] if i["InstanceId"] == machine]
         return str(states[0]) if states else ""
 
     def clear(self) -> None:
@@ -67,7 +88,9 @@ class Stage:
         ec2 = self.ec2
         if machines := self._machines():
             ec2.terminate_instances(InstanceIds=machines)
-            wait("the instance to terminate", lambda: not self._machines())
+            wait("the instances to terminate", lambda: not self._machines())
+        for group in ec2.describe_security_groups(Filters=OURS)["SecurityGroups"]:
+            _remove(ec2.delete_security_group, GroupId=group["GroupId"])
         for subnet in ec2.describe_subnets(Filters=OURS)["Subnets"]:
             _remove(ec2.delete_subnet, SubnetId=subnet["SubnetId"])
         for table in ec2.describe_route_tables(Filters=OURS)["RouteTables"]:
@@ -87,12 +110,14 @@ class Stage:
         return [i["InstanceId"] for r in found for i in r["Instances"] if i["State"]["Name"] != "terminated"]
 
 
-def wait(what: str, fact: Callable[[], object], step_s: float = STEP_S) -> float:
+def wait(
+    what: str, fact: Callable[[], object], step_s: float = STEP_S, within_s: float = PATIENCE_S
+) -> float:
     """Poll until `fact` is true, and return the seconds it took. Raises TimeoutError."""
     began = time.monotonic()
     while not fact():
-        if time.monotonic() - began > PATIENCE_S:
-            raise TimeoutError(f"waited {PATIENCE_S:g} s for {what}")
+        if time.monotonic() - began > within_s:
+            raise TimeoutError(f"waited {within_s:g} s for {what}")
         time.sleep(step_s)  # EC2 sends no notification
     return time.monotonic() - began
 

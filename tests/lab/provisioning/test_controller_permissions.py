@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import itertools
 import json
-import re
 
 import pytest
 
 from ec2_lab.model import LabPaths
-from rehearsal.cluster import ROOT, Cluster
+from primacy.preflight import permissions
+from rehearsal.cluster import Cluster
 
 pytestmark = pytest.mark.lab
 
-ASKED_FOR = ROOT / "src/primacy/preflight/caller.py"
+WISH = {"network": {"vpc_id": ""}, "kms_key": "create", "ssh_arguments": ""}
 READS = ("Describe", "Get", "List", "Simulate")
 
 
@@ -26,4 +26,5 @@ def test_whatever_the_playbooks_change_preflight_has_asked_for(cluster: Cluster)
     changed = {call["action"] for call in building if not call["action"].startswith(READS)}
 
     assert "RunInstances" in changed
-    assert changed - set(re.findall(r'"([A-Z]\w+)"', ASKED_FOR.read_text())) == set()
+    asked = permissions.wanted(WISH, cluster=True, bucket=True, connect_endpoint=False)
+    assert changed - {action.partition(":")[2] for action in asked} == set()

@@ -38,6 +38,8 @@ class Region:
 
     lab: Lab
     place: Path
+    inventory: Path = ROOT / "inventory/lab/controller.yml"
+    access_key: str = "AKIACONTROLLER"  # full access
 
     @property
     def ec2(self) -> Any:
@@ -63,7 +65,7 @@ class Region:
         done = subprocess.run(
             [
                 str(Path(sys.executable).parent / "ansible-playbook"),
-                f"--inventory={ROOT}/inventory/lab/controller.yml",
+                f"--inventory={self.inventory}",
                 f"--extra-vars=@{self.place}/settings.json",
                 str(playbook),
             ],
@@ -88,7 +90,8 @@ class Region:
             "AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.lab.port}",
             "AWS_REGION": "eu-central-1",
             "AWS_DEFAULT_REGION": "eu-central-1",
-            "AWS_ACCESS_KEY_ID": "AKIACONTROLLER",
+            "PATH": f"{self.place}/bin:{os.environ['PATH']}",
+            "AWS_ACCESS_KEY_ID": self.access_key,
             "AWS_SECRET_ACCESS_KEY": "x",
             "AWS_EC2_METADATA_DISABLED": "true",
             "AWS_CONFIG_FILE": "/dev/null",

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping
@@ -216,9 +215,81 @@ def test_a_python_without_the_packages_is_told_how_to_get_them() -> None:
     assert f"{sys.executable} -m pip install boto3" in problem["remedy"]
 
 
-def test_the_reference_lists_the_permissions_that_preflight_checks() -> None:
-    guide = (Path(__file__).parents[3] / "docs/reference/iam-ports-costs.md").read_text()
-    listed = (PROGRAM / "caller.py").read_text().partition("SIMULATOR")[0]
+def test_an_administrator_whose_organization_limits_regions_lacks_nothing(controller: Controller) -> None:
+    node = Node(controller.lab)
+    controller.key = node.keys.access_key
+    node.may(allow("*"))
 
-    for action in re.findall(r'"([A-Z]\w+)"', listed):
-        assert f"`{action}`" in guide
+    def limit(**condition: object) -> None:
+        regional = {"Effect": "Deny", "NotAction": ["iam:*", "sts:*"], "Resource": "*"}
+        controller.lab.api.front.iam.organization = [allow("*"), regional | {"Condition": condition}]
+
+    limit(StringNotEquals={"aws:RequestedRegion": "eu-central-1"})
+    assert controller.asks() == ({}, [])
+
+    # The simulator denies everything, although this session may do everything.
+    limit(BoolIfExists={"aws:MultiFactorAuthPresent": "false"})
+    controller.lab.api.front.iam.with_mfa.add(controller.key)
+    problems, [unknown] = controller.asks()
+    assert problems == {}
+    assert "ec2:RunInstances" in unknown["about"]
+    assert "ec2:CreateVpc," not in unknown["about"], "DryRun has decided"
+
+    controller.lab.api.front.iam.organization = [allow("*"), deny("ec2:CreateVpc", "ec2:CreateSubnet")]
+    problems, [unknown] = controller.asks()
+    assert set(problems) == {"RightMissing ec2:CreateVpc"}
+    assert "preflight_asks_the_account" in problems["RightMissing ec2:CreateVpc"]["remedy"]
+    assert "ec2:CreateSubnet" in unknown["about"]
+
+
+def test_a_policy_that_demands_mfa_refuses_only_a_session_without_it(controller: Controller) -> None:
+    node = Node(controller.lab)
+    controller.key = node.keys.access_key
+    without = {"BoolIfExists": {"aws:MultiFactorAuthPresent": "false"}}
+    node.may(allow("*"), deny("ec2:Create*", "iam:Create*", "kms:*", Condition=without))
+
+    assert set(controller.asks()[0]) == {
+        "RightMissing ec2:CreateVpc",
+        "RightMissing ec2:CreateInternetGateway",
+    }
+
+    controller.lab.api.front.iam.with_mfa.add(controller.key)
+    assert controller.asks()[0] == {}
+
+
+def test_the_tunnel_and_a_new_endpoint_need_permissions_only_where_they_are_used(
+    controller: Controller,
+) -> None:
+    node = Node(controller.lab)
+    controller.key = node.keys.access_key
+    controller.has_cli("aws-cli/2.31.2")
+    lacked = {"ec2-instance-connect:OpenTunnel", "ec2:CreateInstanceConnectEndpoint"}
+    node.may({"Effect": "Allow", "NotAction": sorted(lacked), "Resource": "*"})
+
+    assert controller.asks() == ({}, [])
+    problems, _ = controller.asks(ssh_arguments=TUNNEL, connect_endpoint=True)
+    assert {one["object"] for one in problems.values()} == lacked
+
+
+@pytest.mark.parametrize(("name", "refused"), [("{arch}", []), ("amd64", ["db"]), ("arm64", ["nat"])])
+def test_each_role_needs_an_image_of_its_architecture(
+    controller: Controller, name: str, refused: list[str]
+) -> None:
+    image = WISH["image"] | {"name": f"debian-13-{name}-*"}
+
+    problems, _ = controller.asks(types=WISH["types"] | {"db": "m7g.large"}, image=image)
+
+    assert list(problems) == [
+        f"ImageArchitectureDiffers provision_image_name for the role {r}" for r in refused
+    ]
+
+
+def test_a_new_node_needs_the_architecture_of_the_others(controller: Controller) -> None:
+    node, _ = controller.lab.run("db1", InstanceType="m7i.large")
+    tags = [{"Key": "primacy:cluster", "Value": "blue"}, {"Key": "primacy:role", "Value": "db"}]
+    controller.lab.client("ec2").create_tags(Resources=[node], Tags=tags)
+    image = WISH["image"] | {"name": "debian-13-{arch}-*"}
+
+    assert controller.asks(types=WISH["types"] | {"nat": "t4g.nano"}, image=image)[0] == {}
+    problem = controller.finds(types=WISH["types"] | {"db": "m7g.large"}, image=image)
+    assert (problem["error"], problem["value"]) == ("ArchitectureDiffers", "m7g.large (arm64)")

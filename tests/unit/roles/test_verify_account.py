@@ -9,6 +9,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from typing import cast
 
 import pytest
 from tests.unit.roles.region import ROOT, PlayFailed, Region, empty_region
@@ -26,6 +27,7 @@ YES = {**WHERE, "verify_account_confirm": "yes"}
 @pytest.fixture
 def region(tmp_path: Path) -> Iterator[Region]:
     with empty_region(tmp_path) as region:
+        region.lab.machines.on_console = b"primacy-verify-account: the connection was reset.\r\n"
         yield region
 
 
@@ -38,6 +40,7 @@ def left(region: Region) -> int:
         (
             len(ec2.describe_vpcs(Filters=ours)["Vpcs"]),
             len(ec2.describe_internet_gateways(Filters=ours)["InternetGateways"]),
+            len(ec2.describe_security_groups(Filters=ours)["SecurityGroups"]),
             len([machine for machine in machines if machine["State"]["Name"] != "terminated"]),
         )
     )
@@ -53,18 +56,22 @@ def test_without_a_yes_nothing_is_made(region: Region) -> None:
 def test_a_behaviour_that_differs_is_named_with_what_it_means(
     region: Region, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert region.run(PLAYBOOK, **YES).count("as assumed: ") == 7
+    assert region.run(PLAYBOOK, **YES).count("as assumed: ") == 8
     assert left(region) == 0
 
     lenient = tuple(rule for rule in rules._RULES["CreateRoute"] if rule is not rules._route_is_new)
     monkeypatch.setitem(rules._RULES, "CreateRoute", lenient)
+    region.lab.machines.on_console = b"primacy-verify-account: the client kept waiting.\r\n"
     with pytest.raises(PlayFailed) as told:
-        region.run(PLAYBOOK, **YES)
+        region.run(PLAYBOOK, **YES, primacy_instance_types={"db": "m7g.large"})
 
     said = str(told.value)
     assert said.count("as assumed: ") == 6
     assert "different: CreateRoute refuses a route that is there already (it was done)" in said
-    assert "AccountDiffers: 1 of 7" in " ".join(said.split())
+    assert "passes security groups (the client kept waiting)" in " ".join(said.split())
+    assert "AccountDiffers: 2 of 8" in " ".join(said.split())
+    launched = [cast(dict[str, str], call["parameters"]) for call in region.asked("RunInstances")]
+    assert [one["InstanceType"] for one in launched] == ["t3.nano"] * 2 + ["t4g.nano"] * 2
     assert left(region) == 0
 
 
@@ -76,15 +83,15 @@ def test_what_a_failed_or_killed_run_made_is_removed(region: Region) -> None:
     # Its machine never runs, so it waits until it is killed.
     region.lab.machines.hold.clear()
     killed = run("debian-13-amd64-*")
-    while not region.asked("RunInstances"):
+    while len(region.asked("RunInstances")) < 2:
         assert killed.poll() is None, killed.communicate()
     killed.kill()
     killed.wait()
     region.lab.machines.hold.set()
-    assert left(region) == 3
+    assert left(region) == 6
 
     failed = run("no such image")
 
-    assert "ValueError" in failed.communicate(timeout=600)[1]
+    assert "ImageMissing" in failed.communicate(timeout=600)[1]
     assert failed.returncode == 1
     assert left(region) == 0

@@ -3,7 +3,7 @@
 ansible_user: admin
 ansible_ssh_private_key_file: "{{ primacy_secrets_dir }}/ssh/id_ed25519"
 # SSH goes through an EC2 Instance Connect Endpoint (EC2 User Guide, "Connect using EC2 Instance Connect Endpoint"), so no host has to be
-# reachable from outside. Remove the ProxyCommand if you have a VPN into the VPC.
+# reachable from outside. site.yml creates it unless the VPC has one. Remove the ProxyCommand if you have a VPN into the VPC.
 ansible_ssh_common_args: >-
   -o ProxyCommand="aws ec2-instance-connect open-tunnel --region {{ primacy_region }} --instance-id {{ primacy_instance.id }}"
   -o UserKnownHostsFile="{{ primacy_secrets_dir }}/ssh/known_hosts" -o StrictHostKeyChecking=accept-new

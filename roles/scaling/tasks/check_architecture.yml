@@ -1,0 +1,26 @@
+---
+# Runs on the instances whose type is to change. EC2 would refuse only after the instance has stopped.
+- name: Look up the architecture of the new instance types
+  ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
+    argv: >-
+      {{ [ansible_playbook_python, '-mprimacy.controller.images', 'architectures', scaling_region]
+      + scaling_instance_types.values() | unique | list }}
+  delegate_to: localhost
+  become: false
+  run_once: true
+  register: scaling_architectures
+  changed_when: false
+  check_mode: false
+
+- name: Check that the new instance type has the instance's architecture
+  ansible.builtin.assert:
+    that: scaling_architecture in ['', ec2_architecture]
+    quiet: true
+    fail_msg: >-
+      ArchitectureDiffers: {{ inventory_hostname }} is {{ ec2_instance_type }} ({{ ec2_architecture }}), but
+      primacy_instance_types.{{ primacy_role }} is {{ scaling_instance_types[primacy_role] }} ({{ scaling_architecture }}). EC2 cannot
+      change an instance's architecture. Nothing was changed. HINT: choose an {{ ec2_architecture }} type, or {{ 'build a new cluster and
+      copy the data with pg_dump or logical replication' if primacy_role == 'db' else 'terminate the instance and run site.yml' }}.
+  vars:
+    scaling_architecture: "{{ (scaling_architectures.stdout | from_json)[scaling_instance_types[primacy_role]] }}"

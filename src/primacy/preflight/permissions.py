@@ -1,0 +1,77 @@
+"""The IAM actions with which site.yml creates a cluster and runs again.
+
+docs/reference/iam-ports-costs.md lists them;
+tests/unit/roles/test_permissions.py checks that they suffice.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+
+def _of(service: str, *actions: str) -> tuple[str, ...]:
+    return tuple(f"{service}:{action}" for action in actions)
+
+
+ALWAYS = (
+    *_of("cloudformation", "CreateStack", "DescribeStacks", "UpdateStack"),
+    *_of("dynamodb", "CreateTable", "DescribeTable", "TagResource", "UpdateContinuousBackups"),
+    *_of(
+        "ec2",
+        "AssociateRouteTable",
+        "AuthorizeSecurityGroupIngress",
+        "CreateRoute",
+        "CreateRouteTable",
+        "CreateSecurityGroup",
+        "CreateSubnet",
+        "CreateTags",
+        "CreateVpcEndpoint",
+        "DeleteKeyPair",  # amazon.aws compares keys by importing and deleting a temporary one
+        "ImportKeyPair",
+        "ModifyInstanceAttribute",
+        "ModifySubnetAttribute",
+        "RunInstances",
+    ),
+    *_of("iam", "AddRoleToInstanceProfile", "CreateInstanceProfile", "CreateRole", "PassRole"),
+    *_of("iam", "PutRolePolicy", "TagInstanceProfile", "TagRole"),
+)
+WITH_A_VPC_OF_ITS_OWN = _of(
+    "ec2", "AttachInternetGateway", "CreateInternetGateway", "CreateVpc", "ModifyVpcAttribute"
+)
+WITH_A_KEY_OF_ITS_OWN = _of(
+    "kms", "CreateAlias", "CreateKey", "EnableKeyRotation", "PutKeyPolicy", "TagResource"
+)
+WITH_NAT_GATEWAYS = _of("ec2", "AllocateAddress", "CreateNatGateway")
+WITH_ISOLATION = _of("ec2", "CreateNetworkAcl")
+WITH_A_TUNNEL = _of("ec2-instance-connect", "OpenTunnel")
+WITH_A_CONNECT_ENDPOINT = (
+    *_of("ec2", "AuthorizeSecurityGroupEgress", "CreateInstanceConnectEndpoint", "CreateNetworkInterface"),
+    *_of("ec2", "RevokeSecurityGroupEgress"),
+    *_of("iam", "CreateServiceLinkedRole"),
+)
+WITH_A_BUCKET = _of(
+    "s3",
+    "CreateBucket",
+    "PutBucketPolicy",
+    "PutBucketPublicAccessBlock",
+    "PutBucketTagging",
+    "PutBucketVersioning",
+    "PutEncryptionConfiguration",
+    "PutLifecycleConfiguration",
+)
+
+
+def wanted(wish: dict[str, Any], *, cluster: bool, bucket: bool, connect_endpoint: bool) -> list[str]:
+    """Return the actions for what is yet to be created. A running cluster needs fewer."""
+    network = wish["network"]
+    cases = (
+        (ALWAYS, cluster),
+        (WITH_A_VPC_OF_ITS_OWN, cluster and not network["vpc_id"]),
+        (WITH_A_KEY_OF_ITS_OWN, cluster and wish["kms_key"] == "create"),
+        (WITH_NAT_GATEWAYS, cluster and network.get("way_out") == "nat-gateway"),
+        (WITH_ISOLATION, cluster and wish.get("fencing") == "isolate"),
+        (WITH_A_TUNNEL, cluster and "ec2-instance-connect open-tunnel" in wish["ssh_arguments"]),
+        (WITH_A_CONNECT_ENDPOINT, connect_endpoint),
+        (WITH_A_BUCKET, bucket),
+    )
+    return [action for actions, applies in cases if applies for action in actions]

@@ -1,0 +1,179 @@
+"""A cluster creates an Instance Connect Endpoint only where there is none, and deletes only its own."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from tests.unit.ec2_lab.test_api_connect import states, subnet_in
+from tests.unit.roles.region import PlayFailed, Region, empty_region
+
+from ec2_lab.api import connect_endpoints
+from primacy.controller import connect_endpoint
+from primacy.preflight.connect_endpoint import ConnectEndpoint
+from primacy.preflight.findings import Problem
+
+CIDR = "10.0.0.0/16"
+TUNNEL = '-o ProxyCommand="aws ec2-instance-connect open-tunnel --instance-id {{ primacy_instance.id }}"'
+
+
+@pytest.fixture
+def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Region]:
+    """A region whose endpoints change at once."""
+    monkeypatch.setattr(connect_endpoints, "CHANGING_S", 0)
+    monkeypatch.setattr(connect_endpoints, "UNLISTED_S", 0)
+    with empty_region(tmp_path) as region:
+        yield region
+
+
+def create(region: Region, *subnets: str) -> dict[str, Any]:
+    return connect_endpoint.create(
+        region.ec2, "primacy", region.lab.vpc, CIDR, *subnets or [region.lab.subnet]
+    )
+
+
+def by_hand(region: Region, subnet: str = "", **more: object) -> str:
+    made = region.ec2.create_instance_connect_endpoint(SubnetId=subnet or region.lab.subnet, **more)
+    return connect_endpoint.id_of(made["InstanceConnectEndpoint"])
+
+
+def full_subnet(region: Region) -> str:
+    ec2 = region.ec2
+    subnet = subnet_in(ec2, region.lab.vpc)
+    for _ in range(11):
+        ec2.create_network_interface(SubnetId=subnet)
+    return subnet
+
+
+def refusals(region: Region, *, new: bool = True) -> list[str]:
+    network = {"vpc_id": region.lab.vpc, "cidr": CIDR}
+    wish = {"connect_endpoint": True, "cluster": "primacy", "region": "eu-central-1", "network": network}
+    return [one.error for one in ConnectEndpoint(region.ec2, wish).look(new=new) if isinstance(one, Problem)]
+
+
+def test_our_endpoint_is_made_once_and_lets_out_nothing_but_ssh(region: Region) -> None:
+    assert create(region)["changed"]
+    assert create(region) == {"changed": False, "awaited": []}
+
+    [endpoint] = connect_endpoint.endpoints(region.ec2)
+    [group] = region.ec2.describe_security_groups(GroupIds=endpoint["SecurityGroupIds"])["SecurityGroups"]
+    [rule] = group["IpPermissionsEgress"]
+    assert (rule["FromPort"], rule["ToPort"], rule["IpRanges"][0]["CidrIp"]) == (22, 22, CIDR)
+    assert group["IpPermissions"] == []
+
+
+def test_an_endpoint_of_the_user_is_awaited_used_and_kept(
+    region: Region, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    theirs = by_hand(region)
+    with monkeypatch.context() as slow:
+        slow.setattr(connect_endpoints, "CHANGING_S", 600)
+        assert create(region) == {"changed": False, "awaited": [theirs]}
+
+    assert refusals(region) == []
+    assert create(region) == {"changed": False, "awaited": []}
+    assert connect_endpoint.delete(region.ec2, "primacy", region.lab.vpc) == {"changed": False, "awaited": []}
+    assert states(region.ec2) == ["create-complete"]
+
+
+def test_a_failed_endpoint_of_the_user_is_named_and_kept(region: Region) -> None:
+    theirs = by_hand(region, full_subnet(region))
+
+    assert refusals(region, new=False) == ["ConnectEndpointUnusable"]
+    with pytest.raises(SystemExit, match=f"ConnectEndpointQuota.*{theirs}"):
+        create(region)
+    assert states(region.ec2) == ["create-failed"]
+
+
+@pytest.mark.parametrize("flaw", ["preserves", "closed"])
+def test_a_new_cluster_is_refused_an_endpoint_that_could_not_reach_it(region: Region, flaw: str) -> None:
+    group = region.ec2.create_security_group(GroupName="g", Description="g", VpcId=region.lab.vpc)["GroupId"]
+    if flaw == "closed":
+        everything = {"IpProtocol": "-1", "IpRanges": [{"CidrIp": "0.0.0.0/0"}]}
+        region.ec2.revoke_security_group_egress(GroupId=group, IpPermissions=[everything])
+    by_hand(region, SecurityGroupIds=[group], PreserveClientIp=flaw == "preserves")
+
+    assert refusals(region) == ["ConnectEndpointUnusable"]
+    assert refusals(region, new=False) == []
+
+
+def test_preflight_refuses_a_sixth_endpoint(region: Region) -> None:
+    ec2 = region.ec2
+    for _ in range(5):
+        assert refusals(region) == []
+        by_hand(region, subnet_in(ec2, ec2.create_vpc(CidrBlock=CIDR)["Vpc"]["VpcId"]))
+
+    assert refusals(region) == ["ConnectEndpointQuota"]
+
+
+@pytest.mark.playbook
+def test_a_failure_is_reported_and_the_next_run_tries_another_subnet(region: Region) -> None:
+    full = full_subnet(region)
+    [failed] = create(region, full, region.lab.subnet)["awaited"]
+
+    with pytest.raises(PlayFailed, match=r"ConnectEndpointNotReady[^.]*create-failed\s+There\s+are\s+no"):
+        region.play("provision", "await_connect_endpoint", provision_awaited=failed)
+
+    assert refusals(region) == []
+    assert create(region, full, region.lab.subnet)["changed"]
+    assert states(region.ec2) == ["delete-complete", "create-complete"]
+
+
+@pytest.mark.playbook
+def test_teardown_stops_at_an_endpoint_of_the_user_and_goes_on_once_it_is_deleted(region: Region) -> None:
+    region.ec2.create_tags(
+        Resources=[region.lab.table], Tags=[{"Key": "primacy:cluster", "Value": "primacy"}]
+    )
+    theirs = by_hand(region)
+    settings: dict[str, Any] = {"teardown_vpc_id": region.lab.vpc, "ansible_ssh_common_args": TUNNEL}
+
+    with pytest.raises(PlayFailed, match=rf"ConnectEndpointInTheWay:\s+{theirs}"):
+        region.play("teardown", "network", **settings)
+    assert states(region.ec2) == ["create-complete"]
+
+    region.ec2.delete_instance_connect_endpoint(InstanceConnectEndpointId=theirs)
+    region.play("teardown", "network", **settings)
+    assert region.ec2.describe_vpcs()["Vpcs"] == []
+
+
+@pytest.mark.playbook
+def test_teardown_deletes_our_endpoint_after_the_inventory_has_stopped_using_it(region: Region) -> None:
+    region.ec2.create_tags(
+        Resources=[region.lab.table], Tags=[{"Key": "primacy:cluster", "Value": "primacy"}]
+    )
+    create(region)
+
+    region.play("teardown", "network", teardown_vpc_id=region.lab.vpc)
+
+    assert states(region.ec2) == ["delete-complete"]
+    assert region.ec2.describe_vpcs()["Vpcs"] == []
+
+
+@pytest.mark.playbook
+@pytest.mark.parametrize(
+    ("arguments", "needed"),
+    [
+        (TUNNEL, True),
+        ("-o ProxyJump=bastion", False),
+        (f'{TUNNEL[:-1]} --instance-connect-endpoint-id e"', False),
+    ],
+)
+def test_only_an_inventory_that_uses_the_endpoint_of_its_vpc_gets_one(
+    region: Region, arguments: str, needed: bool
+) -> None:
+    (region.place / "ask.yml").write_text(
+        "- hosts: localhost\n  gather_facts: false\n  vars_files: ['{{ defaults }}']\n"
+        "  tasks: [ansible.builtin.debug: {msg: 'needed={{ provision_connect_endpoint }}'}]\n"
+    )
+    defaults = str(Path(__file__).parents[3] / "roles/provision/defaults/main.yml")
+
+    said = region.run(
+        region.place / "ask.yml",
+        defaults=defaults,
+        ansible_ssh_common_args=arguments,
+        primacy_instance={"id": "i-0"},
+    )
+
+    assert f"needed={needed}" in said
