@@ -3,6 +3,11 @@
 # name. With backups enabled it first takes a final backup, and deletes nothing if that fails.
 #   ansible-playbook playbooks/teardown.yml -i inventory/NAME
 #   … -e teardown_confirm=CLUSTER -e '{"teardown_data_volumes": ["vol-…"]}' -e teardown_final_snapshot=false
+- name: Check the request's values
+  ansible.builtin.import_playbook: internal/check_values.yml
+  vars:
+    check_only: teardown_|primacy_backup$
+
 - name: Ask for confirmation and check the request
   hosts: localhost
   any_errors_fatal: true

@@ -26,7 +26,7 @@ argument_specs:
         description: "Name pattern of the AMI. The newest match is used. `{arch}` stands for amd64 or arm64, by instance type."
       provision_connect_endpoint:
         type: bool
-        description: "Create an EC2 Instance Connect Endpoint unless the VPC has one. By default, if the inventory's SSH uses one."
+        description: "Create an EC2 Instance Connect Endpoint unless the VPC has one."
       provision_instance_types: {type: dict, description: "Instance type per role: db, app, nat."}
       provision_root_volume_gib: {type: int, description: "Size of the root volumes, in GiB."}
       provision_data_volume_gib: {type: int, description: "Size of the nodes' data volumes, in GiB."}

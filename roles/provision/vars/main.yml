@@ -99,18 +99,21 @@ provision_security_groups: >-
 provision_needless_groups: >-
   {{ (['api'] if provision_way_out != 'endpoints' else []) + (['nat'] if provision_way_out != 'nat-instances' else [])
   + (['quorum'] if provision_ha_stack != 'pacemaker' or provision_node_count | int != 2 else []) }}
+provision_peer_port: "{{ failover_agent_peer_port | default(8009) | int }}"
 provision_all_groups:
   - name: db
     description: PostgreSQL from the VPC, replication and agents among the nodes
     rules:
       - {proto: tcp, ports: [22], cidr_ip: "{{ provision_vpc_cidr }}"}
       - proto: tcp
-        ports: "{{ [5432] + ([provision_check_port | int] if provision_check_port | int else []) }}"
+        ports: "{{ [postgresql_port | default(5432) | int] + ([provision_check_port | int] if provision_check_port | int else []) }}"
         cidr_ip: "{{ [provision_vpc_cidr] | union(provision_client_networks) }}"
       - {proto: tcp, ports: ["{{ provision_pool_port }}"], cidr_ip: "{{ [provision_vpc_cidr] | union(provision_client_networks) }}"}
-      - {proto: tcp, ports: [5433, 8009], group_name: "{{ provision_cluster }}-db"}
+      - proto: tcp
+        ports: "{{ [failover_agent_replication_port | default(5433) | int, provision_peer_port] }}"
+        group_name: "{{ provision_cluster }}-db"
       - proto: udp
-        ports: "{{ [8009] + ([5405] if provision_ha_stack == 'pacemaker' else []) }}" # Corosync
+        ports: "{{ [provision_peer_port] + ([5405] if provision_ha_stack == 'pacemaker' else []) }}" # Corosync
         group_name: "{{ provision_cluster }}-db"
   - name: app
     description: Nothing but SSH from the VPC

@@ -97,3 +97,19 @@ def test_a_changed_type_stops_nobody_and_a_fenced_node_stays_down(region: Region
         "t3.medium",
     )
     assert by_hand in [g["GroupId"] for g in machine(region, "db1")["SecurityGroups"]]
+
+
+def test_the_nodes_security_group_opens_the_ports_that_the_inventory_names(region: Region) -> None:
+    ports = {
+        "postgresql_port": 6000,
+        "failover_agent_replication_port": 6001,
+        "failover_agent_peer_port": 6002,
+    }
+    wish: dict[str, Any] = {"provision_vpc": {"vpc": {"id": region.lab.vpc}}, **ports}
+
+    region.play("provision", "groups", **wish, provision_needless_groups=["app", "nat", "quorum", "api"])
+
+    by_name = [{"Name": "group-name", "Values": ["primacy-db"]}]
+    (found,) = region.ec2.describe_security_groups(Filters=by_name)["SecurityGroups"]
+    opened = {f"{rule['FromPort']}/{rule['IpProtocol']}" for rule in found["IpPermissions"]}
+    assert opened == {"22/tcp", "6000/tcp", "6001/tcp", "6002/tcp", "6002/udp", "8010/tcp", "9999/tcp"}
