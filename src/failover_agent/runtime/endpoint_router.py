@@ -200,9 +200,9 @@ class EndpointRouter:
                     self._sessions_of(kind, name), ends, at, self._patience_s
                 )
         refusing = context.ports.peers.refusing()
-        for records in (self._fitness, self._sessions):
-            for key in (key for key in records if key[1] in refusing):
-                records[key] = e.excuse(records[key], now, self._patience_s, context.settings.timings)
+        for key in (key for key in self._fitness if key[1] in refusing):
+            self._fitness[key] = e.excuse(self._fitness[key], now, self._patience_s, context.settings.timings)
+            self._sessions[key] = forwarding.excuse(self._sessions_of(*key), now, self._patience_s)
         mine = e.why_no_pool(self.pooler)
         self._fitness["pool", context.me] = e.remember(
             self._fitness_of("pool", context.me), mine, now, self._patience_s

@@ -112,8 +112,9 @@ def test_a_restarted_agent_ends_no_session_of_an_earlier_target(world: World, na
         assert all(passed_to(world, one) == {"db2", "db3"} for one in world.nodes)
         return world.clock.now() > until
 
+    world.nodes["db2"].addresses.in_use.add(READER.vip)
     world.stop_agent(name)
-    until = world.clock.now() + (3 if name == "db2" else 1)
+    until = world.clock.now() + (15 if name == "db2" else 1)
     world.run_until(none_is_left_out)
     world.start_agent(name)
     until += CALM_S

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from failover_agent.core.model import Endpoint, EndpointRoutes, LeadsTo, Member, NodeReport
 from failover_agent.core.network.endpoints import Fitness, Moment, why_no_pool
@@ -38,6 +38,11 @@ def why_no_sessions(kind: LeadsTo, report: NodeReport) -> str:
     if report.health.hung:
         return "its storage is hung"
     return "" if report.reads_open else "it does not accept readers"
+
+
+def excuse(before: Fitness, now: float, patience_s: float) -> Fitness:
+    """Update the record when the host is up but its agent is not. Its kernel forwards, or its gate resets."""
+    return replace(before, heard_at=now, fit_at=now) if now - before.fit_at <= patience_s else before
 
 
 def keeps_sessions(fitness: Fitness, moment: Moment) -> bool:
