@@ -11,12 +11,13 @@ from __future__ import annotations
 import re
 import socket
 
-from failover_agent.adapters.linux.connection_reset import segment
+from failover_agent.adapters.linux.sockets import tickle_ack
 from failover_agent.core.network.connection_reset import AFTER_S, Connection
 
 ENDS = Connection("10.255.255.4", 5432, "10.255.255.5", 20000)
 RESET = "the connection was reset"
 CONNECT_WITHIN_S, RESET_WITHIN_S = 240, 30
+_SEGMENT = tickle_ack(socket.AF_INET, (ENDS.vip, ENDS.port), (ENDS.client, ENDS.client_port))
 _REPORT = re.compile(r"primacy-verify-account: ([a-z ]+)\.")
 
 SERVER = f"""\
@@ -32,7 +33,7 @@ raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_TCP)
 began = time.monotonic()
 for after_s in {AFTER_S!r}:
     time.sleep(max(0, began + after_s - time.monotonic()))
-    raw.sendto({segment(socket.AF_INET, ENDS)!r}, ({ENDS.client!r}, 0))
+    raw.sendto({_SEGMENT!r}, ({ENDS.client!r}, 0))
 """
 
 CLIENT = f"""\
