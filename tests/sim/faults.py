@@ -20,6 +20,7 @@ from tests.sim.operators import Operators
 from tests.sim.pacemaker import Stacks
 from tests.sim.pausing import Pauses
 from tests.sim.profiles import Profiles
+from tests.sim.restarts import Restarts
 from tests.sim.tails import Tails
 from tests.sim.write_faults import WriteFaults
 from tests.support.in_place_restore import IN_A_RESTORE
@@ -55,7 +56,7 @@ OFTENER = 15
 OF_THEIR_OWN = (
     *((Pauses, "failover resumed"), (WriteFaults, "landings"), (Profiles, "profile changed")),
     *((Backlogs, "backlogs"), (NatFaults, "nat instances"), (Stacks, "stack changed")),
-    (Tails, "last commits"),
+    *((Tails, "last commits"), (Restarts, "planned restarts")),
 )
 
 

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from failover_agent.core.model import Mode
+from failover_agent.core.timings import RESTART_TTL_S
 from tests.sim.history import ModeOrdered
 from tests.sim.host import Host
 from tests.support.requests import give
@@ -50,16 +51,20 @@ class Operators:
             host.postgres.crash()
         return self._tell_everybody()
 
-    def upgrade_the_holder(self) -> None:
-        """The playbook: its agent ends, and begins anew within the lease (`Agent.run`, P1).
+    def upgrade_the_holder(self) -> float:
+        """The playbook: its agent ends, and begins anew within the extended lease (L8).
 
         The lease counts from when its last renewal was sent, which may have taken a whole request timeout.
+        Return how long the agent is away.
         """
         for host in self._world.in_service():
             life, t = host.life, host.timings
             if life is not None and life.agent is not None and life.holds_lease():
-                life.away_s = self._dice.uniform(0.4, 0.8) * (t.ttl_s - t.margin_s - t.request_timeout_s)
+                left_s = RESTART_TTL_S - t.margin_s - t.request_timeout_s
+                life.away_s = self._dice.uniform(0.05, 0.8) * left_s
                 life.agent.stop()
+                return life.away_s
+        return 0.0
 
     def change_mode(self, host: Host, _: float) -> Undo | None:
         """`failoverctl config --mode` on any node, which may be refused, or stay without an answer."""

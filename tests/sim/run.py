@@ -127,13 +127,12 @@ def _start_what_was_fenced(world: World) -> None:
 
 
 def _calm(world: World, seconds: float) -> None:
-    """Blips; then, where members promise to wait for it, an upgrade of the holder's agent."""
+    """Blips; then an upgrade of the holder's agent."""
     _blips(world, seconds)
-    dice, t, item = world.dice_for("upgrade"), world.timings_to, world.item()
-    waited_for = world.failsafe or (item is not None and item.mode == "async")
-    if waited_for and dice.random() < UPGRADES:
-        Operators(world, dice).upgrade_the_holder()
-        world.run(t.ttl_s + t.suspect_after_s)
+    dice, t = world.dice_for("upgrade"), world.timings_to
+    if dice.random() < UPGRADES:
+        away_s = Operators(world, dice).upgrade_the_holder()
+        world.run(away_s + t.ttl_s + t.suspect_after_s)
 
 
 def _blips(world: World, seconds: float) -> None:

@@ -323,7 +323,7 @@ class World:
 
     def end_agent(self, name: str, for_good: bool = False) -> None:
         """As systemd ends it: with what `Agent.run` does last."""
-        self.nodes[name].agent.keeper.leave(for_good)
+        self.nodes[name].agent.leave(for_good)
         self.stop_agent(name)
 
     def start_agent(self, name: str) -> None:

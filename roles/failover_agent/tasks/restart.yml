@@ -6,6 +6,7 @@
   register: failover_agent__before
   changed_when: false
   failed_when: false
+  when: rolling_role is not defined # that role has just read it
 
 - name: Check whether a restart is still due
   ansible.builtin.include_tasks: due.yml
@@ -13,7 +14,8 @@
 - name: Restart the agent
   when: "'due:' in failover_agent__due.stdout"
   vars:
-    failover_agent__was: "{{ failover_agent__before.stdout | from_json if failover_agent__before.rc | default(1) == 0 else {} }}"
+    failover_agent__read: "{{ rolling__status if rolling_role is defined else failover_agent__before }}"
+    failover_agent__was: "{{ failover_agent__read.stdout | from_json if failover_agent__read.rc | default(1) == 0 else {} }}"
     failover_agent__state: >-
       {{ failover_agent__was.members | default([]) | selectattr('name', 'equalto', failover_agent_node)
       | map(attribute='state') | first | default('') }}

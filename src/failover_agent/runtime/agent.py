@@ -65,6 +65,7 @@ class Agent:
         self.endpoint_router = EndpointRouter(self.context, self.router.routes, lambda: self.loop.seen)
         ports.peers.carry(self._epoch_held, self.keeper.heard_by)
         self._stopping = threading.Event()
+        self._ended = threading.Event()
         self._failure: BaseException | None = None
         self._keeper_seen = ports.clock.now()
 
@@ -96,6 +97,21 @@ class Agent:
 
         Re-raises the exception of a failed thread without cleaning up: the lease simply expires.
         """
+        try:
+            self._run_until_stopped()
+            if self._failure is not None:
+                raise self._failure
+            self.leave(for_good=self.context.ports.supervisor.ends_for_good())
+        finally:
+            self._ended.set()  # only now: on a busy host, leaving can take longer than the lease
+
+    def leave(self, for_good: bool) -> None:
+        """Prepare the lease and the gate for the agent's next run, if there will be one (L8)."""
+        self.keeper.leave(for_good)
+        if not for_good:
+            self.context.readers.extend(self.context.ports.clock.now())
+
+    def _run_until_stopped(self) -> None:
         self.begin()
         clock = self.context.ports.clock
         # An agent that cannot complete one round must not renew the previous run's lease: in a restart
@@ -118,14 +134,10 @@ class Agent:
             self._tell_supervisor()
             clock.wait(self.context.waker, self.loop.pause_s())
             self.context.waker.clear()
-        if self._failure is not None:
-            raise self._failure
-        self.keeper.leave(for_good=self.context.ports.supervisor.ends_for_good())
 
     def stop(self) -> None:
         self._stopping.set()
-        for waker in (self.context.waker, self.keeper.waker, self.context.routes_waker):
-            waker.set()
+        self.wake()
 
     def wake(self) -> None:
         """Start the next round at once."""
@@ -148,7 +160,7 @@ class Agent:
 
         def rounds() -> None:
             try:
-                while not self._stopping.is_set():
+                while not self._ended.is_set() and self._failure is None:
                     work()
                     clock.wait(waker, pause_s())
                     waker.clear()
@@ -240,6 +252,7 @@ class Agent:
             pooler=self.endpoint_router.pooler,
             knows_schema=LEASE_SCHEMA_VERSION,
             archiving=self.context.slots.archiving,
+            certificates=settings.certificates,
         )
 
     def _sync(self, is_primary: bool) -> SyncProgress | None:

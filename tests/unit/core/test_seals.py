@@ -271,7 +271,7 @@ def test_the_gate_of_an_item_that_promises_nothing_is_open_as_long_as_the_lease(
     assert bound(quorum.but(sync=SyncSet(version=8))) == 1000.0
 
 
-def test_the_gate_goes_by_the_less_patient_of_the_item_and_the_holder() -> None:
+def test_the_gate_goes_by_the_item_whatever_the_holders_own_timings() -> None:
     """Members go by the more patient of the item and their own: those may be less than the holder's."""
     quorum = ITEM.but(mode="quorum")
 
@@ -279,7 +279,8 @@ def test_the_gate_goes_by_the_less_patient_of_the_item_and_the_holder() -> None:
         item = quorum.but(suspect_after_s=suspect_after_s)
         return unchallenged_until(item, 1000.0, 100.0, heard(b=110.0, c=105.0), TIMINGS, promised)
 
-    assert bound(8.0) == bound(2.5) == 105.0 + REACH_S
+    assert bound(2.5) == 105.0 + REACH_S
+    assert bound(8.0) == 100.0 + 8.0 - gate_margin_s(8.0), "from the renewal: these members wait 2.5 s"
     assert bound(1.5) == 105.0 + 1.5 - gate_margin_s(1.5)
     assert bound(0.0) == 105.0 + REACH_S, "an older agent's item: members go by their own"
     assert bound(1.5, c=109.0) == 109.0, "a promise is not about suspicion"

@@ -16,7 +16,7 @@ from failover_agent.errors import PostgresFailed
 CGROUP_ROOTS = (Path("/sys/fs/cgroup"), Path("/sys/fs/cgroup/unified"))
 SHOW_TIMEOUT_S = 5.0
 SCANS = 100  # retries while cgroups appear and disappear
-JOBS_S = 1.0  # a restart waits for it
+JOBS_S = 5.0  # the lease is renewed meanwhile; half of the unit's TimeoutStopSec
 
 
 class NotifySupervisor:

@@ -19,7 +19,7 @@ REPLAY_STILL_S = 30.0  # replay stalled this long: promotion may unblock it, wai
 
 
 def slept_longer_than_the_lease(s: Snapshot) -> bool:
-    return s.slept_s > s.timings.ttl_s
+    return s.slept_s > max(s.timings.ttl_s, s.mine.item.ttl_s if s.mine else 0.0)  # longer by L8
 
 
 def the_lease_is_mine(s: Snapshot) -> bool:

@@ -30,12 +30,13 @@ Nodes may have different timings. The holder writes its `suspect_after` into the
 the greater of that and their own. A lower value binds the holder before it is written, a higher one counts
 once accepted, and no member is relied on for longer than its own answer says.
 
-Promises before a restart of the holder's agent extend the gate's deadline, never beyond the lease. They
-count only if they arrive while the bound above still proves that no node has claimed; in a DynamoDB outage it
-does not. Each of k such members was unsealed when it promised, and neither seals nor claims for longer than
-the holder counts, even if its agent restarts (P1). That again leaves |S| - k. A promise covers all versions,
-so the new agent may change S, and then counts only the members that remain in it. A promise ends early only
-with a later epoch, which requires a claim, or with a release, before which the gate is closed.
+A released agent (a42a8e5, 24e36fc) collects promises before its restart, where later ones extend the lease
+(L8). Its successor honours them, never beyond the lease. They were saved only if they arrived while the bound
+above still proved that no node had claimed. Each of k such members was unsealed when it promised, and neither
+seals nor claims for longer than the holder counts, even if its agent restarts (P1). That again leaves
+|S| - k. A promise covers all versions, so the new agent may change S, and then counts only the members that
+remain in it. A promise ends early only with a later epoch, which requires a claim, or with a release, before
+which the gate is closed.
 """
 
 from __future__ import annotations
@@ -268,11 +269,11 @@ def unchallenged_until(
     `promised` holds the end of each member's promise (P1), less the margin. It must contain only promises
     that arrived while no node could have claimed yet: see the module docstring.
 
-    Members use the greater of the item's `suspect_after_s` and their own, so the holder uses the lesser.
+    No member suspects the holder sooner than the item's `suspect_after_s`, whatever its own timings.
     """
     if item.mode == "async" or not item.sync.members:
         return valid_until
-    suspect_after_s = min(timings.suspect_after_s, item.suspect_after_s or math.inf)
+    suspect_after_s = item.suspect_after_s or timings.suspect_after_s
     margin_s = gate_margin_s(suspect_after_s)
     reach_s, nobody = suspect_after_s - margin_s, HeartbeatAck(-math.inf, math.inf)
     heard = [

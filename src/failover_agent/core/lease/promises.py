@@ -28,7 +28,7 @@ passed, and stops (N7).
 
 A promise does not prove that no node has claimed yet, because a node can promise without having read the
 current epoch. In quorum and strict, the gate therefore also needs answers from k members (F6). `seals`
-covers the exception: promises before a planned restart.
+covers the exception: promises that a released agent collected before its restart.
 """
 
 from __future__ import annotations

@@ -2,9 +2,6 @@
 
 Each request has its own thread and its reply moves the deadline, so renewals and members never wait for each
 other. A promise is not a renewal: the pending write is still retried.
-
-The agent also asks once before a planned exit (`bridge`). That does not extend the lease. Members only
-promise not to claim early when the heartbeats stop, so the gate can stay open until the lease expires (F6).
 """
 
 from __future__ import annotations
@@ -55,49 +52,6 @@ class Failsafe:
         promise = self._question(lease, mine.item)
         for name in self._due(names, mine.epoch, now):
             self._workers.start(f"promise-{name}", partial(self._ask, lease, name, promise))
-
-    def bridge(self, lease: LeaseState) -> None:
-        """Ask the members to wait for the agent's next run. Call after a renewal, before a planned exit.
-
-        Waits for all replies, at most one request timeout. Without promises from k members, the gate closes
-        as early as F6 requires, and a failover may follow.
-        """
-        mine = lease.valid()
-        if mine is None or lease.pending is not None or lease.gate.serving_epoch != mine.epoch:
-            return
-        promise, waits_for = self._question(lease, mine.item), set(self._of_whom(lease))
-        if not promise.early or not waits_for:
-            return  # no node can claim before the lease expires
-        answered = threading.Event()
-
-        def ask(name: str) -> None:
-            sent = self._clock.now()
-            try:
-                if self._peers.ask_promise(name, promise) == "":
-                    until = promised_until(sent, promise.ttl_s, self._timings.margin_s)
-                    lease.promised_by(name, promise.epoch, until)
-            finally:
-                with self._lock:
-                    waits_for.discard(name)
-                    if not waits_for:
-                        answered.set()
-
-        for name in sorted(waits_for):
-            self._workers.start(f"bridge-{name}", partial(ask, name))
-        self._clock.wait(answered, self._timings.request_timeout_s)
-        self._tell(lease)
-
-    def _tell(self, lease: LeaseState) -> None:
-        """Save the promises for the next run, and log them."""
-        lease.remember()
-        mine = lease.valid()
-        if mine is not None:
-            self._journal.event(
-                "leaving",
-                epoch=mine.epoch,
-                promised=",".join(name for name, _until in mine.promised),
-                open_for_s=round(lease.unchallenged_until() - self._clock.now(), 3),
-            )
 
     def _question(self, lease: LeaseState, item: LeaseItem) -> Promise:
         ttl_s = min(item.ttl_s, self._timings.ttl_s)

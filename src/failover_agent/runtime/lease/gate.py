@@ -94,8 +94,10 @@ class Gatekeeper:
         return self._gate.can_end_sessions()
 
     def end_reads(self) -> None:
+        """Close the gate if this run or the previous one opened it for readers."""
         with self.lock:
-            if self.reading_epoch:
+            resumed = self._ends == math.inf and not self.epoch_as_primary()
+            if self.reading_epoch or resumed:
                 self.shut()
 
     def reads_open(self, now: float) -> bool:

@@ -32,12 +32,12 @@ from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError
 from failover_agent.ports import Clock, Gate, LeaseStore, StateFiles
 from failover_agent.runtime.journal import Journal
-from failover_agent.runtime.lease import changes, release, resume
+from failover_agent.runtime.lease import changes, release, restart, resume
 from failover_agent.runtime.lease.failsafe import Failsafe
 from failover_agent.runtime.lease.gate import Gatekeeper
 from failover_agent.runtime.lease.promises import Promises
 from failover_agent.runtime.lease.saved import Identity, Pending, SavedLease
-from failover_agent.runtime.lease.state import LeaseState, SyncSetChange
+from failover_agent.runtime.lease.state import RETRY_S, LeaseState, SyncSetChange
 
 
 class LeaseKeeper:
@@ -136,8 +136,8 @@ class LeaseKeeper:
         return max(0.0, min(due, lease.deadline()) - now)
 
     def _renew_if_due(self, now: float, slept: float) -> None:
-        lease = self._lease
-        if slept > self._timings.ttl_s:
+        lease, mine = self._lease, self._lease.mine
+        if slept > max(self._timings.ttl_s, mine.item.ttl_s if mine else 0.0):
             lease.drop(f"slept {slept:.1f} s, longer than the lease")  # N7
         elif now >= lease.deadline():
             lease.drop("could not be renewed in time")
@@ -146,11 +146,13 @@ class LeaseKeeper:
         elif lease.pending is not None:
             if now >= lease.retry_at:
                 lease.send()
-        elif now >= lease.next_renewal:
-            lease.prepare_renewal(now)
-            lease.send()
-        else:
+        elif now < lease.next_renewal:
             lease.follow_with_gate()
+        elif restart.is_under_way(lease):
+            lease.next_renewal = self._clock.now() + RETRY_S
+        else:
+            lease.prepare_renewal(self._clock.now())
+            lease.send()
 
     def _ask_for_promises(self) -> None:
         if self._failsafe is not None:
@@ -168,15 +170,10 @@ class LeaseKeeper:
             lease.send()
 
     def leave(self, for_good: bool) -> None:
-        """Renew the lease before a planned exit, to give the next run as much time as possible.
-
-        Members that could claim early are asked to promise not to, unless the agent is stopping `for_good`.
-        Takes at most three request timeouts: direct write, relayed write, promises.
-        """
-        self.renew_now()
+        """Renew and save the lease before a planned exit; unless it is `for_good`, extend it (L8)."""
+        if for_good or not restart.extend(self._lease):
+            self.renew_now()
         self._lease.remember()
-        if self._failsafe is not None and not for_good:
-            self._failsafe.bridge(self._lease)
 
     def heard_by(self, report: NodeReport, sent_at: float) -> None:
         """Record that a member received this node's message, sent at `sent_at`, as lease holder (F6)."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from failover_agent.core.lease.reads import reads_until
 from failover_agent.core.model import LeaseSeen, Unknown
 from failover_agent.core.snapshot import Snapshot
+from failover_agent.core.timings import RESTART_TTL_S
 from failover_agent.errors import AgentError
 from failover_agent.ports import StateFiles
 from failover_agent.runtime.journal import Journal
@@ -34,6 +35,15 @@ class StandbyReadAccess:
         note = self._notes.load(NOTE)
         if note is not None and note.get("boot_id") == self._boot_id and isinstance(note.get("epoch"), int):
             self._gate.resume(int(str(note["epoch"])), GateRole.STANDBY)
+
+    def extend(self, now: float) -> None:
+        """Keep an open gate open for readers while the agent restarts (L8). Only an agent can promote."""
+        try:
+            with self._gate.lock:
+                if self._gate.reads_open(now):
+                    self._gate.read(self._gate.reading_epoch, now + RESTART_TTL_S)
+        except AgentError as error:
+            self._journal.problem("admitting read-only clients", error)
 
     def round(self, seen: Snapshot) -> None:
         """Open, extend or close read access as `seen` allows. Runs before the actions of the decision."""

@@ -37,6 +37,7 @@ from failover_agent.core.model import (
 )
 from failover_agent.core.monitoring.health import Renewals
 from failover_agent.core.snapshot import HeldLease
+from failover_agent.core.timings import CLOCK_RATE_ERROR, RESTART_TTL_S
 from failover_agent.errors import AgentError, CarriedByPromises
 from failover_agent.ports import Clock, LeaseStore
 from failover_agent.runtime.journal import Journal
@@ -85,6 +86,7 @@ class LeaseState:
         self.mine: HeldLease | None = None  # as last confirmed, valid or not
         self.pending: Pending | None = None
         self.claims = False  # the pending write is a claim
+        self.restarts = False  # the agent is about to restart, so renewals are extended (L8)
         self.next_renewal = 0.0
         self.retry_at = 0.0
         self.facts = Server(ServerState.ABSENT)  # as last observed
@@ -116,20 +118,20 @@ class LeaseState:
         return self.ends(pending) if pending is not None else self.clock.now()
 
     def ends(self, pending: Pending) -> float:
-        """Return when the lease ends if `pending` succeeds."""
-        return valid_until(pending.first_sent, pending.item.ttl_s, self.timings.margin_s)
+        """Return when the lease ends if `pending` succeeds. The margin covers only its own ttl's drift."""
+        drift_s = max(0.0, pending.item.ttl_s - self.timings.ttl_s) * CLOCK_RATE_ERROR
+        return valid_until(pending.first_sent, pending.item.ttl_s, self.timings.margin_s + drift_s)
 
     def unchallenged_until(self) -> float:
         """Return until when no node can have claimed, under the current item or the pending one (F6)."""
         mine, pending = self.held()
         if mine is None:
             return self.clock.now()
-        items = [mine.item, pending.item] if pending is not None else [mine.item]
+        # A claim names the token that it missed, so each item counts from its own sending (F5).
+        items = [(mine.item, mine.beat_sent), *([(pending.item, pending.first_sent)] if pending else [])]
         return min(
-            unchallenged_until(
-                item, mine.valid_until, mine.beat_sent, self.answered, self.timings, dict(mine.promised)
-            )
-            for item in items
+            unchallenged_until(item, mine.valid_until, sent, self.answered, self.timings, dict(mine.promised))
+            for item, sent in items
         )
 
     def heard_by(self, report: NodeReport | HeartbeatAnswer, sent_at: float) -> None:
@@ -143,21 +145,6 @@ class LeaseState:
             if before is None or before.sent_at < sent_at:
                 self.answered[report.name] = heard
                 self.follow_with_gate()
-
-    def promised_by(self, name: str, epoch: int, until: float) -> None:
-        """Record the promise of `name` not to seal or claim (P1), which can keep the gate open (F6).
-
-        It counts only if no node can have claimed before the reply arrived. A promise proves nothing about
-        the past: the member may have helped another node to claim, and forgotten that.
-        """
-        with self.gate.lock:
-            mine = self.valid()
-            if mine is None or mine.epoch != epoch or self.clock.now() >= self.unchallenged_until():
-                return
-            promised = dict(mine.promised)
-            promised[name] = max(until, promised.get(name, until))
-            self.mine = replace(mine, promised=tuple(sorted(promised.items())))
-            self.follow_with_gate()
 
     def store_is_away(self) -> bool:
         """True if a pending write found DynamoDB unavailable, and its condition was never refused (P3)."""
@@ -225,6 +212,9 @@ class LeaseState:
         item = item.but(
             suspect_after_s=may_be_suspected_after_s(self.timings, members, self.heartbeats_answered, now)
         )
+        if self.restarts:
+            ttl_s = max(item.ttl_s, RESTART_TTL_S)
+            item = item.but(ttl_s=ttl_s, suspect_after_s=ttl_s)
         pending = Pending(item, Version(old.epoch, old.token), now)
         with self.gate.lock:
             if self.mine is None:

@@ -179,7 +179,7 @@ def test_a_life_with_a_margin_as_long_as_the_ttl_of_the_last_one_renews_and_coun
     assert fast.ttl_s == patient.margin_s
     first = Setup(fast)
     first.hold().renew_now()
-    first.keeper.leave(for_good=False)
+    first.keeper.leave(for_good=True)
     s = Setup(patient, life=2, before=first)
     assert s.keeper.adopt()
 

@@ -41,6 +41,8 @@ def test_a_shorter_ttl_shuts_a_gate_that_only_the_earlier_life_knew_to_be_open()
 
     assert balanced.keeper.adopt()
     balanced.keeper.round()
+    assert balanced.gate.is_open(), "a routine renewal waits (L8)"
+    balanced.keeper.renew_now()
 
     seen = balanced.link.store.read()
     assert isinstance(seen, LeaseItem)

@@ -151,9 +151,7 @@ def test_more_who_may_claim_shorten_it_before_they_may() -> None:
     mute(world, "db2", "db3")
     world.run(BALANCED.ttl_s)
     world.lost_answers.add("db1")
-    mine = world.nodes["db1"].agent.keeper.mine()
-    assert mine is not None
-    sent = mine.beat_sent
+    sent = world.clock.time
     wanted = SyncSetChange(SyncSet(("db2", "db3"), 1, 1), ("db1", "db2", "db3"), "quorum")
     assert not world.nodes["db1"].agent.keeper.write_sync(1, wanted)
 

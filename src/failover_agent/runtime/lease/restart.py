@@ -1,0 +1,53 @@
+"""Extend the lease over a planned restart of its holder's agent (L8).
+
+The last renewal carries RESTART_TTL_S as both ttl and `suspect_after`. Agents of every release take both from
+the item (L4, F6), so it needs no cooperation from them. The next run's first renewal restores the profile's
+values, which like any lower values bind the holder before they are written (L3, F6).
+"""
+
+from __future__ import annotations
+
+from failover_agent.core.model import Unknown
+from failover_agent.runtime.lease.state import LeaseState
+
+ATTEMPTS = 4  # a write that was already pending takes one
+
+
+def extend(lease: LeaseState) -> bool:
+    """Write the extended lease. False if this node serves no clients, and so is not worth waiting for."""
+    with lease.writing:
+        mine = lease.valid()
+        if mine is None or lease.gate.serving_epoch != mine.epoch:
+            return _is_extended(lease)  # by the previous run: a renewal would close its gate
+        lease.restarts = True
+        renewed = False
+        # In a DynamoDB outage, further attempts would only use up the time that promises have bought.
+        for _attempt in range(1 if lease.carried_by else ATTEMPTS):
+            if lease.pending is None:
+                if renewed:
+                    break
+                lease.prepare_renewal(lease.clock.now())
+                renewed = True
+            lease.send()
+    open_for_s = round(lease.unchallenged_until() - lease.clock.now(), 3)
+    lease.journal.event("leaving", epoch=mine.epoch, open_for_s=open_for_s)
+    return True
+
+
+def is_under_way(lease: LeaseState) -> bool:
+    """True while the previous run's extension is needed: this run could not yet meet the profile's timings.
+
+    It must drive the gate, which a lower ttl would otherwise close, and have connected to DynamoDB.
+    """
+    mine = lease.mine
+    if mine is None or not _is_extended(lease):
+        return False
+    return lease.gate.serving_epoch != mine.epoch or isinstance(lease.store.read(), Unknown)
+
+
+def _is_extended(lease: LeaseState) -> bool:
+    """True if the previous run's lease has more time left than a renewal would grant."""
+    mine = lease.mine
+    if mine is None or mine.item.holder == lease.id.holder:
+        return False
+    return mine.valid_until - lease.clock.now() > lease.timings.ttl_s
