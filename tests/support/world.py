@@ -42,7 +42,6 @@ class Died(BaseException):
 class World:
     older: Collection[str] = ()  # whose agents are of a42a8e5, which knows the writer's endpoint alone
     interfaces: Mapping[str, str] = MappingProxyType({})  # of machines that were replaced
-    unread: Collection[str] = ()  # endpoints whose routes nobody can read before another's were moved
     archive_accepts_repeats = False  # as the agents' setting of that name
     last_backup: LastBackup | None = None  # known to agents from their next life on
     late: Mapping[str, int] = MappingProxyType({})  # by how many minutes a node replays late
