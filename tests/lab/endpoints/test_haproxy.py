@@ -11,6 +11,7 @@ import pytest
 
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
+from tests.lab.sessions import busy_session, restart_agent, slow_start
 
 pytestmark = pytest.mark.lab
 
@@ -33,10 +34,13 @@ def proxy(cluster: Cluster) -> Iterator[Cluster]:
     cluster.lab.call("exec", cluster.app, "--", "apt-get", "purge", "-y", "haproxy")
 
 
+def through(port: int) -> str:
+    return f"service=writer host=127.0.0.1 port={port} sslmode=verify-ca target_session_attrs=any"
+
+
 def led_to(cluster: Cluster, port: int) -> str:
     """The address of the server behind this port of the proxy; empty: none answers."""
-    where = f"service=writer host=127.0.0.1 port={port} sslmode=verify-ca target_session_attrs=any"
-    words = ("exec", cluster.app, "--", "psql", where, "-XAtc", "select host(inet_server_addr())")
+    words = ("exec", cluster.app, "--", "psql", through(port), "-XAtc", "select host(inet_server_addr())")
     return cluster.lab.call(*words, check=False).strip()
 
 
@@ -58,3 +62,38 @@ def test_writers_come_to_the_primary_and_readers_to_the_standbys_also_after_a_sw
     standbys = {address for name, address in nodes.items() if name != new}
     wait_for("a way to a standby", lambda: led_to(proxy, READER) in standbys, SOON_S)
     assert {led_to(proxy, READER) for _ in range(6)} <= standbys
+
+
+def test_no_session_ends_and_new_ones_begin_while_the_agents_restart(proxy: Cluster) -> None:
+    nodes = proxy.nodes()
+    primary = nodes[proxy.wait_until_healthy(len(nodes))["holder"]]
+    wait_for("a way to the primary", partial(is_led_to, proxy, WRITER, primary), SOON_S)
+    wait_for("a way to a standby", lambda: led_to(proxy, READER) not in ("", primary), SOON_S)
+
+    with busy_session(proxy, through(WRITER)) as writer, busy_session(proxy, through(READER)) as reader:
+        for node in nodes:
+            with slow_start(proxy, node):
+                restart_agent(proxy, node, "--no-block")
+                meanwhile = {led_to(proxy, WRITER)}
+                while proxy.lab.execute(node, "systemctl", "list-jobs", "--no-legend", "failover-agent.*"):
+                    meanwhile.add(led_to(proxy, WRITER))
+            assert meanwhile == {primary}, node
+
+        assert (writer(), reader()) == ("", "")
+
+
+def test_a_frozen_primary_loses_its_sessions_and_new_ones_reach_its_successor(proxy: Cluster) -> None:
+    nodes = proxy.nodes()
+    old = proxy.wait_until_healthy(len(nodes))["holder"]
+    wait_for("a way to the primary", partial(is_led_to, proxy, WRITER, nodes[old]), SOON_S)
+
+    with busy_session(proxy, through(WRITER)) as ended:
+        proxy.lab.fault("pause", old)
+        try:
+            wait_for("HAProxy to end the session", ended, SOON_S)
+            reached = wait_for("a way to its successor", partial(led_to, proxy, WRITER), SOON_S)
+        finally:
+            proxy.lab.fault("resume", old)
+
+    assert reached == nodes[proxy.wait_until_healthy(len(nodes))["holder"]] != nodes[old]
+    assert {led_to(proxy, WRITER) for _ in range(6)} == {reached}

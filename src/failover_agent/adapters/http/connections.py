@@ -65,7 +65,7 @@ class _Connection(HTTPConnection):
                 return False
         except OSError:  # the client is gone, silent or not trusted
             return False
-        return bool(super().communicate())
+        return bool(super().communicate())  # type: ignore[no-untyped-call]
 
     def _shake_hands(self) -> None:
         try:
@@ -85,8 +85,9 @@ class _Connection(HTTPConnection):
 
 
 class _Gateway(wsgi.Gateway_10):
-    def get_environ(self) -> dict[str, Any]:
-        return {**super().get_environ(), "primacy.connection": self.req.conn}
+    def get_environ(self) -> Any:
+        environ = super().get_environ()  # type: ignore[no-untyped-call]
+        return {**environ, "primacy.connection": self.req.conn}
 
 
 class BoundedServer(wsgi.Server):
