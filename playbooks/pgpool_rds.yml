@@ -44,6 +44,15 @@
   gather_facts: false
   vars: *elsewhere
   tasks:
+    # A new instance has none.
+    - name: Update the package lists
+      ansible.builtin.apt:
+        update_cache: true
+      check_mode: false
+      changed_when: false
+
     - name: Set up pgpool
       ansible.builtin.include_role:
         name: pgpool
+      vars:
+        pgpool__required: true

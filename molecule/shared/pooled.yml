@@ -1,5 +1,5 @@
 ---
-# What every pooler owes its clients. Method: a role and a database of our own (pgpool keeps no connections to `postgres`), and
+# What every pooler owes its clients. Method: a role and a database of our own, and
 # psql on the pooler's host.
 - name: Make a role and a database
   hosts: db
@@ -16,9 +16,6 @@
         - create role pooled login password 'first'
         - create database pooled
       loop_control: {loop_var: pooled_order}
-
-- name: Let the pooler know
-  ansible.builtin.import_playbook: ../../playbooks/pool_passwords.yml
 
 - name: Come in, and change the password
   hosts: db
@@ -43,9 +40,6 @@
       ansible.builtin.command: *superuser
       changed_when: true
       vars: {pooled_order: alter role pooled password 'second'}
-
-- name: Let the pooler know
-  ansible.builtin.import_playbook: ../../playbooks/pool_passwords.yml
 
 - name: Come in by the new password alone
   hosts: db

@@ -7,16 +7,16 @@ from functools import wraps
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
-from ansible_collections.primacy.primacy.src.primacy.inventory import Refused, pooling
+from ansible_collections.primacy.primacy.src.primacy.inventory import Refused, pooler_hba, pooling
 
 
 def told(lines: Callable[..., list[str]]) -> Callable[..., list[str]]:
     """Convert Refused to AnsibleFilterError, because Ansible shows only its own errors' messages."""
 
     @wraps(lines)
-    def asked(*words: Any) -> list[str]:
+    def asked(*words: Any, **named: Any) -> list[str]:
         try:
-            return lines(*words)
+            return lines(*words, **named)
         except Refused as refused:
             raise AnsibleFilterError(str(refused)) from refused
 
@@ -32,4 +32,8 @@ class FilterModule:
             "pool_backlog": pooling.backlog_multiplier,
             "pgpool_lines": told(pooling.pgpool_lines),
             "pgbouncer_lines": told(pooling.pgbouncer_lines),
+            "pooler_hba_lines": told(pooler_hba.lines),
+            "pooler_hba_delegated": told(pooler_hba.delegated),
+            "pooler_hba_warnings": told(pooler_hba.warnings),
+            "pgpool_warnings": told(pooling.pgpool_warnings),
         }

@@ -1,8 +1,17 @@
 ---
-# A reload applies everything except the port, and a new port also changes the unit file.
+# A reload applies everything except the unit, which also has the port. Roles that were once in userlist.txt need a restart, too.
 - name: Reload or restart PgBouncer
-  ansible.builtin.systemd_service:
-    name: primacy-pgbouncer.service
-    state: "{{ 'restarted' if '/etc/systemd/system/primacy-pgbouncer.service' in pgbouncer__written.changed_paths else 'reloaded' }}"
+  ansible.builtin.command: # noqa: command-instead-of-module
+    argv: "{{ pgbouncer__restart if pgbouncer__written.changed_paths | intersect(pgbouncer__read_at_start) else pgbouncer__reload }}"
+  changed_when: true
   throttle: 1
   when: pgbouncer__started is not changed and pgbouncer__started is not skipped # skipped in check mode before the first install
+  vars:
+    pgbouncer__read_at_start:
+      - /etc/systemd/system/primacy-pgbouncer.service
+      - "{{ pgbouncer__folder }}/userlist.txt"
+      - "{{ pgbouncer__folder }}/metadata.nft"
+    pgbouncer__reload: [systemctl, reload, primacy-pgbouncer.service]
+    pgbouncer__restart:
+      [sh, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../pool_watch/files/restart.sh') }}",
+       restart.sh, pgbouncer, "{{ pgbouncer_port }}"]

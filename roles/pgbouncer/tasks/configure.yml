@@ -1,7 +1,9 @@
 ---
 - name: Write the PgBouncer configuration and unit
   file_set:
-    entries: "{{ pgbouncer__files }}"
+    entries: "{{ pgbouncer__files + (pgbouncer__no_userlist if pgbouncer__has_auth_dbname else []) }}"
+  vars:
+    pgbouncer__no_userlist: [{path: "{{ pgbouncer__folder }}/userlist.txt", state: absent}]
   register: pgbouncer__written
   notify: Reload or restart PgBouncer
 

@@ -1,7 +1,8 @@
 ---
 # Installs:
 #   the user pgbouncer; pgbouncer.service masked
-#   /etc/primacy/pgbouncer         settings, this host's certificate and key, the roles' SCRAM secrets; no password
+#   /etc/primacy/pgbouncer         settings, this host's certificate and key, address rules, the password for auth_query
+#   the role and the schema primacy_pgbouncer in the database postgres, for auth_query
 #   primacy-pgbouncer.service      listens on port 9999
 #   primacy-pool-watch.service     closes connections to a server that has lost its virtual IP (role pool_watch)
 - name: Mask the distribution's unit
@@ -9,9 +10,9 @@
     entries:
       - {path: /etc/systemd/system/pgbouncer.service, link: /dev/null}
 
-- name: Install PgBouncer, and psycopg for the pool watch
+- name: Install PgBouncer, nftables, and psycopg for the pool watch
   ansible.builtin.apt:
-    name: [pgbouncer, python3-psycopg]
+    name: [pgbouncer, nftables, python3-psycopg]
     install_recommends: false
 
 - name: Create the pgbouncer user
@@ -21,6 +22,10 @@
     home: /nonexistent
     create_home: false
     shell: /usr/sbin/nologin
+
+# First, so that a running PgBouncer never depends on a function that does not exist yet.
+- name: Prepare the logins
+  ansible.builtin.import_tasks: passwords.yml
 
 - name: Configure and start PgBouncer
   ansible.builtin.import_tasks: configure.yml

@@ -1,17 +1,41 @@
 ---
-# Takes primacy_role_secrets, the contents of userlist.txt.
-- name: Write the roles' SCRAM secrets
-  file_set:
-    entries:
-      - path: "{{ pgbouncer__folder }}/userlist.txt"
-        content: "{{ primacy_role_secrets }}\n"
-        group: pgbouncer
-        mode: "0640"
-  no_log: true
-  register: pgbouncer__secrets
+- name: Look up PgBouncer's version
+  ansible.builtin.command:
+    argv: [sh, -c, "/usr/sbin/pgbouncer --version | sed -n 's/^PgBouncer //p'"]
+  register: pgbouncer__version
+  changed_when: false
+  check_mode: false
 
-- name: Reload PgBouncer
-  ansible.builtin.systemd_service:
-    name: primacy-pgbouncer.service
-    state: reloaded
-  when: pgbouncer__secrets is changed and not ansible_check_mode
+# A new cluster may have no primary yet; playbooks/pool_passwords.yml runs this again.
+- name: Create the role and the function for auth_query on the primary
+  ansible.builtin.command:
+    argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/pgbouncer_auth.py') }}"]
+    stdin: >-
+      {{ {'socket': '/run/postgresql', 'port': pgbouncer_postgres_port, 'password': pgbouncer__password, 'dry': ansible_check_mode}
+      | to_json }}
+  loop: "{{ groups['db'] | intersect(groups['up'] | default(groups['db'])) | sort }}"
+  delegate_to: "{{ item }}"
+  run_once: true
+  register: pgbouncer__nodes
+  changed_when: pgbouncer__nodes.rc == 0 and (pgbouncer__nodes.stdout | from_json).changed
+  failed_when: false # the next task reports it, without the secrets
+  check_mode: false
+  no_log: true
+
+- name: Check that the function exists
+  ansible.builtin.assert:
+    that: pgbouncer__failed | length == 0 and (pgbouncer__primaries | length > 0 or not pgbouncer__needs_primary | default(false))
+    quiet: true
+    fail_msg: >-
+      {{ 'AuthQueryRefused: the role primacy_pgbouncer or its function cannot be created: ' ~ pgbouncer__failed[0].stderr_lines[-3:]
+      | join(' ') if pgbouncer__failed else 'PrimaryMissing: no node is primary' }}. PgBouncer was not changed. HINT: run this playbook
+      again when `failoverctl status` shows a primary that accepts writes.
+  run_once: true
+  vars:
+    pgbouncer__failed: "{{ pgbouncer__nodes.results | rejectattr('rc', 'equalto', 0) | list }}"
+
+# PgBouncer notices by itself when this file changes.
+- name: Write PgBouncer's auth_file
+  file_set:
+    entries: "{{ [pgbouncer__directory] + (pgbouncer__auth_user if pgbouncer__has_auth_dbname else pgbouncer__userlist) }}"
+  no_log: true

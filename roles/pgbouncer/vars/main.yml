@@ -7,14 +7,39 @@ pgbouncer__reader_databases: "{{ pgbouncer_databases | select('match', '^[A-Za-z
 pgbouncer__pool_size: >-
   {{ pgbouncer_connections
   | primacy.primacy.pool_children(pgbouncer_poolers, pgbouncer_databases | length * (2 if pgbouncer_reader else 1)) }}
+# Debian 12 has 1.18, which would run auth_query in each client's database. It gets a copy of the secrets instead.
+pgbouncer__has_auth_dbname: "{{ pgbouncer__version.stdout | default('1.20', true) is version('1.20', '>=') }}"
+pgbouncer__password_file: "{{ pgbouncer_secrets_dir }}/passwords/pgbouncer-auth"
+# The lookup creates the file on first use, which check mode must not.
+pgbouncer__password: >-
+  {{ '' if ansible_check_mode and pgbouncer__password_file is not file
+  else lookup('ansible.builtin.password', pgbouncer__password_file, length=32, chars=['ascii_letters', 'digits']) }}
+pgbouncer__primaries: "{{ pgbouncer__nodes.results | map(attribute='stdout') | map('from_json') | selectattr('is_primary') | list }}"
+pgbouncer__auth_user:
+  - path: "{{ pgbouncer__folder }}/auth_user.txt"
+    content: "\"primacy_pgbouncer\" \"{{ pgbouncer__password }}\"\n"
+    group: pgbouncer
+    mode: "0640"
+pgbouncer__userlist:
+  - path: "{{ pgbouncer__folder }}/userlist.txt"
+    content: "{{ pgbouncer__primaries | map(attribute='userlist') | first | default('') }}"
+    keep: "{{ pgbouncer__primaries | length == 0 }}"
+    group: pgbouncer
+    mode: "0640"
+pgbouncer__directory: {path: "{{ pgbouncer__folder }}", state: directory, group: pgbouncer, mode: "0750"}
 pgbouncer__files:
-  - {path: "{{ pgbouncer__folder }}", state: directory, group: pgbouncer, mode: "0750"}
-  # tasks/passwords.yml fills this file once there is a primary.
-  - {path: "{{ pgbouncer__folder }}/userlist.txt", content: "", keep: true, group: pgbouncer, mode: "0640"}
+  - "{{ pgbouncer__directory }}"
+  - path: "{{ pgbouncer__folder }}/hba.conf"
+    content: "{{ lookup('ansible.builtin.template', 'hba.conf.j2') }}"
+    group: pgbouncer
+    mode: "0640"
   - path: "{{ pgbouncer__folder }}/pgbouncer.ini"
     content: "{{ lookup('ansible.builtin.template', 'pgbouncer.ini.j2') }}"
     group: pgbouncer
     mode: "0640"
+  - path: "{{ pgbouncer__folder }}/metadata.nft"
+    content: "{{ lookup('ansible.builtin.template', role_path ~ '/../pool_watch/templates/metadata.nft.j2',
+      template_vars={'pool_watch_pooler': 'pgbouncer'}) }}"
   - path: /etc/systemd/system/primacy-pgbouncer.service
     content: "{{ lookup('ansible.builtin.template', 'primacy-pgbouncer.service.j2') }}"
 pgbouncer__certificates:

@@ -30,8 +30,8 @@ argument_specs:
         type: int
         description:
           - >-
-            Number of user and database pairs for which each pgpool child caches a connection. Raise it if clients alternate between
-            several pairs; fewer clients are then served at once.
+            Number of user and database pairs for which each pgpool child caches a connection, if `pgpool_settings` turns
+            `connection_cache` on. Raising it serves fewer clients at once.
           - *restart
       pgpool_num_init_children: {type: int, description: "Number of clients that each pgpool serves at once. Others wait."}
       pgpool_waiting_clients:

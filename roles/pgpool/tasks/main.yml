@@ -5,13 +5,21 @@
 #   primacy-pgpool.service         listens on port 9999
 #   primacy-pool-watch.service     closes connections to a server that has lost its virtual IP (role pool_watch)
 #
-# If Debian does not provide pgpool-II 4.6, the role only reports that.
+# If Debian does not provide pgpool-II 4.6, the role only reports that, except in pgpool_rds.yml.
 - name: Look up the available pgpool-II version
   ansible.builtin.command:
     argv: [sh, -c, "apt-cache policy pgpool2 | sed -n 's/^ *Candidate: //p'"]
+  environment: {LC_ALL: C}
   register: pgpool__candidate
   changed_when: false
   check_mode: false
+
+- name: Check that pgpool-II is available
+  ansible.builtin.fail:
+    msg: >-
+      PoolerMissing: the package sources of {{ inventory_hostname }} offer pgpool-II
+      {{ pgpool__candidate.stdout.split('-')[0] or '(none)' }}, expected 4.6 or later. Nothing was installed. HINT: use Debian 13.
+  when: not pgpool__is_there and pgpool__required | default(false)
 
 - name: Report that this host gets no pooler
   ansible.builtin.debug:

@@ -13,6 +13,9 @@ pgpool__files:
     mode: "0640"
   # Empty, so that no PCP command is accepted: the agents control failover.
   - {path: "{{ pgpool__folder }}/pcp.conf", content: "", group: pgpool, mode: "0640"}
+  - path: "{{ pgpool__folder }}/metadata.nft"
+    content: "{{ lookup('ansible.builtin.template', role_path ~ '/../pool_watch/templates/metadata.nft.j2',
+      template_vars={'pool_watch_pooler': 'pgpool'}) }}"
   - path: /etc/systemd/system/primacy-pgpool.service
     content: "{{ lookup('ansible.builtin.template', 'primacy-pgpool.service.j2') }}"
 # For the container only. It receives its certificate and key at startup.

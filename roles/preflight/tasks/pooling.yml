@@ -37,3 +37,14 @@
       {{ preflight_max_connections | int - 20 }}: postgresql_max_connections is {{ preflight_max_connections }}, of which 20 are reserved
       for superusers and agents. HINT: remove primacy_pool_connections, or raise postgresql_max_connections.
   when: preflight_pooler != 'none'
+
+- name: Warn of settings that work differently through the pooler
+  ansible.builtin.debug:
+    msg: "{{ preflight__pooler_warnings }}"
+  when: preflight_pooler != 'none' and preflight__pooler_warnings | length > 0
+  vars:
+    preflight__pooler_warnings: >-
+      {{ postgresql_hba_entries | default([]) | primacy.primacy.pooler_hba_warnings
+      + (pgpool_settings | default({}) | primacy.primacy.pgpool_warnings(postgresql_settings | default({}),
+      pgpool_readers | default(preflight_endpoints | selectattr('name', 'equalto', 'reader') | list) | length > 0)
+      if preflight_pooler == 'pgpool' else []) }}

@@ -6,6 +6,7 @@ import difflib
 import ipaddress
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from . import Refused, roles
@@ -23,14 +24,38 @@ METHODS = (
 _ONLY_WITH = {"peer": ("local",), "cert": ("hostssl",)}
 _HOST = re.compile(r"(?=.*[A-Za-z])\.?[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_])?\.?")
 _EXAMPLES = "10.0.0.0/16, a host name, all, samenet or samehost"
+POOLERS = "poolers"  # as an address: those that the cluster's poolers connect from
 
 
-def lines(entries: Sequence[Entry] | None, declared: Sequence[Entry] | None = None) -> list[str]:
+@dataclass(frozen=True, slots=True)
+class Rule:
+    """One line of pg_hba.conf. Names are quoted as in that file."""
+
+    kind: str
+    databases: tuple[str, ...]
+    users: tuple[str, ...]
+    address: str
+    method: str
+    options: str = ""
+
+    def __str__(self) -> str:
+        who = (",".join(self.databases), ",".join(self.users))
+        return "  ".join(filter(None, (self.kind, *who, self.address, self.method, self.options)))
+
+
+def rules(entries: Sequence[Entry] | None, poolers: Sequence[str] = ()) -> list[Rule]:
+    """Return one rule per entry and address. Raises Refused for entries that PostgreSQL cannot parse."""
+    return [rule for entry in entries or () for rule in _rules(entry, poolers)]
+
+
+def lines(
+    entries: Sequence[Entry] | None, declared: Sequence[Entry] | None = None, poolers: Sequence[str] = ()
+) -> list[str]:
     """Return one line per entry and address.
 
     Raises Refused for entries that PostgreSQL cannot parse, and for replication by a role that cannot use it.
     """
-    found = [line for entry in entries or () for line in _lines(entry)]
+    found = [str(rule) for rule in rules(entries, poolers)]
     by_name = {role["name"]: role for role in roles.declared(declared)}
     for entry in entries or ():
         if "replication" in names(entry["database"]) and entry.get("method") != "reject":
@@ -77,7 +102,7 @@ def _nearest(word: str, words: Sequence[str]) -> str:
     return near[0] if near else "one of " + ", ".join(words)
 
 
-def _lines(entry: Entry) -> Iterator[str]:
+def _rules(entry: Entry, poolers: Sequence[str]) -> Iterator[Rule]:
     if not isinstance(entry, Mapping):
         raise _refused({}, f"is '{entry}'", f"write it with {', '.join(KEYS)}.")
     _check_keys(entry)
@@ -86,7 +111,7 @@ def _lines(entry: Entry) -> Iterator[str]:
     if kind not in TYPES:
         raise _refused(entry, f"has the type '{kind}'", f"use one of {', '.join(TYPES)}.")
     _check_method(entry, kind, method)
-    who = [",".join(names(entry[column])) for column in ("database", "user")]
+    databases, users = (tuple(names(entry[column])) for column in ("database", "user"))
     addresses = _addresses(entry.get("address"))
     if kind == "local" and addresses:
         raise _refused(entry, f"is local and has the address '{entry['address']}'", "leave one of them out.")
@@ -94,7 +119,8 @@ def _lines(entry: Entry) -> Iterator[str]:
         raise _refused(entry, "has no address", f"write {_EXAMPLES}.")
     for address in addresses or [""]:
         _check_address(entry, address)
-        yield "  ".join(filter(None, (kind, *who, address, method, _options(entry.get("options")))))
+        for each in [f"{pooler}/32" for pooler in poolers] if address == POOLERS else [address]:
+            yield Rule(kind, databases, users, each, method, _options(entry.get("options")))
 
 
 def _check_replication(entry: Entry, user: str, declared: Mapping[str, Any]) -> None:

@@ -25,6 +25,8 @@ _OF_THE_ROLES = {
         "|max_client_conn|max_db_connections|default_pool_size|pool_mode"
     ),
 }
+# pgpool opens each session on every server, and leaves it idle on those that have no work.
+IDLE_TIMEOUTS = ("idle_in_transaction_session_timeout", "idle_session_timeout")
 
 
 def children(connections: int, poolers: int, addresses: int, max_pool: int = 1) -> int:
@@ -44,6 +46,24 @@ def backlog_multiplier(clients: int, served: int) -> int:
 def pgpool_lines(settings: Settings) -> list[str]:
     """Render settings for pgpool.conf. Raises Refused for those that the role manages."""
     return _lines("pgpool_settings", settings, conf.quoted)
+
+
+def pgpool_warnings(settings: Settings, server_settings: Settings, splits: bool) -> list[str]:
+    """Return a warning for each setting that harms pgpool's clients. `splits`: reads go to a standby."""
+    found = [
+        f"IdleTimeoutEndsBusySessions: postgresql_settings has {name}: {value}. pgpool opens each session on"
+        " the primary and a standby, and the idle one ends both. HINT: use client_idle_limit in"
+        " pgpool_settings instead, or set pgpool_readers: [], or use PgBouncer."
+        for name, value in (server_settings or {}).items()
+        if splits and str(name).lower() in IDLE_TIMEOUTS and re.search("[1-9]", str(value))
+    ]
+    if str((settings or {}).get("connection_cache")).lower() in ("on", "true", "yes", "1"):
+        found.append(
+            "OldPasswordsStay: pgpool_settings turns connection_cache on, so pgpool accepts old passwords and"
+            " disabled roles, and blocks DROP DATABASE. HINT: remove it, or run `failover-pool-watch"
+            " --forget` on each pooler after such a change."
+        )
+    return found
 
 
 def pgbouncer_lines(settings: Settings) -> list[str]:

@@ -49,3 +49,19 @@ def test_what_the_role_decides_or_would_be_another_line_is_refused(
 ) -> None:
     with pytest.raises(Refused, match=f"^{code}: "):
         pooling.pgbouncer_lines(settings)
+
+
+@pytest.mark.parametrize("name", pooling.IDLE_TIMEOUTS)
+def test_an_idle_timeout_is_warned_of_where_pgpool_has_a_second_server(name: str) -> None:
+    (warning,) = pooling.pgpool_warnings({}, {name: "5s"}, splits=True)
+
+    assert warning.startswith("IdleTimeoutEndsBusySessions: ")
+    assert pooling.pgpool_warnings({}, {name: "5s"}, splits=False) == []
+    assert pooling.pgpool_warnings({}, {name: 0}, splits=True) == []
+
+
+def test_turning_the_connection_cache_on_is_warned_of() -> None:
+    (warning,) = pooling.pgpool_warnings({"connection_cache": True}, {}, splits=False)
+
+    assert warning.startswith("OldPasswordsStay: ")
+    assert pooling.pgpool_warnings({"connection_cache": "off"}, {}, splits=False) == []

@@ -1,0 +1,97 @@
+"""Create or repair the role and the function for PgBouncer's auth_query, if this server is the primary.
+
+Reads {socket, port, password, dry} from standard input. Prints {is_primary, changed, userlist}, where
+`userlist` has the secrets that the function would return, for a PgBouncer that cannot call it.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import hmac
+import json
+import sys
+from typing import Any
+
+ROLE = "primacy_pgbouncer"
+# Overrides what the session would inherit from postgresql.conf, the role or the database.
+OPTIONS = (
+    "-c role=none -c search_path=pg_catalog -c default_transaction_read_only=off -c statement_timeout=60s"
+    " -c lock_timeout=0 -c idle_in_transaction_session_timeout=0"
+    " -c synchronous_commit=local"  # a new cluster's standbys may still be cloning
+)
+# Never a null secret: PgBouncer would take a placeholder for the password.
+SECRETS = f"""
+SELECT rolname::text, rolpassword FROM pg_catalog.pg_authid
+ WHERE rolcanlogin AND NOT rolsuper AND NOT rolreplication AND coalesce(rolvaliduntil > now(), true)
+   AND rolpassword LIKE 'SCRAM-SHA-256$%' AND rolname NOT IN ('rewinder', 'primacy_pool_watch', '{ROLE}')
+"""  # noqa: S608  # a constant
+FUNCTION = f"{ROLE}.scram_secret(text)"
+DEFINITIONS = f"""
+ALTER ROLE {ROLE} LOGIN CONNECTION LIMIT -1 VALID UNTIL 'infinity';
+GRANT CONNECT ON DATABASE postgres TO {ROLE};
+CREATE SCHEMA IF NOT EXISTS {ROLE};
+ALTER SCHEMA {ROLE} OWNER TO CURRENT_USER;
+CREATE OR REPLACE FUNCTION {FUNCTION} RETURNS TABLE (name text, secret text)
+  LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+  AS $body$ {SECRETS} AND rolname = $1::name AND session_user = '{ROLE}' $body$;
+ALTER FUNCTION {FUNCTION} OWNER TO CURRENT_USER;
+REVOKE ALL ON FUNCTION {FUNCTION} FROM PUBLIC;
+GRANT USAGE ON SCHEMA {ROLE} TO {ROLE};
+GRANT EXECUTE ON FUNCTION {FUNCTION} TO {ROLE};
+"""
+STATE = f"""
+SELECT (SELECT rolpassword FROM pg_authid WHERE rolname = '{ROLE}'),
+       (SELECT (r.*, has_database_privilege(oid, 'postgres', 'CONNECT'))::text
+          FROM pg_authid r WHERE rolname = '{ROLE}'),
+       (SELECT array_agg((n.*, pg_get_functiondef(p.oid), proowner, proacl)::text ORDER BY p.oid)
+          FROM pg_namespace n JOIN pg_proc p ON pronamespace = n.oid WHERE nspname = '{ROLE}')
+"""  # noqa: S608  # a constant
+
+
+def is_secret_of(password: str, secret: str | None) -> bool:
+    if not secret or not secret.startswith("SCRAM-SHA-256$"):
+        return False
+    rounds, salt, _, server_key = secret.replace(":", "$").split("$")[1:]
+    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), base64.b64decode(salt), int(rounds))
+    return hmac.digest(salted, b"Server Key", "sha256") == base64.b64decode(server_key)
+
+
+def apply(connection: Any, password: str, dry: bool) -> bool:
+    """Apply the definitions in one transaction, and commit it only if that changed something."""
+    before = connection.execute(STATE).fetchone()
+    if before[1] is None:
+        connection.execute(f"CREATE ROLE {ROLE}")
+    if not is_secret_of(password, before[0]):
+        secret = connection.pgconn.encrypt_password(password.encode(), ROLE.encode(), b"scram-sha-256")
+        connection.execute(f"ALTER ROLE {ROLE} PASSWORD '{secret.decode()}'")
+    connection.execute(DEFINITIONS)
+    changed = bool(connection.execute(STATE).fetchone() != before)
+    if changed and not dry:
+        connection.commit()
+    connection.rollback()
+    return changed
+
+
+def prepare(wish: dict[str, Any]) -> dict[str, object]:
+    nothing = {"is_primary": False, "changed": False, "userlist": ""}
+    try:
+        import psycopg  # check mode on a new host has not installed it
+    except ImportError:
+        return nothing
+    try:
+        way = {"host": wish["socket"], "port": wish["port"], "user": "postgres", "dbname": "postgres"}
+        connection = psycopg.connect(**way, options=OPTIONS, connect_timeout=10)
+    except psycopg.OperationalError:
+        return nothing
+    with connection:
+        if connection.execute("SELECT pg_is_in_recovery()").fetchone() != (False,):
+            return nothing
+        secrets = connection.execute(SECRETS + "ORDER BY 1").fetchall()
+        userlist = "".join('"{}" "{}"\n'.format(name.replace('"', '""'), secret) for name, secret in secrets)
+        changed = apply(connection, wish["password"], wish["dry"])
+    return {"is_primary": True, "changed": changed, "userlist": userlist}
+
+
+if __name__ == "__main__":
+    print(json.dumps(prepare(json.load(sys.stdin))))
