@@ -45,6 +45,7 @@ def named(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterato
     first, second = sorted(set(cluster.nodes()) - {primary})
     names = {primary: WRITER, first: HEAVY, second: LIGHT}
     on_app(cluster, f"cat >>/etc/hosts <<'END'\n{hosts(cluster, names)}\nEND")
+    on_app(cluster, "rm -rf /var/lib/apt/lists/* /var/cache/apt/*.bin")  # as on a new instance
     cluster.play("pgpool_rds.yml", SPEC, print, place / "play.log", "-i", str(inventory(place, cluster.app)))
     yield names
     on_app(cluster, f"{RETIRE}; sed -i /orders.example/d /etc/hosts")
