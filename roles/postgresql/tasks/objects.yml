@@ -42,23 +42,25 @@
   loop_control: {label: "{{ item.name }} in {{ item.database }}"}
 
 # Preflight sees only postgresql_settings.
-- name: Find roles and databases with idle timeouts
+- name: Find roles and databases with settings that harm pgpool's sessions
   community.postgresql.postgresql_query:
     login_db: postgres
     login_port: "{{ postgresql_port }}"
     query: >-
       SELECT concat_ws(' ', 'role ' || rolname, 'database ' || datname, 'has', setting) AS found
       FROM pg_db_role_setting s LEFT JOIN pg_roles r ON r.oid = setrole LEFT JOIN pg_database d ON d.oid = setdatabase,
-      unnest(s.setconfig) setting WHERE setting ~ '^idle_(in_transaction_)?session_timeout=.*[1-9]' ORDER BY 1
-  register: postgresql__idle
+      unnest(s.setconfig) setting
+      WHERE setting ~* '^(idle_(in_transaction_)?session_timeout=.*[1-9]|default_transaction_isolation=serializable)' ORDER BY 1
+  register: postgresql__harmful
   changed_when: false
   when:
     - primacy_pooler | default('none') == 'pgpool' and not ansible_check_mode
     - pgpool_readers | default(primacy_endpoints | selectattr('name', 'equalto', 'reader') | list) | length > 0
 
-- name: Warn of idle timeouts that end busy sessions of pgpool
+- name: Warn of settings that harm pgpool's sessions
   ansible.builtin.debug:
     msg: >-
-      IdleTimeoutEndsBusySessions: {{ postgresql__idle.query_result | map(attribute='found') | join('; ') }}. pgpool opens each
-      session on the primary and a standby, and the idle one ends both. HINT: docs/how-to/pooling.md lists the settings that help.
-  when: postgresql__idle.query_result | default([]) | length > 0
+      SettingHarmsPooledSessions: {{ postgresql__harmful.query_result | map(attribute='found') | join('; ') }}. pgpool opens each
+      session on the primary and a standby, so an idle timeout ends busy sessions, and serializable reads fail. HINT:
+      docs/how-to/pooling.md lists the settings that help.
+  when: postgresql__harmful.query_result | default([]) | length > 0

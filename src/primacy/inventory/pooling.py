@@ -57,6 +57,12 @@ def pgpool_warnings(settings: Settings, server_settings: Settings, splits: bool)
         for name, value in (server_settings or {}).items()
         if splits and str(name).lower() in IDLE_TIMEOUTS and re.search("[1-9]", str(value))
     ]
+    if splits and str((server_settings or {}).get("default_transaction_isolation")).lower() == "serializable":
+        found.append(
+            "StandbyRefusesReads: postgresql_settings has default_transaction_isolation: serializable, which"
+            " a standby refuses, and pgpool sends reads there. HINT: set pgpool_readers: [], or use"
+            " PgBouncer."
+        )
     if str((settings or {}).get("connection_cache")).lower() in ("on", "true", "yes", "1"):
         found.append(
             "OldPasswordsStay: pgpool_settings turns connection_cache on, so pgpool accepts old passwords and"

@@ -65,3 +65,9 @@ def test_turning_the_connection_cache_on_is_warned_of() -> None:
 
     assert warning.startswith("OldPasswordsStay: ")
     assert pooling.pgpool_warnings({"connection_cache": "off"}, {}, splits=False) == []
+
+
+def test_serializable_by_default_is_warned_of_where_reads_go_to_a_standby() -> None:
+    (warning,) = pooling.pgpool_warnings({}, {"default_transaction_isolation": "SERIALIZABLE"}, splits=True)
+
+    assert warning.startswith("StandbyRefusesReads: ")
