@@ -1,6 +1,9 @@
 ---
 # Writes the build context of a pgpool-II container image for Amazon RDS, Aurora, a Primacy cluster or any other highly available
 # PostgreSQL. It takes the settings of pgpool_rds.yml and touches no host (docs/how-to/pgpool-for-rds.md).
+- name: Check the values
+  ansible.builtin.import_playbook: internal/check_values.yml
+
 - name: Prepare the container image
   hosts: localhost
   any_errors_fatal: true

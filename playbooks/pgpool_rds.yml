@@ -1,6 +1,9 @@
 ---
 # Installs pgpool-II on the hosts of the group `pool`, in front of Amazon RDS, Aurora or any other highly available PostgreSQL. It needs
 # no Primacy cluster and does not change the databases (docs/how-to/pgpool-for-rds.md).
+- name: Check the values
+  ansible.builtin.import_playbook: internal/check_values.yml
+
 - name: Issue the pooler certificates
   hosts: localhost
   any_errors_fatal: true
