@@ -41,7 +41,7 @@ class Node:
         peer_port = self.listeners.https_port()
         self.listeners.open_checks("127.0.0.1", 0, Checks(self._report))
         self.ports = {"peers": peer_port, "checks": self.listeners.https_port()}
-        self._context = client_context(authority.ca, cert, key)
+        self.context = client_context(authority.ca, cert, key)
 
     def _report(self) -> NodeReport:
         self.asked.set()
@@ -52,7 +52,7 @@ class Node:
         return socket.create_connection(("127.0.0.1", self.ports[listener]), timeout=PATIENCE_S)
 
     def check(self, listener: str) -> int:
-        with urllib3.PoolManager(ssl_context=self._context, retries=False, timeout=PATIENCE_S) as client:
+        with urllib3.PoolManager(ssl_context=self.context, retries=False, timeout=PATIENCE_S) as client:
             scheme = "https" if listener == "peers" else "http"
             return client.request("GET", f"{scheme}://127.0.0.1:{self.ports[listener]}/primary").status
 
@@ -145,3 +145,21 @@ def test_a_client_that_leaves_before_its_answer_causes_no_traceback(
     gc.collect()
 
     assert [u.exc_value for u in unraisable] == []
+
+
+@pytest.mark.parametrize("reset", [False, True], ids=["closed", "reset"])
+@pytest.mark.parametrize("sent", [b"", b"GET /primary HTTP/1.1\r\nHo", b"GET /primary HTTP/1.1\r\n\r\n"])
+def test_a_member_that_gives_up_is_not_worth_a_traceback(
+    node: Node, capfd: pytest.CaptureFixture[str], sent: bytes, reset: bool
+) -> None:
+    files = descriptors()
+    node.may_answer.clear()
+    with node.context.wrap_socket(node.connect("peers"), server_hostname="127.0.0.1") as client:
+        client.sendall(sent)
+        assert not sent.endswith(b"\r\n\r\n") or node.asked.wait(PATIENCE_S)
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", reset, 0))
+
+    node.may_answer.set()
+    wait_for("the connection to close", lambda: descriptors() <= files, PATIENCE_S)
+
+    assert "Traceback" not in capfd.readouterr().err

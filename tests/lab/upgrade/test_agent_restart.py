@@ -41,6 +41,9 @@ def test_twenty_restarts_with_fast_under_load_move_no_primary_and_end_no_session
     wait_for("a write after the restarts", lambda: run.recorder.acked_since(finished), timeout_s=30)
     gap = longest_gap(list(run.recorder.acks()), "writer", began, finished)
     print(f"longest gap between writes: {gap.seconds if gap else None} s")
-    assert not any("event=sealed" in cluster.journal(node, began) for node in cluster.nodes())
+    for node in cluster.nodes():
+        journal = cluster.journal(node, began)
+        assert "event=sealed" not in journal, node
+        assert "Traceback" not in journal, node
     assert_one_writer(run.recorder)
     assert_all_there(run.recorder)

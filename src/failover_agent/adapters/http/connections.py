@@ -24,6 +24,7 @@ BACKLOG = 128
 MOST_HEADER_BYTES = 16384
 MOST_LINE_BYTES = 64
 CLOSING_S = 0.05  # how long a new connection waits for the one that it replaces to close
+_SCRATCH = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
 
 
 class DeferredTls(BuiltinSSLAdapter):
@@ -31,6 +32,15 @@ class DeferredTls(BuiltinSSLAdapter):
 
     def wrap(self, sock: Any) -> tuple[ssl.SSLSocket, dict[str, Any]]:
         return self.context.wrap_socket(sock, server_side=True, do_handshake_on_connect=False), {}
+
+
+def _forget_tls_errors() -> None:
+    """Clear this thread's OpenSSL error queue, as Python does when it rejects a cipher list.
+
+    Python 3.13 with OpenSSL 3.5 leaves a failed write there, which then fails a read of another connection.
+    """
+    with contextlib.suppress(ssl.SSLError):
+        _SCRATCH.set_ciphers("none")
 
 
 class _Pool(ThreadPool):
@@ -76,12 +86,18 @@ class _Connection(HTTPConnection):
             raise
         self.ssl_env = self.server.ssl_adapter.get_environ(self.socket)
 
+    def _conditional_error(self, req: Any, response: str) -> None:
+        with contextlib.suppress(OSError):  # the client is gone
+            super()._conditional_error(req, response)  # type: ignore[misc]  # not in the stubs
+
     def close(self) -> None:
         # Discard a response that its client did not wait for. cheroot leaves it to the garbage collector,
         # which writes it to the closed socket and logs "Bad file descriptor".
         self.wfile.raw.close()
         with self.server.closing(self):
             super().close()
+        if isinstance(self.socket, ssl.SSLSocket):
+            _forget_tls_errors()
 
 
 class _Gateway(wsgi.Gateway_10):
@@ -158,6 +174,11 @@ class BoundedServer(wsgi.Server):
         finally:
             with self._changed:
                 self._waiting[conn] = None
+
+    def error_log(self, msg: str = "", level: int = 20, traceback: bool = False) -> None:
+        """Log all but a client's disconnection, which cheroot does not recognize under TLS."""
+        if not msg.startswith("socket.error"):
+            super().error_log(msg, level, traceback)
 
     def _serve_unservicable(self) -> None:
         """Start no thread for overflow: `_admit` bounds the queue."""
