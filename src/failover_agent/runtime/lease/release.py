@@ -51,6 +51,7 @@ def _give(lease: LeaseState, offered_to: str, data_lost: bool) -> bool:
     if mine is None:
         return False
     item = writes.release(mine.item, offered_to, lease.fresh_token(), lease.facts, data_lost=data_lost)
+    item = item.but(ttl_s=min(item.ttl_s, lease.timings.ttl_s))  # an offer is not extended (L8)
     condition = Version(mine.epoch, mine.item.token)
     while lease.valid() is not None:
         outcome = lease.store.write(item, only_if=condition)

@@ -47,6 +47,7 @@ def _ask_to_go_on(lease: LeaseState, mine: HeldLease, pending: Pending | None) -
     known = {mine.item.token, pending.item.token if pending else mine.item.token}
     if not isinstance(current, LeaseItem) or current.epoch != mine.epoch or current.token not in known:
         return
+    lease.gate.shut()  # it may have followed the pending write, whose ttl this renewal can lower (L3, L8)
     item = lease.renewal_of(current, Server(ServerState.ABSENT))
     lease.pending = Pending(item, Version(current.epoch, current.token), lease.clock.now())
     lease.send()

@@ -243,11 +243,7 @@ class LeaseState:
         pending = self.pending
         if pending is None:
             return  # dropped by another thread, which does not wait for a write
-        try:
-            # saved first: the next run must know every token that may be applied
-            self.memory.save(self.mine, pending)
-        except AgentError as error:
-            self.journal.problem("updating the lease's state file", error)
+        if not self._save(pending):  # first: the next run must know every token that may be applied
             self.retry_at = self.clock.now() + RETRY_S
             return
         if self.clock.now() >= self.deadline():
@@ -283,6 +279,9 @@ class LeaseState:
             same = old if old is not None and old.epoch == pending.item.epoch else None
             kept, promised = (same.was_primary, same.promised) if same is not None else (False, ())
             self.mine = HeldLease(pending.item, until, kept, pending.first_sent, promised)
+            if self.restarts and not self._save(None):  # the next run must know the gate's deadline (L8)
+                self.mine, self.pending, self.retry_at = old, pending, now + RETRY_S
+                return
             if old is not None:
                 self._measure(old)
             self.renewed_until = renewed_until if now < renewed_until else until  # count a miss only once
@@ -344,13 +343,16 @@ class LeaseState:
         Otherwise a run that starts just before that deadline would drop a lease that was renewed since.
         """
         with self.writing:
-            mine = self.valid()
-            if mine is None:
-                return
-            try:
-                self.memory.save(mine, self.pending)
-            except AgentError as error:
-                self.journal.problem("updating the lease's state file", error)
+            if self.valid() is not None:
+                self._save(self.pending)
+
+    def _save(self, pending: Pending | None) -> bool:
+        try:
+            self.memory.save(self.mine, pending)
+        except AgentError as error:
+            self.journal.problem("updating the lease's state file", error)
+            return False
+        return True
 
     def forget_note(self) -> bool:
         """Delete the state file. True if the next run will find no lease."""

@@ -9,6 +9,7 @@ from tests.support.world import World
 
 from failover_agent.core.model import Mode
 from failover_agent.core.timings import RESTART_TTL_S
+from failover_agent.runtime.lease import restart
 
 RIGHT_S = BALANCED.ttl_s - BALANCED.margin_s  # of a renewal, from its sending
 LONG_S = RESTART_TTL_S - BALANCED.margin_s - 0.1  # nearly all of an extended lease
@@ -248,3 +249,40 @@ def test_a_primary_that_once_let_readers_in_as_a_standby_is_restarted_as_calmly(
 
     assert world.primary() == name
     assert not world.said("sessions-ended", by=name)
+
+
+def test_the_gate_is_never_open_for_longer_than_the_state_file_says() -> None:
+    """The agent may be killed at any moment, and a released one that follows trusts the file."""
+    world = three()
+
+    assert restart.extend(world.nodes["db1"].agent.keeper._lease)
+
+    saved = world.nodes["db1"].run_notes.load("lease") or {}
+    assert world.clock.time + LONG_S < world.nodes["db1"].gate.openings[-1].end
+    assert world.nodes["db1"].gate.openings[-1].end <= float(str(saved["valid_until"]))
+
+
+def test_a_lease_that_the_next_run_releases_is_offered_for_the_usual_ttl() -> None:
+    world = three()
+    away(world, 1)
+
+    assert world.nodes["db1"].agent.keeper.release("db2")
+
+    assert world.lease().ttl_s == BALANCED.ttl_s
+
+
+def test_a_gate_that_outlasts_the_state_file_closes_before_a_lower_ttl_is_written() -> None:
+    """The state file predates the last renewal. The next run stalls after `begin`."""
+    world = three()
+    assert restart.extend(world.nodes["db1"].agent.keeper._lease)
+    notes = world.nodes["db1"].run_notes
+    notes.save("lease", dict(notes.load("lease") or {}) | {"valid_until": world.clock.time + RIGHT_S})
+    world.stop_agent("db1")
+    world.run(BALANCED.ttl_s + 1)
+
+    world.start_agent("db1")
+    world.stop_agent("db1")
+    world.run_until(lambda: any(world.acknowledges(name) for name in ("db2", "db3")))
+
+    assert not world.nodes["db1"].gate.is_open()
+    assert overlapping_gates(world) == []
