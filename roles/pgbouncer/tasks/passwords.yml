@@ -1,7 +1,11 @@
 ---
-- name: Look up PgBouncer's version
+# site.yml may not have moved this host to auth_query yet.
+- name: Look up PgBouncer's version, and whether it has a copy of the secrets
   ansible.builtin.command:
-    argv: [sh, -c, "/usr/sbin/pgbouncer --version | sed -n 's/^PgBouncer //p'"]
+    argv:
+      - sh
+      - -c
+      - echo "$(/usr/sbin/pgbouncer --version | sed -n 's/^PgBouncer //p')"; ls {{ pgbouncer__folder }}/userlist.txt || true
   register: pgbouncer__version
   changed_when: false
   check_mode: false
@@ -37,5 +41,7 @@
 # PgBouncer notices by itself when this file changes.
 - name: Write PgBouncer's auth_file
   file_set:
-    entries: "{{ [pgbouncer__directory] + (pgbouncer__auth_user if pgbouncer__has_auth_dbname else pgbouncer__userlist) }}"
+    entries: >-
+      {{ [pgbouncer__directory] + (pgbouncer__auth_user if pgbouncer__has_auth_dbname else [])
+      + (pgbouncer__userlist if not pgbouncer__has_auth_dbname or 'userlist.txt' in pgbouncer__version.stdout else []) }}
   no_log: true

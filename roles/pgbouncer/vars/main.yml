@@ -8,7 +8,7 @@ pgbouncer__pool_size: >-
   {{ pgbouncer_connections
   | primacy.primacy.pool_children(pgbouncer_poolers, pgbouncer_databases | length * (2 if pgbouncer_reader else 1)) }}
 # Debian 12 has 1.18, which would run auth_query in each client's database. It gets a copy of the secrets instead.
-pgbouncer__has_auth_dbname: "{{ pgbouncer__version.stdout | default('1.20', true) is version('1.20', '>=') }}"
+pgbouncer__has_auth_dbname: "{{ pgbouncer__version.stdout_lines[0] | default('1.20', true) is version('1.20', '>=') }}"
 pgbouncer__password_file: "{{ pgbouncer_secrets_dir }}/passwords/pgbouncer-auth"
 # The lookup creates the file on first use, which check mode must not.
 pgbouncer__password: >-
