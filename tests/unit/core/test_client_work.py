@@ -36,8 +36,16 @@ def test_these_are_no_progress(intervals):
         ([(1, 1, "")], 1),
         ([(0, 0, "ab"), (1, 0, "bc")], 1),
         ([(BUSY_COMMITS, 0, "")] * 4, 2 * BUSY_COMMITS),
+        ([(0, 1, ""), (1, 0, ""), (60, 0, "")], 1),
+        ([(0, 0, "a"), (0, 0, ""), (1, 0, ""), (60, 0, "")], 1),
     ],
-    ids=["one write", "a long query that ends", "a steady load of reads"],
+    ids=[
+        "one write",
+        "a long query that ends",
+        "a steady load of reads",
+        "a write that the statistics show late",
+        "a long query that they show late",
+    ],
 )
 def test_the_work_of_applications_is_progress(intervals, expected):
     assert counted(*intervals) == expected

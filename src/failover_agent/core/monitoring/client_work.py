@@ -25,6 +25,7 @@ class ClientWork:
     last: Sample
     commits: int = 0  # those that count as progress
     busy_samples: int = 0
+    awaits_commits: bool = False  # work has ended; the statistics can show its commits a second later
 
 
 def count(before: ClientWork | None, now: Sample) -> ClientWork:
@@ -35,5 +36,6 @@ def count(before: ClientWork | None, now: Sample) -> ClientWork:
     busy_samples = before.busy_samples + 1 if new >= BUSY_COMMITS else 0
     wrote = now.completed_xid != before.last.completed_xid
     finished_a_long_statement = bool(before.last.running - now.running)
-    at_work = wrote or finished_a_long_statement or busy_samples >= BUSY_SAMPLES
-    return ClientWork(now, before.commits + (new if at_work else 0), busy_samples)
+    ended = wrote or finished_a_long_statement
+    at_work = ended or before.awaits_commits or busy_samples >= BUSY_SAMPLES
+    return ClientWork(now, before.commits + (new if at_work else 0), busy_samples, ended)
