@@ -62,7 +62,7 @@ FEATURES = {
         Feature(
             "pooling",
             "pgpool-II and PgBouncer, also in front of RDS and as a container",
-            "pool_watch **/test_pooling.py roles/test_pgpool*.py",
+            "pool_watch **/test_pool*.py roles/test_pgpool*.py",
             "pgbouncer pgpool pool_watch",
         ),
         Feature(
