@@ -1,3 +1,6 @@
 ---
+- name: Issue the certificates that are due
+  ansible.builtin.import_playbook: internal/certificates.yml
+
 - name: Keep this released name working
   ansible.builtin.import_playbook: internal/agents.yml

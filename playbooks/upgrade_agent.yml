@@ -1,12 +1,15 @@
 ---
-# Upgrades the agents of a healthy cluster to this release, standbys first and without a failover, and changes nothing else. It stops at
-# the first node that does not recover.
+# Upgrades the agents of a healthy cluster to this release, standbys first and without a failover, and renews the nodes' certificates
+# if they are due. It stops at the first node that does not recover.
 #   ansible-playbook playbooks/upgrade_agent.yml -i inventory/NAME
 - name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml
 
 - name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml
+
+- name: Issue the certificates that are due
+  ansible.builtin.import_playbook: internal/certificates.yml
 
 - name: Upgrade the agents
   ansible.builtin.import_playbook: internal/agents.yml

@@ -32,10 +32,11 @@
       register: verify_after
       changed_when: false
 
-    - name: Was its certificate, and nothing else, made anew?
+    - name: Were its key and certificate, and nothing else, made anew?
       ansible.builtin.assert:
         that:
-          - verify_before.stdout_lines[:3] == verify_after.stdout_lines[:3]
+          - verify_before.stdout_lines[::2] == verify_after.stdout_lines[::2]
+          - verify_before.stdout_lines[1] != verify_after.stdout_lines[1]
           - verify_before.stdout_lines[3] != verify_after.stdout_lines[3]
         fail_msg: "before {{ verify_before.stdout_lines }}, after {{ verify_after.stdout_lines }}"
         quiet: true

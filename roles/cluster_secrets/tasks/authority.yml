@@ -1,19 +1,22 @@
 ---
+- name: Check that the CA's key has not been lost
+  ansible.builtin.assert:
+    that: (cluster_secrets_dir ~ '/ca.key') is file or (cluster_secrets_dir ~ '/ca.crt') is not file
+    quiet: true
+    fail_msg: >-
+      AuthorityKeyLost: {{ cluster_secrets_dir }}/ca.key is missing, but ca.crt exists. No host would accept a certificate signed by a
+      new key. HINT: restore ca.key from your backup, or see docs/how-to/settings-and-secrets.md.
+
 - name: Generate the CA key
   community.crypto.openssl_privatekey:
     path: "{{ cluster_secrets_dir }}/ca.key"
     type: ECC
     curve: secp256r1
     mode: "0600"
-
-- name: Check whether the CA certificate exists
-  ansible.builtin.stat:
-    path: "{{ cluster_secrets_dir }}/ca.crt"
-    get_checksum: false
-  register: cluster_secrets_ca
+    regenerate: never
 
 - name: Create the CA certificate
-  when: not cluster_secrets_ca.stat.exists and not ansible_check_mode
+  when: (cluster_secrets_dir ~ '/ca.crt') is not file and not ansible_check_mode
   block:
     - name: Create the CA's signing request
       community.crypto.openssl_csr_pipe:
@@ -31,5 +34,6 @@
         csr_content: "{{ cluster_secrets_ca_request.csr }}"
         privatekey_path: "{{ cluster_secrets_dir }}/ca.key"
         provider: selfsigned
+        selfsigned_not_before: -1h # for clocks that are behind
         selfsigned_not_after: "+{{ cluster_secrets_ca_days }}d"
         mode: "0600"

@@ -1,24 +1,31 @@
 ---
-# PostgreSQL and the agent share one certificate per node. It covers the node's name, its address and the virtual IPs, so that verify-full
-# works for each of them.
-- name: Issue certificates that are missing, expire soon or have outdated addresses
+# A node has one certificate for its agent and one for PostgreSQL. They cover its name, its address and the virtual IPs, so that
+# verify-full works for each of them.
+- name: Issue certificates that are missing, expire soon or are outdated
   ansible.builtin.command:
     argv: ["{{ ansible_playbook_python }}", "{{ role_path }}/../../src/primacy/controller/certify_nodes.py"]
     stdin: "{{ cluster_secrets_wish | to_json }}"
   register: cluster_secrets_certified
-  changed_when: cluster_secrets_certified.stdout | from_json | length > 0
+  changed_when: cluster_secrets_certified.stdout != '[]'
   when: not ansible_check_mode
   vars:
     cluster_secrets_wish:
       folder: "{{ cluster_secrets_dir }}"
       nodes: "{{ dict(primacy_members | map(attribute='name') | zip(cluster_secrets_addresses)) }}"
       poolers: "{{ cluster_secrets_poolers }}"
+      instances: "{{ cluster_secrets_instances }}"
       days: "{{ cluster_secrets_node_days | int }}"
       renew_days: "{{ cluster_secrets_renew_days | int }}"
     cluster_secrets_addresses: >-
       {%- set each = [] -%}
       {%- for member in primacy_members -%}
       {{- each.append(([member.address] + primacy_endpoints | map(attribute='vip') | list) | unique) -}}
+      {%- endfor -%}
+      {{ each }}
+    cluster_secrets_instances: >-
+      {%- set each = {} -%}
+      {%- for host in primacy_hosts -%}
+      {{- each.update({host.name: hostvars[host.name].primacy_instance.id | default('')}) -}}
       {%- endfor -%}
       {{ each }}
     # A pooler's certificate covers its name and address and, on a database node, the virtual IPs.

@@ -1,5 +1,11 @@
 ---
-- name: Install the agent's passwords
+- name: Give PostgreSQL its own key before it loses access to the agent's
+  ansible.builtin.include_role:
+    name: postgresql
+    tasks_from: own_key
+  when: postgresql__certificates is not defined # the role postgresql has not run
+
+- name: Install the agent's passwords, certificate and key
   file_set:
     entries: "{{ failover_agent__secrets }}"
   no_log: true

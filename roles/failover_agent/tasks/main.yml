@@ -3,6 +3,7 @@
 #   /opt/failover-agent/releases/…, current     the agent, one directory per release
 #   /usr/local/bin/failoverctl, failover-agent
 #   /etc/failover-agent/agent.yml, gate.nft
+#   /etc/primacy/tls/node.crt, node.key         the agent's certificate and key, for root alone
 #   /etc/primacy/secrets                        passwords; the bootstrap token until the cluster exists
 #   failover-gate.service                       closes the gate before the network starts
 #   failover-agent.service

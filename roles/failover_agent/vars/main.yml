@@ -98,6 +98,11 @@ failover_agent__secrets:
   - path: /etc/primacy/secrets/rewind
     content: "{{ lookup('ansible.builtin.file', failover_agent_secrets_dir ~ '/passwords/rewind') }}\n"
     mode: "0600"
+  - path: /etc/primacy/tls/node.crt
+    content: "{{ lookup('ansible.builtin.file', failover_agent_secrets_dir ~ '/nodes/' ~ failover_agent_node ~ '.crt') }}\n"
+  - path: /etc/primacy/tls/node.key
+    content: "{{ lookup('ansible.builtin.file', failover_agent_secrets_dir ~ '/nodes/' ~ failover_agent_node ~ '.key') }}\n"
+    mode: "0600"
 # The system identifier that the token allows this node to adopt, or empty.
 failover_agent__adopts: >-
   {{ failover_agent_bootstrap_token.split(' ')[1] if failover_agent_bootstrap_token is match('adopt ') else '' }}

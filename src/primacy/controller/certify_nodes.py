@@ -1,8 +1,9 @@
-"""Create the keys and certificates of all nodes and poolers.
+"""Create the keys and certificates of all agents, PostgreSQL servers and poolers.
 
 Reads JSON from standard input: `folder` (the cluster's secrets), `nodes` and `poolers` ({name: [address,
-…]}), `days` and `renew_days`. A key is created once. A certificate is reissued when it has fewer than
-renew_days left or its addresses have changed. Prints the names that got a new certificate, as JSON.
+…]}), `instances` ({name: instance ID}), `days` and `renew_days`. A certificate is reissued, always with a new
+key, when it has fewer than renew_days left, or its addresses, issuer or instance have changed. Prints the
+files of the new certificates, as JSON.
 """
 
 from __future__ import annotations
@@ -10,21 +11,36 @@ from __future__ import annotations
 import json
 import os
 import sys
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 from pathlib import Path
 
 from cryptography import x509
+from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-# A pooler is not a member: agents reject its certificate, and it must not read a node's key.
-USAGES = {
-    "nodes": [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH],
-    "poolers": [ExtendedKeyUsageOID.SERVER_AUTH],
-}
+# Folder: (hosts, organizational unit). Agents accept only the unit `agent`, and only it is for clients too.
+KINDS = {"nodes": ("nodes", "agent"), "servers": ("nodes", "postgresql"), "poolers": ("poolers", "pooler")}
 DIGITAL_SIGNATURE = x509.KeyUsage(True, False, False, False, False, False, False, False, False)
+CLOCK_SKEW = timedelta(hours=1)  # by which a host's or client's clock may be behind the controller's
+PEM = serialization.Encoding.PEM
+
+
+@dataclass(frozen=True, slots=True)
+class Authority:
+    certificate: x509.Certificate
+    key: ec.EllipticCurvePrivateKey
+
+
+@dataclass(frozen=True, slots=True)
+class Wanted:
+    path: Path
+    name: str
+    unit: str
+    names: list[x509.GeneralName]
 
 
 def write(path: Path, content: bytes) -> None:
@@ -38,29 +54,45 @@ def write(path: Path, content: bytes) -> None:
     half.replace(path)
 
 
-def read_key(path: Path) -> ec.EllipticCurvePrivateKey:
-    key = serialization.load_pem_private_key(path.read_bytes(), None)
-    assert isinstance(key, ec.EllipticCurvePrivateKey), f"{path} is not an elliptic curve key"
-    return key
+def key_of(certificate: x509.Certificate, path: Path) -> ec.EllipticCurvePrivateKey | None:
+    """Return the key at `path` if it is the certificate's."""
+    try:
+        key = serialization.load_pem_private_key(path.read_bytes(), None)
+    except (FileNotFoundError, ValueError):
+        return None
+    matches = key.public_key() == certificate.public_key()
+    return key if matches and isinstance(key, ec.EllipticCurvePrivateKey) else None
 
 
-def node_key(path: Path) -> ec.EllipticCurvePrivateKey:
-    """Return the key at `path`, creating it if necessary."""
-    if not path.exists():
-        plain = serialization.NoEncryption()
-        form = serialization.PrivateFormat.TraditionalOpenSSL
-        key = ec.generate_private_key(ec.SECP256R1())
-        write(path, key.private_bytes(serialization.Encoding.PEM, form, plain))
-    return read_key(path)
+def read_authority(folder: Path) -> Authority:
+    """Return the CA, or exit if its key is lost."""
+    certificate = x509.load_pem_x509_certificate((folder / "ca.crt").read_bytes())
+    key = key_of(certificate, folder / "ca.key")
+    if key is None:
+        sys.exit(
+            f"AuthorityKeyLost: {folder}/ca.key is missing, or is not the key of ca.crt. No certificate was"
+            " issued. HINT: restore ca.key from your backup, or see docs/how-to/settings-and-secrets.md."
+        )
+    return Authority(certificate, key)
 
 
-def is_good(path: Path, addresses: list[str], until: datetime) -> bool:
-    """True if the certificate exists, is valid beyond `until`, and lists exactly these addresses."""
-    if not path.exists():
+def is_good(wanted: Wanted, authority: Authority, until: datetime) -> bool:
+    """True if the certificate is from this CA, has its key and exactly these names, and lasts to `until`."""
+    try:
+        there = x509.load_pem_x509_certificate(wanted.path.read_bytes())
+        there.verify_directly_issued_by(authority.certificate)
+    except (FileNotFoundError, ValueError, InvalidSignature):
         return False
-    there = x509.load_pem_x509_certificate(path.read_bytes())
     names = there.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    return there.not_valid_after_utc > until and set(names) == set(map(general_name, addresses))
+    # PostgreSQL could read the key of a node's certificate without a unit. A pooler's stays: a new one would
+    # restart pgpool.
+    has_unit = bool(there.subject.get_attributes_for_oid(NameOID.ORGANIZATIONAL_UNIT_NAME))
+    return (
+        there.not_valid_after_utc > until
+        and set(names) == set(wanted.names)
+        and (has_unit or wanted.unit == "pooler")
+        and key_of(there, wanted.path.with_suffix(".key")) is not None
+    )
 
 
 def general_name(address: str) -> x509.GeneralName:
@@ -71,39 +103,54 @@ def general_name(address: str) -> x509.GeneralName:
         return x509.DNSName(address)
 
 
+def issue(wanted: Wanted, authority: Authority, now: datetime, days: int) -> None:
+    """Write a new key and its certificate. If only the key is written, the next run issues both again."""
+    key = ec.generate_private_key(ec.SECP256R1())
+    subject = [
+        x509.NameAttribute(NameOID.ORGANIZATIONAL_UNIT_NAME, wanted.unit),
+        x509.NameAttribute(NameOID.COMMON_NAME, wanted.name),
+    ]
+    as_client = [ExtendedKeyUsageOID.CLIENT_AUTH] if wanted.unit == "agent" else []
+    signed_by = x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key())
+    certificate = (
+        x509.CertificateBuilder()
+        .subject_name(x509.Name(subject))
+        .issuer_name(authority.certificate.subject)
+        .public_key(key.public_key())
+        .serial_number(x509.random_serial_number())
+        .not_valid_before(now - CLOCK_SKEW)
+        .not_valid_after(now + timedelta(days=days))
+        .add_extension(x509.SubjectAlternativeName(wanted.names), critical=False)
+        .add_extension(DIGITAL_SIGNATURE, critical=True)
+        .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, *as_client]), critical=False)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+        .add_extension(signed_by, critical=False)
+        .sign(authority.key, hashes.SHA256())
+    )
+    form = serialization.PrivateFormat.TraditionalOpenSSL
+    write(wanted.path.with_suffix(".key"), key.private_bytes(PEM, form, serialization.NoEncryption()))
+    write(wanted.path, certificate.public_bytes(PEM))
+
+
 def main() -> None:
     wish = json.load(sys.stdin)
     folder, now = Path(wish["folder"]), datetime.now(UTC)
-    authority = x509.load_pem_x509_certificate((folder / "ca.crt").read_bytes())
-    signer = read_key(folder / "ca.key")
-    signed_by = x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key())
+    authority = read_authority(folder)
     made = []
-    wanted = [(kind, *each) for kind in USAGES for each in wish[kind].items()]
-    for kind, name, addresses in wanted:
-        path = folder / kind / f"{name}.crt"
-        path.parent.mkdir(mode=0o700, exist_ok=True)
-        key = node_key(path.with_suffix(".key")).public_key()
-        named = list(dict.fromkeys([name, *addresses]))
-        if is_good(path, named, now + timedelta(days=wish["renew_days"])):
-            continue
-        usage = x509.ExtendedKeyUsage(USAGES[kind])
-        certificate = (
-            x509.CertificateBuilder()
-            .subject_name(x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)]))
-            .issuer_name(authority.subject)
-            .public_key(key)
-            .serial_number(x509.random_serial_number())
-            .not_valid_before(now)
-            .not_valid_after(now + timedelta(days=wish["days"]))
-            .add_extension(x509.SubjectAlternativeName(map(general_name, named)), critical=False)
-            .add_extension(DIGITAL_SIGNATURE, critical=True)
-            .add_extension(usage, critical=False)
-            .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
-            .add_extension(signed_by, critical=False)
-            .sign(signer, hashes.SHA256())
-        )
-        write(path, certificate.public_bytes(serialization.Encoding.PEM))
-        made.append(name)
+    for kind, (hosts, unit) in KINDS.items():
+        for name, addresses in wish[hosts].items():
+            names = [general_name(each) for each in dict.fromkeys([name, *addresses])]
+            wanted = Wanted(folder / kind / f"{name}.crt", name, unit, names)
+            wanted.path.parent.mkdir(mode=0o700, exist_ok=True)
+            # A replaced instance's volume or its snapshots may still hold the key.
+            record, instance = wanted.path.with_suffix(".instance"), wish["instances"].get(name, "")
+            recorded = record.read_text() if record.exists() else ""
+            replaced = bool(instance and recorded and instance != recorded)
+            if replaced or not is_good(wanted, authority, now + timedelta(days=wish["renew_days"])):
+                issue(wanted, authority, now, wish["days"])
+                made.append(f"{kind}/{name}.crt")
+            if instance and instance != recorded:
+                write(record, instance.encode())
     json.dump(made, sys.stdout)
 
 

@@ -46,9 +46,9 @@ def files() -> Iterator[dict[str, str]]:
         place.chmod(0o755)
         done = render(place, [VERSION], **TYPED)
         assert done.returncode == 0, done.stdout[-3000:]
-        Authority(place).certificate("node", "10.9.0.1")
-        (place / "node.key").chmod(0o640)
-        subprocess.run(("chgrp", "postgres", place / "node.key"), check=True)
+        Authority(place).certificate("server", "10.9.0.1")
+        (place / "server.key").chmod(0o640)
+        subprocess.run(("chgrp", "postgres", place / "server.key"), check=True)
         texts = {name: (place / str(VERSION) / name).read_text() for name in TEMPLATES}
         texts["postgresql.conf"] = texts["postgresql.conf"].replace("/etc/primacy/tls/", f"{place}/")
         yield {name: text.replace(f"{place}/{VERSION}", NOWHERE) for name, text in texts.items()}

@@ -1,0 +1,10 @@
+---
+- name: Issue the node certificates
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Issue the node certificates
+      ansible.builtin.include_role:
+        name: cluster_secrets
+        tasks_from: nodes

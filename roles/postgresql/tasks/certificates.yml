@@ -1,0 +1,20 @@
+---
+- name: Install the CA certificate, and PostgreSQL's certificate and key
+  file_set:
+    entries:
+      - {path: /etc/primacy, state: directory}
+      - {path: /etc/primacy/tls, state: directory, group: postgres, mode: "0750"}
+      - path: /etc/primacy/tls/ca.crt
+        content: "{{ lookup('ansible.builtin.file', postgresql_secrets_dir ~ '/ca.crt') }}\n"
+      - path: /etc/primacy/tls/server.crt
+        content: "{{ lookup('ansible.builtin.file', postgresql_secrets_dir ~ '/servers/' ~ inventory_hostname ~ '.crt') }}\n"
+      - path: /etc/primacy/tls/server.key
+        content: "{{ lookup('ansible.builtin.file', postgresql_secrets_dir ~ '/servers/' ~ inventory_hostname ~ '.key') }}\n"
+        owner: postgres
+        group: postgres
+        mode: "0600"
+  no_log: true
+  # Check mode issues no certificates, so there may be none to install.
+  when: not ansible_check_mode or (postgresql_secrets_dir ~ '/servers/' ~ inventory_hostname ~ '.crt') is file
+  register: postgresql__certificates
+  notify: Reload PostgreSQL if it is running
