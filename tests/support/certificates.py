@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import datetime
 import ipaddress
+import json
+import subprocess
+import sys
 from pathlib import Path
 
 from cryptography import x509
@@ -12,6 +15,22 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 _PEM = serialization.Encoding.PEM
+_CERTIFY = Path(__file__).parents[2] / "src/primacy/controller/certify_nodes.py"
+
+
+def certify(folder: Path, **wish: object) -> subprocess.CompletedProcess[str]:
+    """Run the playbook's own program on a secrets directory."""
+    usual = {
+        "folder": str(folder),
+        "nodes": {},
+        "poolers": {},
+        "instances": {},
+        "days": 825,
+        "renew_days": 90,
+    }
+    return subprocess.run(
+        (sys.executable, _CERTIFY), input=json.dumps(usual | wish), capture_output=True, text=True
+    )
 
 
 class Authority:
@@ -23,6 +42,11 @@ class Authority:
         self._key = ec.generate_private_key(ec.SECP256R1())
         self.ca = place / "ca.crt"
         self.ca.write_bytes(self._sign("ca", self._key, None).public_bytes(_PEM))
+
+    def store_key(self) -> None:
+        """Write ca.key, which turns the directory into a secrets directory."""
+        form, plain = serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+        (self._place / "ca.key").write_bytes(self._key.private_bytes(_PEM, form, plain))
 
     def certificate(self, name: str, address: str) -> tuple[Path, Path]:
         """Certificate and key of one node; made anew at each call."""

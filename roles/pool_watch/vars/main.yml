@@ -5,6 +5,7 @@ pool_watch__sources:
   - failover_agent/__init__.py
   - failover_agent/adapters/__init__.py
   - failover_agent/adapters/linux/__init__.py
+  - failover_agent/adapters/linux/certificates.py
   - failover_agent/adapters/linux/netlink.py
   - failover_agent/adapters/linux/sockets.py
   - failover_agent/pool_watch/__init__.py

@@ -126,9 +126,8 @@ def main() -> None:
     )
     parser.add_argument("--resume", action="store_true", help="resume a PgBouncer left paused, and exit")
     parser.add_argument("--clients-port", type=int, help="the pooler's client port, for --metrics")
-    parser.add_argument(
-        "--metrics", metavar="FILE", type=Path, help="write the number of waiting clients here"
-    )
+    parser.add_argument("--certificate", type=Path, help="the pooler's certificate, for --metrics")
+    parser.add_argument("--metrics", metavar="FILE", type=Path, help="write the metrics here")
     parser.add_argument(
         "--forget",
         action="store_true",
@@ -153,8 +152,8 @@ def main() -> None:
         silence.forget_all()
     work: list[Callable[[], None]] = [host.follow for host in hosts]
     work += [partial(silence.keep_probing, host, asked.port) for host in asked.reader]
-    if asked.metrics and asked.clients_port:
-        work.append(Waiting(asked.clients_port, asked.metrics).watch)
+    if asked.metrics:
+        work.append(Waiting(asked.clients_port, asked.metrics, certificate=asked.certificate).watch)
     for each in work:
         threading.Thread(target=run, args=(each,)).start()
 

@@ -1,6 +1,7 @@
 """Reports the number of clients waiting for pgpool, in a node_exporter text file and in the journal.
 
 pgpool accepts a client only when a child is free. Until then the client waits silently in the listen queue.
+The file also tells when the pooler's certificate expires.
 """
 
 from __future__ import annotations
@@ -10,12 +11,18 @@ from collections.abc import Callable
 from pathlib import Path
 
 from failover_agent.adapters.linux import sockets
+from failover_agent.adapters.linux.certificates import expiries
 
 EVERY_S = 5.0
 TEXT = """\
 # HELP primacy_pool_clients_waiting Clients of the pooler that nobody serves yet
 # TYPE primacy_pool_clients_waiting gauge
 primacy_pool_clients_waiting {waiting}
+"""
+EXPIRY_TEXT = """\
+# HELP primacy_pool_certificate_expiry_timestamp_seconds When the pooler's certificate expires
+# TYPE primacy_pool_certificate_expiry_timestamp_seconds gauge
+primacy_pool_certificate_expiry_timestamp_seconds {at:.0f}
 """
 
 
@@ -24,15 +31,23 @@ def say(event: str) -> None:
 
 
 class Waiting:
-    def __init__(self, port: int, file: Path, say: Callable[[str], object] = say) -> None:
+    def __init__(
+        self,
+        port: int | None,
+        file: Path,
+        say: Callable[[str], object] = say,
+        certificate: Path | None = None,
+    ) -> None:
+        self._certificates = {"pooler": certificate} if certificate else {}
         self._port, self._file, self._say = port, file, say
         self._waited = 0  # consecutive samples with waiting clients
 
     def look(self) -> None:
-        """Sample the listen queue and write the metric. Raises OSError."""
-        waiting = sockets.waiting(self._port)
+        """Sample the listen queue and write the metrics. Raises OSError."""
+        waiting = sockets.waiting(self._port) if self._port else 0
+        text = "".join(EXPIRY_TEXT.format(at=at) for _, at in expiries(self._certificates))
         half = self._file.with_suffix(".half")
-        half.write_text(TEXT.format(waiting=waiting))
+        half.write_text(text + (TEXT.format(waiting=waiting) if self._port else ""))
         half.replace(self._file)
         if waiting:
             self._waited += 1

@@ -198,6 +198,15 @@ def test_a_declared_role_may_take_backups_and_no_other(started: Started) -> None
     assert come("stranger") == ""
 
 
+def test_a_wrong_password_is_logged_with_the_address_of_the_client(started: Started) -> None:
+    way = f"host=127.0.0.1 port={started.port} user=backup password=wrong sslmode=require replication=1"
+
+    subprocess.run((started.bin_dir / "psql", "-X", way), capture_output=True)
+
+    lines = (started.place / "log").read_text().splitlines()
+    assert "127.0.0.1" in next(line for line in lines if "password authentication failed" in line).split()
+
+
 def test_with_backups_wal_is_archived_each_minute_unless_the_team_says_otherwise(tmp_path: Path) -> None:
     derived = yaml.safe_load((ROLES / "primacy/defaults/main/derived.yml").read_text())
     backups = {
