@@ -27,7 +27,8 @@ def page() -> str:
         "Agent, at `/metrics`": metrics.text(report).decode(),
         "Backups, in a file for node_exporter": record.TEXT.format(last=0, failures=0, gap=0)
         + "".join(checks),
-        "pgpool-II, in a file for node_exporter": waiting.TEXT.format(waiting=0),
+        "Poolers, in a file for node_exporter": waiting.TEXT.format(waiting=0)
+        + waiting.EXPIRY_TEXT.format(at=0),
     }
     return PAGE + "".join(f"\n## {title}\n\n{_table(text)}" for title, text in sources.items())
 
