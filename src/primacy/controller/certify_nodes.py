@@ -76,6 +76,22 @@ def read_authority(folder: Path) -> Authority:
     return Authority(certificate, key)
 
 
+def has_unit(certificate: x509.Certificate) -> bool:
+    """False up to release 24e36fc, in which PostgreSQL and the agent shared a certificate."""
+    return bool(certificate.subject.get_attributes_for_oid(NameOID.ORGANIZATIONAL_UNIT_NAME))
+
+
+def leave_to_postgresql(folder: Path, name: str) -> None:
+    """Let PostgreSQL keep a shared certificate: poolers take a new one for a failover, and end sessions."""
+    shared, own = folder / "nodes" / f"{name}.crt", folder / "servers" / f"{name}.crt"
+    if own.exists() or not shared.exists() or not shared.with_suffix(".key").exists():
+        return
+    if not has_unit(x509.load_pem_x509_certificate(shared.read_bytes())):
+        own.parent.mkdir(mode=0o700, exist_ok=True)
+        for suffix in (".key", ".crt"):
+            write(own.with_suffix(suffix), shared.with_suffix(suffix).read_bytes())
+
+
 def is_good(wanted: Wanted, authority: Authority, until: datetime) -> bool:
     """True if the certificate is from this CA, has its key and exactly these names, and lasts to `until`."""
     try:
@@ -84,13 +100,10 @@ def is_good(wanted: Wanted, authority: Authority, until: datetime) -> bool:
     except (FileNotFoundError, ValueError, InvalidSignature):
         return False
     names = there.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    # PostgreSQL could read the key of a node's certificate without a unit. A pooler's stays: a new one would
-    # restart pgpool.
-    has_unit = bool(there.subject.get_attributes_for_oid(NameOID.ORGANIZATIONAL_UNIT_NAME))
     return (
         there.not_valid_after_utc > until
         and set(names) == set(wanted.names)
-        and (has_unit or wanted.unit == "pooler")
+        and (has_unit(there) or wanted.unit != "agent")
         and key_of(there, wanted.path.with_suffix(".key")) is not None
     )
 
@@ -136,6 +149,8 @@ def main() -> None:
     wish = json.load(sys.stdin)
     folder, now = Path(wish["folder"]), datetime.now(UTC)
     authority = read_authority(folder)
+    for name in wish["nodes"]:
+        leave_to_postgresql(folder, name)
     made = []
     for kind, (hosts, unit) in KINDS.items():
         for name, addresses in wish[hosts].items():

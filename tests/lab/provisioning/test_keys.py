@@ -38,7 +38,8 @@ def test_postgresql_cannot_act_as_the_agent(cluster: Cluster) -> None:
     def ask(*files: str) -> str:
         return cluster.lab.execute("db1", "python3", "-c", ASK, address(cluster, "db2"), *files).strip()
 
-    assert (ask(f"{TLS}/node.crt", f"{TLS}/node.key"), ask(*own)) == ("200", "refused")
+    assert ask(f"{TLS}/node.crt", f"{TLS}/node.key") == "200"
+    assert ask(*own) in ("refused", "403")  # the latter on a cluster that a release has built
     readable = ("find", "/etc/primacy", "-name", "*.key", "-readable")
     assert (
         cluster.lab.execute("db1", "runuser", "-u", "postgres", "--", *readable, check=False).split()

@@ -64,7 +64,7 @@ def test_a_run_interrupted_between_key_and_certificate_is_completed(folder: Path
     assert issued(folder) == ["nodes/db1.crt"]
 
 
-def test_of_a_released_directory_only_the_poolers_certificate_stays(tmp_path: Path) -> None:
+def test_of_a_released_directory_only_the_agents_certificate_is_new(tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     authority.store_key()
     for kind in ("nodes", "poolers"):
@@ -73,8 +73,8 @@ def test_of_a_released_directory_only_the_poolers_certificate_stays(tmp_path: Pa
             path.rename(tmp_path / kind / path.name)
     shared = (tmp_path / "nodes/db1.key").read_bytes()
 
-    assert issued(tmp_path, renew_days=1) == ["nodes/db1.crt", "servers/db1.crt"]
-    assert shared not in keys(tmp_path)
+    assert issued(tmp_path, renew_days=1) == ["nodes/db1.crt"]
+    assert (tmp_path / "servers/db1.key").read_bytes() == shared != (tmp_path / "nodes/db1.key").read_bytes()
 
 
 def test_a_host_whose_clock_is_behind_accepts_a_new_certificate(folder: Path) -> None:
