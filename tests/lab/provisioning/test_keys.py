@@ -18,11 +18,11 @@ ASK = """
 import http.client, ssl, sys
 context = ssl.create_default_context(cafile="/etc/primacy/tls/ca.crt")
 context.load_cert_chain(sys.argv[2], sys.argv[3])
-agent = http.client.HTTPSConnection(sys.argv[1], 8009, context=context, timeout=10)
+agent = http.client.HTTPSConnection(sys.argv[1], 8009, context=context, timeout=25)
 try:
     agent.request("POST", "/pulse-key", "{}")
     print(agent.getresponse().status)
-except OSError:
+except (ssl.SSLError, ConnectionResetError, BrokenPipeError):
     print("refused")
 """
 
@@ -38,6 +38,7 @@ def test_postgresql_cannot_act_as_the_agent(cluster: Cluster) -> None:
     def ask(*files: str) -> str:
         return cluster.lab.execute("db1", "python3", "-c", ASK, address(cluster, "db2"), *files).strip()
 
+    assert f"{TLS}/node.key" not in own
     assert ask(f"{TLS}/node.crt", f"{TLS}/node.key") == "200"
     assert ask(*own) in ("refused", "403")  # the latter on a cluster that a release has built
     readable = ("find", "/etc/primacy", "-name", "*.key", "-readable")
