@@ -107,6 +107,11 @@ def test_a_released_certificate_counts_until_that_member_has_answered_with_its_o
     assert db1.admits("released", "db3") == {True}, "it was down during the upgrade"
 
 
+def test_an_agent_refuses_the_released_certificate_of_its_own_node(db1: Db1) -> None:
+    with db1.asking("released"):
+        assert db1.admits("released", "db1") == {False}
+
+
 def test_a_restarted_agent_still_refuses_the_released_certificate(db1: Db1) -> None:
     assert db1.believes("nodes")
 

@@ -35,12 +35,13 @@ def test_postgresql_cannot_act_as_the_agent(cluster: Cluster) -> None:
     cluster.wait_until_healthy(SPEC.nodes)
     own = [cluster.ask("db1", f"show ssl_{part}_file").strip() for part in ("cert", "key")]
 
-    def ask(*files: str) -> str:
-        return cluster.lab.execute("db1", "python3", "-c", ASK, address(cluster, "db2"), *files).strip()
+    def ask(node: str, *files: str) -> str:
+        return cluster.lab.execute("db1", "python3", "-c", ASK, address(cluster, node), *files).strip()
 
     assert f"{TLS}/node.key" not in own
-    assert ask(f"{TLS}/node.crt", f"{TLS}/node.key") == "200"
-    assert ask(*own) in ("refused", "403")  # the latter on a cluster that a release has built
+    for node in ("db1", "db2"):
+        assert ask(node, f"{TLS}/node.crt", f"{TLS}/node.key") == "200"
+        assert ask(node, *own) in ("refused", "403")  # the latter on a cluster that a release has built
     readable = ("find", "/etc/primacy", "-name", "*.key", "-readable")
     assert (
         cluster.lab.execute("db1", "runuser", "-u", "postgres", "--", *readable, check=False).split()

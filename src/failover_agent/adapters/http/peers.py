@@ -17,7 +17,7 @@ from urllib3.exceptions import HTTPError, ProtocolError
 
 from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
 from failover_agent.adapters.http import relay_json
-from failover_agent.adapters.http.identity import AgentConnection, AgentIdentities
+from failover_agent.adapters.http.identity import AGENT, AgentConnection, AgentIdentities
 from failover_agent.core import requests
 from failover_agent.core.failover.seals import Seal, Sealed, counts_as_heard
 from failover_agent.core.lease.promises import Promise
@@ -73,6 +73,7 @@ class HttpPeers:
         identities: AgentIdentities | None = None,
     ) -> None:
         self.identities = identities or AgentIdentities()
+        self.identities.answered(me, AGENT)  # it never connects to itself, but PostgreSQL here could
         self._me = me
         self._clock = clock
         self._ask_s = ask_s
