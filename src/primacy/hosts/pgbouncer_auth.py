@@ -23,8 +23,9 @@ OPTIONS = (
 # Never a null secret: PgBouncer would take a placeholder for the password.
 SECRETS = f"""
 SELECT rolname::text, rolpassword FROM pg_catalog.pg_authid
- WHERE rolcanlogin AND NOT rolsuper AND NOT rolreplication AND coalesce(rolvaliduntil > now(), true)
-   AND rolpassword LIKE 'SCRAM-SHA-256$%' AND rolname NOT IN ('rewinder', 'primacy_pool_watch', '{ROLE}')
+ WHERE rolcanlogin AND NOT rolsuper AND coalesce(rolvaliduntil > now(), true)
+   AND rolpassword LIKE 'SCRAM-SHA-256$%'
+   AND rolname NOT IN ('replicator', 'rewinder', 'primacy_pool_watch', '{ROLE}')
 """  # noqa: S608  # a constant
 FUNCTION = f"{ROLE}.scram_secret(text)"
 DEFINITIONS = f"""

@@ -7,9 +7,10 @@ passwords, and skip any other line, even one that rejects. So whatever they cann
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
+from itertools import groupby
 
 from . import hba
 from .hba import Entry, Rule
@@ -23,7 +24,9 @@ _OWN_ROLES = (*OWN, "primacy_pgbouncer", "primacy_pool_watch")
 _OWN_DATABASES = ("primacy_auth", "primacy_auth_reader")  # PgBouncer's names for `postgres`
 _OVER_TLS = ("host", "hostssl", "hostnogssenc")  # poolers accept nothing else
 _ADMITS = ("scram-sha-256", "md5", "password", "trust")  # a client that knows the role's password
-_SKIPS_THE_PASSWORD = ("trust", "ident", "ldap", "pam", "radius")  # and pgpool can pass it
+_ASKS_ELSEWHERE = ("ldap", "pam", "radius")  # for a password in plain text, which only pgpool has
+_SKIPS_THE_PASSWORD = ("trust", "ident", *_ASKS_ELSEWHERE)  # the role's own; and pgpool can pass it
+_ANY_POOLER = ("192.0.2.1",)  # matched only by the addresses `all` and `poolers`
 
 
 def lines(
@@ -45,8 +48,7 @@ def lines(
         found.append(Rule("hostssl", _OWN_DATABASES, every, "all", "reject"))
     else:
         found += _replication(entries, poolers)
-        for rule in declared:
-            found += _outside(rule, poolers) if rule.method in _SKIPS_THE_PASSWORD else ()
+        declared = _for_pgpool(declared, poolers)
     found += declared
     # PostgreSQL judges a client on the pooler's own host by that host's address.
     for address in (*client_cidrs, *poolers, "127.0.0.1", "::1"):
@@ -59,22 +61,36 @@ def lines(
     ]
 
 
-def delegated(entries: Sequence[Entry] | None, poolers: Sequence[str]) -> list[str]:
-    """Return lines for pg_hba.conf that keep the poolers from roles which only PostgreSQL can recognize."""
+def delegated(
+    entries: Sequence[Entry] | None, poolers: Sequence[str], client_cidrs: Sequence[str] = ("all",)
+) -> list[str]:
+    """Return lines for pg_hba.conf that keep the poolers from roles which only PostgreSQL can recognize.
+
+    An entry such as `ldap` needs none if it applies to the poolers and to all their clients alike.
+    """
+    declared = _over_tls(entries, poolers)
+    clients = [*client_cidrs, *(rule.address for rule in declared if rule.method != "reject")]
     found = (
         Rule("hostssl", tuple(_databases(rule)), rule.users, f"{pooler}/32", "reject")
-        for rule in _over_tls(entries, poolers)
+        for group in _groups(declared)
+        if not (_is_forwarded(group, poolers) and _covers(group, clients))
+        for rule in group
         if not _has_plain_names(rule) and (not _admits(rule) or _trusts(rule, poolers))
         for pooler in poolers
     )
     return [str(rule) for rule in dict.fromkeys(found)]
 
 
-def warnings(entries: Sequence[Entry] | None) -> list[str]:
+def warnings(entries: Sequence[Entry] | None, pooler: str = "") -> list[str]:
     """Return a warning for each entry that a pooler applies more strictly than PostgreSQL."""
     found = []
+    groups = _groups(_over_tls(entries, _ANY_POOLER)) if pooler == "pgpool" else []
+    forwarded = [rule for group in groups if _is_forwarded(group, _ANY_POOLER) for rule in group]
     for rule in _over_tls(entries, ()):
-        if (not _admits(rule) and rule.method != "reject") or _trusts(rule, ()):
+        hint = "connect them directly, or list roles and networks, with scram-sha-256"
+        if rule not in forwarded and pooler == "pgpool" and rule.method in _ASKS_ELSEWHERE:
+            what, hint = f"passes on {rule.method} only if the entry covers it", "add the address `poolers`"
+        elif rule not in forwarded and ((not _admits(rule) and rule.method != "reject") or _trusts(rule, ())):
             what = f"cannot check the method {rule.method}{' with options' if rule.options else ''}"
         elif not _has_plain_names(rule) or not _networks(rule.address):
             what = "understands only plain names and networks"
@@ -83,7 +99,7 @@ def warnings(entries: Sequence[Entry] | None) -> list[str]:
         found.append(
             f"HbaEntryNotPooled: postgresql_hba_entries has database '{','.join(rule.databases)}' user"
             f" '{','.join(rule.users)}' address '{rule.address}'. A pooler {what}, so it may refuse these"
-            " roles. HINT: connect them directly, or list roles and networks, with scram-sha-256."
+            f" roles. HINT: {hint}."
         )
     return found
 
@@ -140,6 +156,67 @@ def _outside(rule: Rule, poolers: Sequence[str]) -> Iterator[Rule]:
         inside = [network for network in networks if network.version == whole.version]
         for rest in whole.address_exclude(inside[0]) if inside else [whole]:  # type: ignore[arg-type]
             yield replace(rule, address=str(rest), method="reject")
+
+
+def _groups(declared: Sequence[Rule]) -> list[list[Rule]]:
+    """Group neighbouring rules that differ only in their address, as those of one entry do."""
+    return [list(group) for _, group in groupby(declared, lambda rule: replace(rule, address=""))]
+
+
+def _covers(group: Sequence[Rule], addresses: Iterable[str]) -> bool:
+    own = [network for rule in group for network in _networks(rule.address)]
+    return all(
+        any(network[0] in each and network[-1] in each for each in own)
+        for address in addresses
+        for network in _networks(address)
+    )
+
+
+def _is_forwarded(group: Sequence[Rule], poolers: Sequence[str]) -> bool:
+    """True if pgpool can pass on the password, and PostgreSQL checks it as it would the client's."""
+    rule = group[0]
+    asks = rule.method in _ASKS_ELSEWHERE and "clientcert" not in rule.options
+    return asks and bool(poolers) and _covers(group, poolers)
+
+
+def _for_pgpool(declared: Sequence[Rule], poolers: Sequence[str]) -> list[Rule]:
+    """Return the rules, less the clients whom PostgreSQL would check by another method than pgpool."""
+    first: list[Rule] = []
+    found: list[Rule] = []
+    groups = _groups(declared)
+    for at, group in enumerate(groups):
+        rule, earlier = group[0], [each for each in groups[:at] if each[0].method != "reject"]
+        matched = [pooler for pooler in poolers if any(_may_match(each, [pooler]) for each in group)]
+        if rule.method in _SKIPS_THE_PASSWORD and any(_may_match(each, poolers) for each in group):
+            for other in earlier if rule.method == "trust" or _has_plain_names(rule) else ():
+                if other[0].method != "trust" and not (matched and _covers(other, matched)):
+                    first += [_rejecting_both(each, rule) for each in other]
+        if _is_forwarded(group, poolers):
+            for other in earlier if _has_plain_names(rule) else ():
+                if any(_may_match(each, poolers) for each in other):
+                    apart = [each for each in group if not _covers(other, [each.address])]
+                    found += [_rejecting_both(each, other[0]) for each in apart]
+            found += [replace(each, method="password", options="") for each in group]
+            found.append(replace(rule, address="all", method="reject"))
+            continue
+        if rule.method in _SKIPS_THE_PASSWORD:
+            first += [outside for each in group for outside in _outside(each, poolers)]
+        found += group
+    return first + found
+
+
+def _rejecting_both(rule: Rule, other: Rule) -> Rule:
+    """Return a rule that rejects, from the first one's address, the logins that both name."""
+    databases, users = _both(rule.databases, other.databases), _both(rule.users, other.users)
+    return replace(rule, databases=databases, users=users, method="reject")
+
+
+def _both(names: tuple[str, ...], others: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the names that match both lists, or more if a list has keywords or groups."""
+    for one, other in ((names, others), (others, names)):
+        if {"all", "sameuser"} & set(one) or not all(map(_is_plain, one)):
+            return other if all(map(_is_plain, other)) else ("all",)
+    return tuple(name for name in names if _quoted(name) in map(_quoted, others))
 
 
 def _replication(entries: Sequence[Entry] | None, poolers: Sequence[str]) -> Iterator[Rule]:

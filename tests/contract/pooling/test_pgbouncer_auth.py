@@ -52,8 +52,9 @@ def test_damage_is_repaired(server: Server, damage: str) -> None:
     ("attributes", "is_told"),
     [
         ("LOGIN", True),
+        ("REPLICATION", True),
         ("VALID UNTIL '2999-01-01'", True),
-        *((each, False) for each in ("NOLOGIN", "SUPERUSER", "REPLICATION", "VALID UNTIL '2020-01-01'")),
+        *((each, False) for each in ("NOLOGIN", "SUPERUSER", "VALID UNTIL '2020-01-01'")),
         ("PASSWORD NULL", False),
     ],
 )

@@ -99,3 +99,48 @@ def test_a_reader_name_is_judged_as_its_database(database: str) -> None:
 @pytest.mark.parametrize("user", ["postgres", "rewinder", "primacy_pgbouncer", "primacy_pool_watch"])
 def test_the_clusters_own_roles_are_refused(pooler: str, user: str) -> None:
     assert not admits(pooler, [entry(user="all")], user=user)
+
+
+def test_pgpool_does_not_extend_trust_to_clients_whom_an_earlier_entry_asks_for_a_password() -> None:
+    """pgpool verifies no password itself, and PostgreSQL trusts its address."""
+    entries = [entry(), entry(user="all", address="10.0.0.0/16", method="trust")]
+
+    assert not admits("pgpool", entries)
+    assert admits("pgpool", entries, user="app")
+    assert admits("pgpool", entries, source="10.0.12.10")
+    assert admits("pgbouncer", entries)
+    assert admits("pgpool", [entry(address=["10.0.13.0/24", "poolers"]), entries[1]])
+
+
+def ldap(**said: Any) -> dict[str, Any]:
+    return entry(**{"method": "ldap", "options": {"ldapserver": "directory"}, **said})
+
+
+@pytest.mark.parametrize("address", ["10.0.0.0/16", ["10.0.13.0/24", "poolers"]], ids=str)
+def test_ldap_passes_through_pgpool_from_the_entrys_networks_alone(address: Any) -> None:
+    entries = [ldap(address=address), entry(address="all")]
+
+    assert admits("pgpool", entries)
+    assert not admits("pgpool", entries, source=OFFICE), "there, it must give the role's own password"
+    assert not admits("pgbouncer", entries)
+    assert bool(pooler_hba.warnings(entries, "pgpool")) == ("poolers" not in address)
+
+
+def test_ldap_is_refused_if_postgresql_would_check_pgpool_by_another_method() -> None:
+    everybody = ldap(user="all", address="all")
+
+    assert not admits("pgpool", [ldap(address="10.0.0.0/16")], poolers=[*POOLERS, "172.16.0.1"])
+    assert not admits("pgpool", [ldap(address="all", options={"clientcert": "verify-full"})])
+    for earlier in (entry(address="poolers"), entry()):
+        assert not admits("pgpool", [earlier, everybody])
+        assert admits("pgpool", [earlier, everybody], user="app")
+    assert admits("pgpool", [entry(address="10.0.0.0/16"), everybody])
+
+
+def test_a_group_keeps_ldap_through_pgpool_if_its_entry_covers_every_client() -> None:
+    entries = [entry(user="app"), ldap(user="+staff", address="10.0.0.0/16")]
+
+    assert pooler_hba.delegated(entries, POOLERS, ["10.0.0.0/16"]) == []
+    assert pooler_hba.delegated(entries, POOLERS, ["10.0.0.0/8"]) != []
+    assert admits("pgpool", entries)
+    assert admits("pgpool", entries, user="app")
