@@ -13,6 +13,7 @@ from ansible.errors import AnsibleError
 from ansible.utils.display import Display
 from ansible_collections.primacy.primacy.src.primacy.inventory import changes, differences
 from ansible_collections.primacy.primacy.src.primacy.inventory import variables as inventory
+from jinja2 import Undefined, UndefinedError
 
 ROOT = Path(__file__).resolve().parents[2]
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
@@ -53,9 +54,8 @@ def aws_changes(hostvars: Variables, found: Variables, may_differ: str | list[st
     names = ("inventory_hostname", "ec2_tags", "primacy_az")
     hosts = [_values(hostvars[host], names) for host in hostvars]
     hosts = [host for host in hosts if "primacy:cluster" in host.get("ec2_tags", {})]
-    return _refusals(
-        differences.in_aws(_wanted(hostvars["localhost"], "provision"), found, hosts), may_differ
-    )
+    wanted, unknown = _wanted(hostvars["localhost"], "provision")
+    return _refusals(differences.in_aws(wanted, found, hosts), may_differ, unknown)
 
 
 def node_changes(
@@ -64,22 +64,34 @@ def node_changes(
     """Return one message per setting that differs from the node's files in `found`."""
     if not found:
         return []
-    wanted, agent = _wanted(hostvars[node], "failover_agent"), yaml.safe_load(found["agent"])
-    for address in differences.abandoned_addresses(wanted, agent):
+    wanted, unknown = _wanted(hostvars[node], "failover_agent")
+    agent = yaml.safe_load(found["agent"])
+    knows_addresses = unknown.isdisjoint(("primacy_endpoints", *differences.ADDRESSES))
+    for address in differences.abandoned_addresses(wanted, agent) if knows_addresses else ():
         Display().warning(
             f"The virtual IP {address} is no longer in the inventory, and will not follow a failover. HINT:"
             " move its clients, then run `aws ec2 delete-route --destination-cidr-block"
             f" {address}/32 --route-table-id ID` for {', '.join(agent['ec2']['route_table_ids'])}."
         )
-    return _refusals(differences.on_node(wanted, {**found, "agent": agent}, node), may_differ)
+    return _refusals(differences.on_node(wanted, {**found, "agent": agent}, node), may_differ, unknown)
 
 
-def _refusals(found: Iterable[Any], may_differ: str | list[str]) -> list[str]:
-    return list(changes.refusals(found, may_differ.split(",") if isinstance(may_differ, str) else may_differ))
+def _refusals(found: Iterable[Any], may_differ: str | list[str], unknown: set[str]) -> list[str]:
+    found = list(found)
+    for name in sorted(unknown & {one.setting for one in found}):
+        Display().warning(
+            f"{name} was not compared with the cluster, because it depends on a fact or a role's default."
+            " HINT: write its value in the inventory, so that a change is refused."
+        )
+    allowed = may_differ.split(",") if isinstance(may_differ, str) else may_differ
+    return list(changes.refusals(found, {*allowed, *unknown}))
 
 
-def _wanted(variables: Variables, role: str) -> dict[str, Any]:
-    """Return the settings as `role` sees them: a variable of its own overrides the setting behind it."""
+def _wanted(variables: Variables, role: str) -> tuple[dict[str, Any], set[str]]:
+    """Return the settings as `role` sees them, and the names of those that cannot be evaluated here.
+
+    A variable of the role overrides the setting behind it.
+    """
     fixed = [name for name, (kind, _) in changes.CHANGES.items() if kind is changes.Kind.REFUSED]
     names = [*fixed, "primacy_backup", "primacy_endpoints", *differences.ADDRESSES]
     defaults = {
@@ -88,8 +100,10 @@ def _wanted(variables: Variables, role: str) -> dict[str, Any]:
     own = {
         name: setting for name, setting in _aliases().items() if name.startswith(role) and setting in fixed
     }
-    overrides = {own[name]: value for name, value in _values(variables, own).items()}
-    return defaults | _values(variables, names) | overrides
+    settings = {name: name for name in names} | own
+    values = _values(variables, settings)
+    unknown = {settings[name] for name in settings.keys() & set(variables) - values.keys()}
+    return defaults | {settings[name]: value for name, value in values.items()}, unknown
 
 
 def _scopes(hostvars: Variables, hosts: Iterable[str]) -> Iterator[Variables]:
@@ -122,15 +136,28 @@ def _literals(path: Path) -> dict[str, Any]:
 
 
 def _values(variables: Variables, names: Iterable[str]) -> dict[str, Any]:
-    """Return the variables that are defined, except those that depend on other hosts' facts."""
+    """Return the variables that are defined, except those that depend on facts or on roles' defaults."""
     found = {}
     for name in names:
         try:
             if name in variables:
-                found[name] = variables[name]
+                found[name] = _evaluated(variables[name])
         except AnsibleError:
             continue
+        except UndefinedError as error:
+            # Ansible raises the same for a missing vault password or a syntax error, which must stop the run.
+            if type(getattr(error, "source", None)).__name__ != "UndefinedMarker":
+                raise
     return found
+
+
+def _evaluated(value: Any) -> Any:
+    """Return a plain copy. Ansible evaluates the templates in a list or mapping only when they are read."""
+    if isinstance(value, Undefined):
+        return str(value)  # raises UndefinedError
+    if isinstance(value, Mapping):
+        return {key: _evaluated(item) for key, item in value.items()}
+    return [_evaluated(item) for item in value] if isinstance(value, list) else value
 
 
 def _specs() -> tuple[dict[str, Any], dict[str, Any]]:

@@ -34,6 +34,9 @@ WORKS = {
     "all_commented_out": b"postgresql_settings:\n  # work_mem: 8MB\npostgresql_roles:\n",
     "users_own": b"team_contact: dba@example.org\npostgresql_backup_window: night\nprimacy_note: x\n",
     "quoted_no": CLEAN.replace("true", '"False"').encode(),
+    "from_facts": b"postgresql_shared_buffers: '{{ ansible_memtotal_mb // 4 }}MB'\n",
+    "from_a_default": b"primacy_endpoints: [{name: pool, port: '{{ primacy_pool_port }}'}]\n",
+    "number_from_a_default": b"prove_backup_limit_h: '{{ prove_backup_read_limit_min // 10 }}'\n",
     "default_mode": b"primacy_mode:\nprimacy_vip_reader:\n",
     "archive": b"postgresql_archive_command: >\n  cp %p /archive/my\\ files/%f && date +%%F\n",
 }
@@ -163,3 +166,13 @@ def test_the_variables_of_hosts_yet_to_be_created_are_checked_at_the_start(tmp_p
         "failover_agent_copies_from",
         "postgresql_wal_level",
     }
+
+
+def test_a_template_that_no_role_could_evaluate_stops_the_run_at_the_start(tmp_path: Path) -> None:
+    argv = ("ansible-playbook", "-i", "inventory/lab/controller.yml", "playbooks/internal/check_values.yml")
+    (tmp_path / "given.yml").write_text("postgresql_settings: {work_mem: '{{ 8 | no_such_filter }}'}")
+
+    done = subprocess.run((*argv, "-e", f"@{tmp_path}/given.yml"), cwd=ROOT, capture_output=True, text=True)
+
+    assert done.returncode != 0
+    assert "no_such_filter" in done.stdout
