@@ -7,9 +7,9 @@
   any_errors_fatal: true
   gather_facts: false
   tasks:
-    - name: Declare the change that this playbook makes
+    - name: Disable the stack check for this run
       ansible.builtin.set_fact:
-        check_may_differ: [ha_stack]
+        check_stack_may_differ: true # not check_may_differ, which the user's -e would override
 
 - name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml

@@ -1,6 +1,6 @@
 ---
-# Refuses invalid values, and changes that the playbook cannot make (src/primacy/inventory/changes.py). A playbook that makes one of them
-# first sets the fact check_may_differ on localhost.
+# Refuses invalid values, and changes that the playbook cannot make (src/primacy/inventory/changes.py). The user can allow one with
+# -e check_may_differ=SETTING.
 
 # Our ansible.cfg excludes an inventory's `secrets` directory, but an installed collection may run without that file. New inventories use
 # `.secrets`, which Ansible never reads.
@@ -32,7 +32,7 @@
     - name: Check that ha_stack matches the running cluster
       ansible.builtin.assert:
         that: >-
-          'ha_stack' in check_may_differ | default([]) or (primacy_secrets_dir ~ '/system-identifier') is not file
+          check_stack_may_differ | default(false) or (primacy_secrets_dir ~ '/system-identifier') is not file
           or ((primacy_secrets_dir ~ '/stack') is file) == primacy_has_pacemaker
         quiet: true
         fail_msg: >-

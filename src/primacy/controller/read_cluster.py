@@ -1,12 +1,13 @@
 """Print, as JSON, the cluster's AWS resources that cannot be changed. Changes nothing.
 
 Usage: read_cluster.py REGION CLUSTER SECRETS_DIR. `primacy.inventory.differences` compares the output with
-the inventory. Instances that Primacy did not launch, such as an adopted server, are left out.
+the inventory. Instances that Primacy did not launch, such as pooler hosts, are left out.
 """
 
 from __future__ import annotations
 
 import json
+import re
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -18,6 +19,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from cryptography import x509
 
 MEMBERS = {"Name": "instance-state-name", "Values": ["pending", "running", "stopping", "stopped"]}
+PLANNED = re.compile(r"db\d+|app1|quorum1|nat-[a-z]")  # the names in provision_machines
 PATIENT = Config(retries={"total_max_attempts": 8, "mode": "standard"})
 BRIEF = Config(connect_timeout=5, read_timeout=8, retries={"total_max_attempts": 2, "mode": "standard"})
 
@@ -27,14 +29,18 @@ def read(session: Any, cluster: str, secrets: Path) -> dict[str, Any]:
     ec2 = session.client("ec2", config=PATIENT)
     tagged = [{"Name": "tag:primacy:cluster", "Values": [cluster]}]
     members = _instances(ec2, cluster)
-    launched = {one["InstanceId"]: one for one in members if one.get("KeyName") == cluster}
+    launched = {
+        one["InstanceId"]: one
+        for one in members
+        if one.get("KeyName") == cluster and PLANNED.fullmatch(_tag(one, "Name"))
+    }
     # These secrets belong to a cluster that was built, and it is not here.
     is_missing = not members and (secrets / "system-identifier").is_file()
     return {
         "has_secrets": (secrets / "ca.key").is_file() or (secrets / "ssh/id_ed25519").is_file(),
         "recorded_name": _recorded_name(secrets) if is_missing else "",
         "other_regions": _other_regions(session, ec2, cluster) if is_missing else [],
-        "own_key": _own_key(session.client("kms", config=PATIENT), cluster) if launched else "",
+        "own_key": own_key(session.client("kms", config=BRIEF), cluster) if launched else "",
         "vpcs": {
             vpc["VpcId"]: [
                 vpc["CidrBlock"],
@@ -91,12 +97,14 @@ def _volumes(ec2: Any, instances: dict[str, Any]) -> list[dict[str, Any]]:
     ]
 
 
-def _own_key(kms: Any, cluster: str) -> str | None:
+def own_key(kms: Any, cluster: str) -> str | None:
     """Return the ARN of the key that `primacy_kms_key: create` made. Empty: there is none. None: unknown."""
     try:
         return str(kms.describe_key(KeyId=f"alias/primacy-{cluster}")["KeyMetadata"]["Arn"])
     except ClientError as error:
         return "" if error.response["Error"]["Code"] == "NotFoundException" else None
+    except BotoCoreError:  # a controller inside a VPC may reach EC2 and not KMS
+        return None
 
 
 def _recorded_name(secrets: Path) -> str:

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import socket
 from pathlib import Path
 from typing import Any
 
+import boto3
 import pytest
 import yaml
+from botocore.config import Config
 
 from manual import settings
+from primacy.controller import read_cluster
 from primacy.hosts import read_node
 from primacy.inventory import changes, differences
 
@@ -181,7 +185,19 @@ def test_the_same_inventory_against_another_account(aws: dict[str, Any], setting
     assert {one.setting for one in found({}, **aws)} == settings
 
 
-def test_a_playbook_declares_its_change_and_the_others_are_still_refused() -> None:
+def test_the_clusters_key_is_unknown_where_kms_cannot_be_reached() -> None:
+    with socket.socket() as refuses:
+        refuses.bind(("127.0.0.1", 0))
+        kms = boto3.session.Session("x", "x", region_name="eu-central-1").client(
+            "kms",
+            endpoint_url=f"http://127.0.0.1:{refuses.getsockname()[1]}",
+            config=Config(retries={"total_max_attempts": 1}),
+        )
+
+        assert read_cluster.own_key(kms, "blue") is None
+
+
+def test_one_change_is_allowed_and_the_others_are_still_refused() -> None:
     both = found({"postgresql_version": 18, "postgresql_port": 5444})
 
     (told,) = changes.refusals(both, may_differ=["postgresql_version"])
