@@ -5,14 +5,7 @@
   ansible.builtin.import_playbook: internal/discover.yml
 
 - name: Issue the node certificates
-  hosts: localhost
-  any_errors_fatal: true
-  gather_facts: false
-  tasks:
-    - name: Issue the node certificates
-      ansible.builtin.include_role:
-        name: cluster_secrets
-        tasks_from: nodes
+  ansible.builtin.import_playbook: internal/certificates.yml
 
 # First, because the other hosts reach the package mirrors through them.
 - name: Set up the NAT instances
