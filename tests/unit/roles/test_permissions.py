@@ -17,6 +17,14 @@ from tests.unit.roles.region import ROOT, Region
 from primacy.preflight import permissions
 
 GRAVITON = {"db": "m7g.large", "app": "t3.small", "nat": "t4g.micro"}
+KINDS: dict[str, dict[str, object]] = {
+    "backups": {"primacy_backup": True},
+    "gateways": {
+        "primacy_way_out": "nat-gateway",
+        "primacy_node_count": 2,
+        "primacy_fencing": {"method": "isolate"},
+    },
+}
 
 
 def documented() -> dict[str, set[str]]:
@@ -63,8 +71,9 @@ def endpoints(region: Region) -> list[dict[str, Any]]:
 
 
 @pytest.mark.playbook
-def test_they_suffice_for_a_first_run_a_second_run_and_teardown(tmp_path: Path) -> None:
-    settings: dict[str, Any] = {"primacy_instance_types": GRAVITON, "primacy_backup": True}
+@pytest.mark.parametrize("kind", KINDS)
+def test_they_suffice_for_a_first_run_a_second_run_and_teardown(tmp_path: Path, kind: str) -> None:
+    settings: dict[str, Any] = {"primacy_instance_types": GRAVITON, **KINDS[kind]}
     with fresh_s3(tmp_path) as s3:
         region = with_the_example(Region(s3.region, s3.here))
         grant(region, checked() | documented()["reading"])
@@ -76,17 +85,15 @@ def test_they_suffice_for_a_first_run_a_second_run_and_teardown(tmp_path: Path) 
         launched = [i for r in region.ec2.describe_instances()["Reservations"] for i in r["Instances"]]
         assert {(i["InstanceType"], i["Architecture"]) for i in launched} == {
             ("m7g.large", "arm64"),
-            ("t4g.micro", "arm64"),
             ("t3.small", "x86_64"),
+            *([("t4g.micro", "arm64")] if kind == "backups" else []),
         }
         assert endpoint["SubnetId"] not in {
             i["SubnetId"] for i in launched if i["InstanceType"] == "m7g.large"
         }
         assert region.asked("CreateInstanceConnectEndpoint", "RunInstances")[0]["action"] != "RunInstances"
 
-        assert re.search(
-            r"localhost\s.*\bchanged=0", region.run(ROOT / "playbooks/provision.yml", **settings)
-        )
+        second = region.run(ROOT / "playbooks/provision.yml", **settings)
 
         grant(region, documented()["teardown.yml"] | documented()["reading"])
         volumes = [
@@ -105,6 +112,7 @@ def test_they_suffice_for_a_first_run_a_second_run_and_teardown(tmp_path: Path) 
         assert [one["State"] for one in endpoints(region)] == ["delete-complete"]
         assert [vpc["VpcId"] for vpc in region.ec2.describe_vpcs()["Vpcs"]] == [region.lab.vpc]
         assert region.lab.client("dynamodb").list_tables()["TableNames"] == []
+        assert [task for task in second.split("\nTASK ") if "\nchanged: " in task] == []
         # The modules ignore some denials.
         refused = [call for call in region.lab.api.region.history(10_000) if "Denied" in str(call["code"])]
         assert [call["action"] for call in refused] == []
