@@ -9,6 +9,7 @@ Simulated:
   until then <VPC user guide: NAT gateways; EC2 API: ReleaseAddress>
 - [documented] a route to a deleted NAT gateway is a `blackhole` <EC2 API: Route.State>
 - [documented] NAT gateways can be filtered by tag <EC2 API: DescribeNatGateways>
+- [documented] the resource type of their tags is `natgateway` <EC2 API: ResourceType>
 - [documented] detaching an internet gateway from a VPC with public addresses, or deleting a subnet with
   interfaces: DependencyViolation <EC2 API: DetachInternetGateway, DeleteSubnet>
 - [documented] an endpoint's private DNS requires both VPC DNS attributes <VPC user guide: interface
@@ -26,7 +27,7 @@ from typing import Any
 
 from moto.ec2.models import nat_gateways, vpcs
 from moto.ec2.models.nat_gateways import NatGateway, NatGatewayBackend
-from moto.ec2.utils import generic_filter
+from moto.ec2.utils import EC2_PREFIX_TO_RESOURCE, generic_filter
 
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
@@ -54,6 +55,7 @@ def apply(amend: Callable[..., None]) -> None:
         tags = {name: values for name, values in (filters or {}).items() if name.startswith("tag")}
         return list(generic_filter(tags, moto_describe(self, filters, ids)))
 
+    EC2_PREFIX_TO_RESOURCE["nat"] = "natgateway"
     amend(NatGateway, state=property(state, become), amended=True)
     amend(NatGatewayBackend, describe_nat_gateways=describe)
     for module in (nat_gateways, vpcs):  # without an address an interface gets the next one of its subnet

@@ -110,3 +110,11 @@ def test_an_interface_endpoint_leads_the_api_s_address_into_the_vpc_while_it_is_
     ec2.delete_vpc_endpoints(VpcEndpointIds=[made["VpcEndpointId"]])
     assert f"{API_ADDRESS}/32" not in lab.kernel_routes()
     ec2.delete_subnet(SubnetId=lab.subnet)
+
+
+def test_the_tags_of_a_nat_gateway_are_found_by_its_resource_type(lab: Lab) -> None:
+    gateway(lab)
+
+    found = lab.client("ec2").describe_tags(Filters=[{"Name": "resource-type", "Values": ["natgateway"]}])
+
+    assert [tag["Key"] for tag in found["Tags"]] == ["team"]
