@@ -44,7 +44,7 @@
   when: preflight_pooler != 'none' and preflight__pooler_warnings | length > 0
   vars:
     preflight__pooler_warnings: >-
-      {{ postgresql_hba_entries | default([]) | primacy.primacy.pooler_hba_warnings
+      {{ postgresql_hba_entries | default([]) | primacy.primacy.pooler_hba_warnings(preflight_pooler)
       + (pgpool_settings | default({}) | primacy.primacy.pgpool_warnings(postgresql_settings | default({}),
       pgpool_readers | default(preflight_endpoints | selectattr('name', 'equalto', 'reader') | list) | length > 0)
       if preflight_pooler == 'pgpool' else []) }}
