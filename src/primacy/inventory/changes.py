@@ -1,8 +1,7 @@
 """Classifies every setting by what a change does to an existing cluster.
 
-`differences` compares the settings of kind REFUSED with the cluster. A playbook that makes one of these
-changes names the setting in the fact `check_may_differ` before it checks the inventory, as
-change_stack.yml does.
+`differences` compares the settings of kind REFUSED with the cluster. The user can allow a difference with
+`-e check_may_differ=SETTING`.
 """
 
 from __future__ import annotations

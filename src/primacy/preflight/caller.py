@@ -14,6 +14,7 @@ from typing import Any
 from botocore.exceptions import ClientError
 
 from primacy.preflight.findings import Finding, Problem, Unknown
+from primacy.preflight.permissions import WITH_A_TUNNEL
 
 SIMULATOR = "iam:SimulatePrincipalPolicy"
 IAM_REGION = "us-east-1"  # IAM is global, and all its calls go there
@@ -74,6 +75,8 @@ def _simulated(iam: Any, arn: str, actions: list[str], wish: dict[str, Any]) -> 
     if ":assumed-role/" in arn:  # the simulator takes the role, whose ARN may have a path
         source = iam.get_role(RoleName=arn.split("/")[1])["Role"]["Arn"]
     account = arn.split(":")[4]
+    # A policy may name an Instance Connect Endpoint that exists by its ID.
+    unnamed = WITHOUT_ARN + (() if "ec2:CreateInstanceConnectEndpoint" in actions else WITH_A_TUNNEL)
     found: dict[str, bool | None] = {}
     for service, kinds in OURS.items():
         region = IAM_REGION if service == "iam" else wish["region"]
@@ -81,7 +84,7 @@ def _simulated(iam: Any, arn: str, actions: list[str], wish: dict[str, Any]) -> 
         asked = {"PolicySourceArn": source, "ContextEntries": [{**context, "ContextKeyValues": [region]}]}
         anywhere = _decisions(iam, [a for a in actions if a.startswith(f"{service}:")], **asked)
         found |= {action: _verdict(said) for action, said in anywhere.items()}
-        open_ones = [a for a, said in anywhere.items() if said == {"implicitDeny"} and a not in WITHOUT_ARN]
+        open_ones = [a for a, said in anywhere.items() if said == {"implicitDeny"} and a not in unnamed]
         owner = {"s3": "s3::", "iam": f"iam::{account}"}.get(
             service, f"{service.removesuffix('-instance-connect')}:{region}:{account}"
         )

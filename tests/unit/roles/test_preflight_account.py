@@ -271,6 +271,21 @@ def test_the_tunnel_and_a_new_endpoint_need_permissions_only_where_they_are_used
     assert {one["object"] for one in problems.values()} == lacked
 
 
+def test_a_policy_may_allow_the_tunnel_through_one_existing_endpoint_only(controller: Controller) -> None:
+    node, action = Node(controller.lab), "ec2-instance-connect:OpenTunnel"
+    controller.key = node.keys.access_key
+    controller.has_cli("aws-cli/2.31.2")
+    endpoint = "arn:aws:ec2:eu-central-1:123456789012:instance-connect-endpoint/eice-0123456789abcdef0"
+    node.may(
+        {"Effect": "Allow", "NotAction": action, "Resource": "*"}, allow(action) | {"Resource": endpoint}
+    )
+
+    problems, unknown = controller.asks(ssh_arguments=f"{TUNNEL} --instance-connect-endpoint-id eice-0")
+
+    assert problems == {}
+    assert action in unknown[0]["about"]
+
+
 @pytest.mark.parametrize(("name", "refused"), [("{arch}", []), ("amd64", ["db"]), ("arm64", ["nat"])])
 def test_each_role_needs_an_image_of_its_architecture(
     controller: Controller, name: str, refused: list[str]
