@@ -10,6 +10,7 @@ from failover_agent.core.model import Mode
 from failover_agent.core.timings import RESTART_TTL_S
 from tests.sim.history import ModeOrdered
 from tests.sim.host import Host
+from tests.sim.pacemaker import SILENT_S
 from tests.support.requests import give
 
 if TYPE_CHECKING:
@@ -61,6 +62,8 @@ class Operators:
             life, t = host.life, host.timings
             if life is not None and life.agent is not None and life.holds_lease():
                 left_s = RESTART_TTL_S - t.margin_s - t.request_timeout_s
+                if self._world.pacemaker is not None:
+                    left_s = min(left_s, SILENT_S)  # its monitor does not wait for the lease
                 life.away_s = self._dice.uniform(0.05, 0.8) * left_s
                 life.agent.stop()
                 return life.away_s

@@ -19,6 +19,13 @@
     failover_agent__state: >-
       {{ failover_agent__was.members | default([]) | selectattr('name', 'equalto', failover_agent_node)
       | map(attribute='state') | first | default('') }}
+    failover_agent__standby: >-
+      {{ failover_agent__was.members | default([]) | selectattr('state', 'equalto', 'streaming')
+      | map(attribute='name') | first | default(inventory_hostname) }}
+    # A released agent cannot extend its lease (L8). Pacemaker waits 20 s or more for it anyway.
+    failover_agent__pauses: >-
+      {{ failover_agent__state == 'running' and 'restart_ttl_s' not in failover_agent__was and not failover_agent__was.paused
+      and failover_agent__was.stack | default('') != 'pacemaker' and failover_agent__standby != inventory_hostname }}
   block:
     # A restart would abort the job, and a clone would start over.
     - name: Wait for a clone or rewind
@@ -39,14 +46,30 @@
       delay: 1
       when: failover_agent__state is match('(clone|rewind|initdb)')
 
+    # First, so that the pause cannot outlast a run that is interrupted or loses the primary.
+    - name: Have a standby resume failover in five minutes
+      ansible.builtin.shell: >-
+        systemctl stop primacy-resume.timer primacy-resume.service 2>/dev/null;
+        systemd-run --unit=primacy-resume --collect --on-active=5min --timer-property=RemainAfterElapse=no
+        --timer-property=AccuracySec=1s --property=Restart=on-failure --property=RestartSec=5s failoverctl resume
+      delegate_to: "{{ failover_agent__standby }}"
+      changed_when: true
+      when: failover_agent__pauses | bool
+
+    - name: Pause failover for this restart
+      ansible.builtin.command: failoverctl pause --json
+      register: failover_agent__pause
+      changed_when: true
+      when: failover_agent__pauses | bool
+
     - name: Restart failover-agent.service
       ansible.builtin.systemd_service:
         name: failover-agent.service
         state: restarted
         daemon_reload: true
 
-    # Only a node that was running or streaming has to return to that state. A primary that lost its lease never will; the next task
-    # reports that.
+    # Only a node that was running or streaming has to return to that state. A primary that lost its lease never will, unless
+    # failover is paused; the next task reports that.
     - name: Wait until the node is back in its previous state
       ansible.builtin.command: failoverctl status --json
       register: failover_agent__after
@@ -54,7 +77,8 @@
       until: >-
         failover_agent__after.rc == 0
         and (failover_agent__state not in ['running', 'streaming']
-        or (failover_agent__state == 'running' and (failover_agent__after.stdout | from_json).epoch > failover_agent__was.epoch)
+        or (failover_agent__state == 'running' and not failover_agent__pauses | bool
+        and (failover_agent__after.stdout | from_json).epoch > failover_agent__was.epoch)
         or (failover_agent__after.stdout | from_json).members | selectattr('name', 'equalto', failover_agent_node)
         | map(attribute='state') | first == failover_agent__state)
       retries: 60
@@ -62,7 +86,9 @@
 
     - name: Check that the lease has not moved
       ansible.builtin.assert:
-        that: failover_agent__now.holder == failover_agent__was.holder and failover_agent__now.epoch == failover_agent__was.epoch
+        that:
+          - failover_agent__now.holder == failover_agent__was.holder
+          - failover_agent__now.epoch == failover_agent__was.epoch or failover_agent__pauses | bool
         quiet: true
         fail_msg: >-
           LeaseMoved: before the agent on {{ failover_agent_node }} was restarted, {{ failover_agent__was.holder }} held the lease in
@@ -72,3 +98,16 @@
       when: failover_agent__was.holder | default('') != ''
       vars:
         failover_agent__now: "{{ failover_agent__after.stdout | from_json }}"
+  always:
+    # A pause that an operator began meanwhile stays. If this fails, the timer is still set.
+    - name: Resume failover and cancel the timer
+      ansible.builtin.shell: >-
+        {{ 'failoverctl resume &&' if failover_agent__pause.rc != 0 or (failover_agent__pause.stdout | from_json).changed else '' }}
+        { systemctl stop primacy-resume.timer || true; }
+      delegate_to: "{{ failover_agent__standby }}"
+      register: failover_agent__resume
+      changed_when: true
+      until: failover_agent__resume.rc == 0
+      retries: 10
+      delay: 2
+      when: failover_agent__pauses | bool and failover_agent__pause.rc is defined

@@ -27,6 +27,7 @@ from failover_agent.core.model import (
 )
 from failover_agent.core.monitoring.problems import problems
 from failover_agent.core.requests import LocalOnly, OperatorRequest
+from failover_agent.core.timings import RESTART_TTL_S
 from failover_agent.errors import AgentError
 from failover_agent.runtime import archive
 from failover_agent.runtime.assembly import build_context
@@ -269,6 +270,7 @@ class Agent:
         found = cluster_status(self.context, self.observer, self.router, self.report())
         order = self.context.restores.order
         found |= {"restore": order.plain() if order else None, "rule": self.loop.rule}
+        found["restart_ttl_s"] = RESTART_TTL_S  # playbooks protect an agent without it by a pause (L8)
         return found | {"problems": [error.fields() for error in self.problems()]}
 
     def problems(self) -> tuple[AgentError, ...]:

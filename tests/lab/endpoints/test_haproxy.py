@@ -82,6 +82,20 @@ def test_no_session_ends_and_new_ones_begin_while_the_agents_restart(proxy: Clus
         assert (writer(), reader()) == ("", "")
 
 
+def test_a_reload_sends_no_writer_to_a_standby_whose_agent_has_not_answered(proxy: Cluster) -> None:
+    nodes = proxy.nodes()
+    primary, standby = proxy.wait_until_healthy(len(nodes))["holder"], proxy.successor()
+
+    proxy.lab.execute(standby, "systemctl", "stop", "failover-agent", timeout_s=150)
+    try:
+        proxy.lab.execute(proxy.app, "systemctl", "reload", "haproxy")
+        reached = {led_to(proxy, WRITER) for _ in range(6)}
+    finally:
+        restart_agent(proxy, standby)
+
+    assert reached == {nodes[primary]}
+
+
 def test_a_frozen_primary_loses_its_sessions_and_new_ones_reach_its_successor(proxy: Cluster) -> None:
     nodes = proxy.nodes()
     old = proxy.wait_until_healthy(len(nodes))["holder"]

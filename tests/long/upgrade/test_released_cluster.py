@@ -99,6 +99,7 @@ def test_a_released_cluster_is_upgraded_node_by_node_and_may_go_back(
 
         undisturbed("all upgraded", play("upgrade_agent.yml"))
         assert set(versions(cluster).values()) == {new}
+        assert not cluster.wait_until_healthy(SPEC.nodes)["paused"], "the pause for the last restart"
         undisturbed("the rest of the changelog's steps", play("hosts.yml"))
 
         assert_safe(switchover(run, cluster.successor()))

@@ -93,7 +93,7 @@ class Checks:
         """Answer HAProxy's `agent-check` by PostgreSQL's role; "" if it is unknown, which changes nothing.
 
         HAProxy keeps the last answer while the agent restarts. It learns from PostgreSQL's own port whether
-        the gate is open, which a new agent does not know yet.
+        the gate is open, which a new agent does not know yet. `ready` undoes `disabled`.
         """
         if path not in ("/primary", "/replica"):
             return "down #send /primary or /replica"
@@ -105,7 +105,7 @@ class Checks:
             fits = state is ServerState.PRIMARY
         else:
             fits = state is ServerState.STANDBY and not report.replay_delay_min
-        return "up" if fits else f"down #{state.value}"
+        return "ready up" if fits else f"down #{state.value}"
 
     def _report(self) -> NodeReport:
         with self._lock:

@@ -86,9 +86,9 @@ def test_a_mistake_of_ours_is_no_silence(node: Node) -> None:
 @pytest.mark.parametrize(
     ("report", "told"),
     [
-        (SERVES, ["up", "down"]),
-        (dataclasses.replace(SERVES, serving=False), ["up", "down"]),
-        (TAKES_READERS, ["down", "up"]),
+        (SERVES, ["ready up", "down"]),
+        (dataclasses.replace(SERVES, serving=False), ["ready up", "down"]),
+        (TAKES_READERS, ["down", "ready up"]),
         (dataclasses.replace(TAKES_READERS, replay_delay_min=5), ["down", "down"]),
         (dataclasses.replace(SERVES, server=Unknown("silent")), ["", ""]),
     ],
