@@ -30,6 +30,9 @@ SELECT rolname::text, rolpassword FROM pg_catalog.pg_authid
 FUNCTION = f"{ROLE}.scram_secret(text)"
 DEFINITIONS = f"""
 ALTER ROLE {ROLE} LOGIN CONNECTION LIMIT -1 VALID UNTIL 'infinity';
+-- The lookup must not inherit the cluster's or the database's defaults. A standby refuses serializable.
+ALTER ROLE {ROLE} SET default_transaction_isolation = 'read committed';
+ALTER ROLE {ROLE} SET statement_timeout = 0;
 GRANT CONNECT ON DATABASE postgres TO {ROLE};
 CREATE SCHEMA IF NOT EXISTS {ROLE};
 ALTER SCHEMA {ROLE} OWNER TO CURRENT_USER;
@@ -43,8 +46,9 @@ GRANT EXECUTE ON FUNCTION {FUNCTION} TO {ROLE};
 """
 STATE = f"""
 SELECT (SELECT rolpassword FROM pg_authid WHERE rolname = '{ROLE}'),
-       (SELECT (r.*, has_database_privilege(oid, 'postgres', 'CONNECT'))::text
-          FROM pg_authid r WHERE rolname = '{ROLE}'),
+       (SELECT (r.*, has_database_privilege(oid, 'postgres', 'CONNECT'), s.setconfig)::text
+          FROM pg_authid r LEFT JOIN pg_db_role_setting s ON (setrole, setdatabase) = (oid, 0)
+         WHERE rolname = '{ROLE}'),
        (SELECT array_agg((n.*, pg_get_functiondef(p.oid), proowner, proacl)::text ORDER BY p.oid)
           FROM pg_namespace n JOIN pg_proc p ON pronamespace = n.oid WHERE nspname = '{ROLE}')
 """  # noqa: S608  # a constant

@@ -67,6 +67,25 @@ def test_only_ordinary_roles_that_may_log_in_are_told(server: Server, attributes
     assert ("o'brien" in str(prepare(server)["userlist"])) == is_told
 
 
+@pytest.mark.parametrize(
+    ("name", "default", "expected"),
+    [("default_transaction_isolation", "serializable", "read committed"), ("statement_timeout", "1h", "0")],
+)
+def test_the_lookup_ignores_defaults_that_would_fail_every_login(
+    server: Server, name: str, default: str, expected: str
+) -> None:
+    prepare(server)
+    server.execute(
+        f"ALTER ROLE primacy_pgbouncer RESET ALL; ALTER ROLE ALL SET {name} = '{default}'".encode()
+    )
+    try:
+        prepare(server)
+        with psycopg.connect(host=server.info.host, user=pgbouncer_auth.ROLE, dbname="postgres") as session:
+            assert session.execute("SELECT current_setting(%s)", (name,)).fetchone() == (expected,)
+    finally:
+        server.execute("ALTER ROLE ALL RESET ALL")
+
+
 def test_no_other_role_may_ask(server: Server) -> None:
     prepare(server)
     server.execute("CREATE USER curious PASSWORD 'x'")
