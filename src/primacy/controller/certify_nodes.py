@@ -71,7 +71,7 @@ def read_authority(folder: Path) -> Authority:
     if key is None:
         sys.exit(
             f"AuthorityKeyLost: {folder}/ca.key is missing, or is not the key of ca.crt. No certificate was"
-            " issued. HINT: restore ca.key from your backup, or see docs/how-to/settings-and-secrets.md."
+            " issued. HINT: restore ca.key from your backup of the secrets directory."
         )
     return Authority(certificate, key)
 
