@@ -161,7 +161,8 @@ class EndpointRouter:
     def _route(self, epoch: int, now: float, reports: Mapping[str, PeerReport]) -> None:
         moment = e.Moment(now, self._patience_s, self._began + e.SETTLING_S)
         self._update_fitness(now, reports)
-        self._read_zones()
+        if now >= self._zones_at and self._routes.failure is None:  # not while reading the tables fails
+            self._routes.in_background("read-zones", self._read_zones)
         self._recall_routes()
         choices = self._choose(moment)
         self._settled = not (misrouted := self._misrouted(choices))
@@ -229,10 +230,7 @@ class EndpointRouter:
             self._tables[endpoint.vip] = {} if waits else targets
 
     def _read_zones(self) -> None:
-        """Occasionally reread the tables' zones, but not while reading the tables fails."""
         context, now = self._context, self._context.ports.clock.now()
-        if now < self._zones_at or self._routes.failure is not None:
-            return
         zones = context.ports.routes.zones()
         self._zones_at = now + (ZONES_RETRY_S if isinstance(zones, Unknown) else ZONES_S)
         if isinstance(zones, Unknown):

@@ -36,15 +36,10 @@ class PrimaryRouter:
 
         Routes move during the promotion, as both take time. Clients are refused until the gate opens anyway.
         """
-        context = self._context
         self._notice_new_holder()
         self._tickle()  # if the routes moved before the gate opened, do not wait for the API
         self._repair()
-        if context.ports.clock.now() >= self.routes.read_due_at():
-            was_routed = self.is_routed()
-            self.routes.read([endpoint.vip for endpoint in context.settings.endpoints])
-            if was_routed:
-                self._repair()
+        self.routes.read_if_due()
 
     def _notice_new_holder(self) -> None:
         epoch = self._context.keeper.gate.epoch_as_primary()
@@ -52,7 +47,6 @@ class PrimaryRouter:
         if epoch != self._epoch or theirs > self._holders_epoch:
             self.routes.expect_changes()
         if epoch and epoch != self._epoch:
-            self.routes.postpone_read()
             for vip in self._context.settings.vips():
                 self.routes.assume(vip, dict.fromkeys(self.routes.targets(vip), NOT_KNOWN))
         self._epoch, self._holders_epoch = epoch, max(theirs, self._holders_epoch)
@@ -89,9 +83,11 @@ class PrimaryRouter:
 
     def look_at_interface(self) -> None:
         """Check periodically, on standbys too, whether EC2 would drop packets sent to a virtual IP here."""
+        if self._context.ports.clock.now() >= self._interface_at:
+            self.routes.in_background("read-interface", self._read_interface)
+
+    def _read_interface(self) -> None:
         now, mine = self._context.ports.clock.now(), self._context.settings.interface_id
-        if now < self._interface_at:
-            return
         self._interface_at = now + CHECK_INTERFACE_S
         answer = self._context.ports.routes.source_dest_check_on(mine)
         where = "reading the source/destination check"
@@ -111,7 +107,8 @@ class PrimaryRouter:
 
     def pause_s(self) -> float:
         now = self._context.ports.clock.now()
-        due = [now + RECONCILE_S, self.routes.read_due_at()]
+        read_at = self.routes.read_due_at()  # past while a read runs
+        due = [now + RECONCILE_S, read_at if read_at > now else now + RETRY_S]
         tickle_at = self._context.connection_reset.due_at(self._context.keeper.serving_epoch())
         if self._context.keeper.gate.epoch_as_primary() and not self.is_routed():
             due.append(now + RETRY_S)

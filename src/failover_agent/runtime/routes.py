@@ -29,7 +29,7 @@ Target = tuple[str, str]  # an endpoint's address, a route table
 
 
 class Routes:
-    """Shared by the threads of both routers. Only the primary's router reads."""
+    """Shared by the threads of both routers."""
 
     def __init__(self, context: AgentContext) -> None:
         self._context = context
@@ -39,6 +39,7 @@ class Routes:
         self._throttled: dict[Target, tuple[int, float]] = {}  # changes: how often, and the next attempt
         self._read_at, self._retry_at, self._failures = NEVER, NEVER, 0
         self._changing_until = NEVER
+        self._running: set[str] = set()
         self.failure: Unknown | None = NOT_READ  # of the last read
 
     def targets(self, vip: str) -> dict[str, str]:
@@ -49,14 +50,33 @@ class Routes:
     def assume(self, vip: str, targets: Mapping[str, str]) -> None:
         with self._lock:
             self._known |= {(vip, table): interface for table, interface in targets.items()}
+            self._changed |= {(vip, table) for table in targets}
 
     def expect_changes(self) -> None:
         self._changing_until = self._context.ports.clock.now() + CHANGING_S
 
-    def postpone_read(self) -> None:
-        """Keep the reading thread free for a moment, unless nothing was ever read."""
-        if self.failure is not NOT_READ:
-            self._read_at = self._context.ports.clock.now()
+    def in_background(self, name: str, describe: Callable[[], None]) -> None:
+        """Start a Describe call unless the last of this name still runs: no route change may wait for it."""
+
+        def run() -> None:
+            try:
+                describe()
+            finally:
+                self._running.discard(name)
+
+        if name not in self._running:
+            self._running.add(name)
+            self._context.workers.start(name, run)
+
+    def read_if_due(self) -> None:
+        """Start a read. The primary's router is woken when it ends."""
+
+        def read() -> None:
+            self.read([endpoint.vip for endpoint in self._context.settings.endpoints])
+            self._context.routes_waker.set()
+
+        if self._context.ports.clock.now() >= self.read_due_at():
+            self.in_background("read-routes", read)
 
     def read_due_at(self) -> float:
         if self._context.ports.clock.now() < self._changing_until:

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import threading
 from itertools import pairwise
 
 import pytest
 from tests.support.egress import NodeRoutes
+from tests.support.inline import Inline
 from tests.support.requests import place
 from tests.support.world import World
 
-from failover_agent.core.model import Endpoint
+from failover_agent.core.model import Endpoint, Unknown
 from failover_agent.runtime.egress.watch import LOOK_S
 from failover_agent.runtime.routes import CHANGING_S, RECONCILE_S, THROTTLED_CHANGE_S, THROTTLED_READ_S
+from failover_agent.runtime.threads import Threads, Work
 
 READER = Endpoint("reader", "172.16.52.2", 5432, "reader")
 POOL = Endpoint("pool", "172.16.52.3", 9999, "pool")
@@ -50,6 +53,36 @@ def test_a_new_holder_moves_every_endpoint_although_no_read_is_answered() -> Non
     world.run_until(lambda: set(world.led[READER.vip].values()) == {"eni-db3"}, limit_s=20)
     world.run_until(lambda: "eni-db1" not in world.led[POOL.vip].values(), limit_s=10)
     assert world.nodes["db2"].agent.ask_for_pacemaker("route", "")[0] == 0
+
+
+def test_a_read_that_hangs_delays_no_route_change(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World("db1", "db2")
+    world.bring_up()
+    asked, answer, timed_out = threading.Event(), threading.Event(), threading.Event()
+
+    def hangs(*_: object) -> Unknown:
+        asked.set()
+        if not answer.wait(30):
+            timed_out.set()
+            answer.set()
+        return Unknown("no answer")
+
+    def start(_: Inline, name: str, work: Work) -> None:
+        if name == "read-routes":
+            Threads().start(name, work)
+        else:
+            work()
+
+    monkeypatch.setattr(NodeRoutes, "read", hangs)
+    monkeypatch.setattr(Inline, "start", start)
+    world.run(2 * RECONCILE_S)
+    assert asked.wait(30)
+    world.power_off("db1")
+
+    world.run_until(lambda: set(world.tables.values()) == {"eni-db2"})
+
+    answer.set()
+    assert not timed_out.is_set()
 
 
 def test_a_holder_that_has_never_read_the_tables_replaces_a_lost_reader() -> None:
