@@ -120,14 +120,14 @@ class Routes:
             if mine is None or mine.epoch != epoch:
                 return
             answer = context.ports.routes.point(table, endpoint.vip, interface)
-        except AgentError as error:
+        except AgentError as error:  # such as a deleted table: retries would use up the account's limit
+            self._pause(target, failures + 1)
             context.journal.problem(where, error)
             return
         self.expect_changes()
         self._throttled.pop(target, None)
         if is_throttled(answer):
-            pause_s = self._backoff_s(failures + 1, THROTTLED_CHANGE_S)
-            self._throttled[target] = (failures + 1, context.ports.clock.now() + pause_s)
+            self._pause(target, failures + 1)
         if isinstance(answer, Unknown):
             context.journal.problem(where, answer)
             return
@@ -135,6 +135,10 @@ class Routes:
             self._known[target] = interface
             self._changed.add(target)
         context.journal.resolved(where)
+
+    def _pause(self, target: Target, failures: int) -> None:
+        pause_s = self._backoff_s(failures, THROTTLED_CHANGE_S)
+        self._throttled[target] = (failures, self._context.ports.clock.now() + pause_s)
 
     def _backoff_s(self, failures: int, most_s: float) -> float:
         seed = f"{self._context.settings.me.instance_id} {self._context.ports.clock.now()}"

@@ -153,3 +153,13 @@ def test_an_address_is_in_use_while_a_session_has_it(vpc: Vpc) -> None:
     for name in NODES:
         with entered(space(name)):
             assert DummyAddresses().is_in_use(VIP) == (name == "db2")
+
+
+def test_a_connection_that_is_opened_with_a_syn_cookie_is_not_passed_on(vpc: Vpc) -> None:
+    """A listener whose queue is full keeps no socket until the handshake's last packet."""
+    for name in NODES:
+        with entered(space(name)):
+            Path("/proc/sys/net/ipv4/tcp_syncookies").write_text("2")  # always
+        vpc.move(name)
+
+        assert met(vpc.connect("app")) == name

@@ -12,6 +12,7 @@ from tests.support.requests import place
 from tests.support.world import World
 
 from failover_agent.core.model import Endpoint, Unknown
+from failover_agent.errors import RouteTableMissing
 from failover_agent.runtime.egress.watch import LOOK_S
 from failover_agent.runtime.routes import CHANGING_S, RECONCILE_S, THROTTLED_CHANGE_S, THROTTLED_READ_S
 from failover_agent.runtime.threads import Threads, Work
@@ -116,6 +117,20 @@ def test_throttled_changes_back_off_and_are_not_relayed() -> None:
 
     routes(world, "db1").throttled.clear()
     world.run_until(lambda: world.tables["rtb-a"] == "eni-db1", limit_s=THROTTLED_CHANGE_S + 1)
+
+
+def test_changes_that_ec2_refuses_back_off_too(monkeypatch: pytest.MonkeyPatch) -> None:
+    world, calls = with_all_endpoints(), []
+
+    def refuse(*call: object) -> None:
+        calls.append(call)
+        raise RouteTableMissing("rtb-a does not exist", hint="Run site.yml.")
+
+    monkeypatch.setattr(type(routes(world, "db1")), "point", refuse)
+    world.tables["rtb-a"] = "eni-stranger"
+    world.run(60)
+
+    assert 0 < len(calls) < 30
 
 
 def test_an_idle_cluster_reads_the_tables_rarely_whatever_its_endpoints() -> None:

@@ -18,6 +18,9 @@ from collections.abc import Sequence
 from failover_agent.core.network.forwarding import Forwarding
 
 TABLE = "ip primacy_sessions"
+# Connections that began here a moment ago. With SYN cookies, they have no socket until the handshake ends.
+_OPENED = "set opened { type ipv4_addr . inet_service . ipv4_addr; flags dynamic, timeout; timeout 10s; }\n"
+_CONNECTION = "ip saddr . tcp sport . ip daddr"
 
 
 def table_text(plans: Sequence[Forwarding]) -> str:
@@ -25,10 +28,15 @@ def table_text(plans: Sequence[Forwarding]) -> str:
     plans = [plan for plan in plans if ":" not in plan.vip + plan.here]  # IPv4 only
     chains = {
         # A listener is not the connection. Any other socket matches the second rule, even a half-open one.
-        "accept_known": ["socket wildcard 1 return", "socket transparent { 0, 1 } accept"],
+        "accept_known": [
+            f"{_CONNECTION} @opened accept",
+            "socket wildcard 1 return",
+            "socket transparent { 0, 1 } accept",
+        ],
         "arriving": [
             "type filter hook prerouting priority raw - 10",
             "iif lo accept",
+            *(_remember(plan) for plan in plans),
             "tcp flags & syn == syn accept",
             *(rule for plan in plans for rule in _arriving(plan)),
         ],
@@ -48,7 +56,12 @@ def table_text(plans: Sequence[Forwarding]) -> str:
         ],
     }
     body = "".join(f"chain {name} {{\n" + "\n".join(rules) + "\n}\n" for name, rules in chains.items())
-    return f"add table {TABLE}\ndelete table {TABLE}\ntable {TABLE} {{\n{body}}}\n"
+    return f"add table {TABLE}\ndelete table {TABLE}\ntable {TABLE} {{\n{_OPENED}{body}}}\n"
+
+
+def _remember(plan: Forwarding) -> str:
+    syn = f"ip daddr {plan.vip} tcp dport {plan.port} tcp flags & syn == syn"
+    return f"{syn} update @opened {{ {_CONNECTION} }}"
 
 
 def _arriving(plan: Forwarding) -> list[str]:
