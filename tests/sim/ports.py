@@ -123,13 +123,16 @@ class SimRoutes:
         )
 
     def table_ids(self) -> tuple[str, ...]:
-        return tuple(self._world.tables)
-
-    def read(self, vips: Collection[str]) -> Mapping[str, Mapping[str, str]] | Unknown:
+        """Asked right before a route change is decided, so a fault may strike between that and the call."""
         world, life = self._world, self._host.life
         leads_here = set(world.shown_routes().values()) == {f"eni-{self._host.name}"}
         if life is not None and life.holds_lease() and not leads_here:
             world.trigger(self._host, "routes")
+            self._host.busy(0.002, 0.006)
+        return tuple(world.tables)
+
+    def read(self, vips: Collection[str]) -> Mapping[str, Mapping[str, str]] | Unknown:
+        world = self._world
 
         def shown(vip: str) -> dict[str, str]:
             return dict(world.readers.tables if world.readers and vip == READER.vip else world.shown_routes())
