@@ -175,6 +175,14 @@ class EndpointRouter:
                     told = {"endpoint": endpoint.name, "table": table, "to": choice.node}
                     self._context.journal.event("endpoint-led", **told, because=choice.because)
             self._settled = not left
+        again = [
+            (endpoint, table)
+            for endpoint in self.endpoints
+            for table, _ in self._tables_with_choice(endpoint, choices)
+            if choices[endpoint.vip, table].node and self._routes.take_repeat(endpoint.vip, table)
+        ]
+        if again:
+            self._move(again, choices, epoch)
         self._publish(moment, choices)
         self._apply(self.told)
 

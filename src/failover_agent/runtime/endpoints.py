@@ -47,12 +47,13 @@ class PrimaryRouter:
         if epoch != self._epoch or theirs > self._holders_epoch:
             self.routes.expect_changes()
         if epoch and epoch != self._epoch:
+            self.routes.take_over()
             for vip in self._context.settings.vips():
                 self.routes.assume(vip, dict.fromkeys(self.routes.targets(vip), NOT_KNOWN))
         self._epoch, self._holders_epoch = epoch, max(theirs, self._holders_epoch)
 
     def _repair(self) -> None:
-        """Change every route that is not known to point here."""
+        """Change every route that is not known to point here, or is due to be set again."""
         context, epoch = self._context, self._epoch
         if not epoch:
             return
@@ -60,7 +61,9 @@ class PrimaryRouter:
         context.workers.all(
             [
                 partial(self.routes.point, table, endpoint, mine, epoch, partial(self._is_bound, endpoint))
-                for endpoint, table in self._elsewhere()
+                for endpoint in self._endpoints
+                for table, target in sorted(self.routes.targets(endpoint.vip).items())
+                if self.routes.take_repeat(endpoint.vip, table) or target != mine
             ]
         )
         self._tickle()

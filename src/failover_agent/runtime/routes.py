@@ -2,6 +2,7 @@
 
 One DescribeRouteTables serves all endpoints. No change waits for it: it only finds routes that a deposed
 holder's late call, or a person, has moved. So it is frequent after a change, and rare otherwise.
+A new holder that cannot read repeats its changes instead.
 """
 
 from __future__ import annotations
@@ -39,6 +40,8 @@ class Routes:
         self._throttled: dict[Target, tuple[int, float]] = {}  # changes: how often, and the next attempt
         self._read_at, self._retry_at, self._failures = NEVER, NEVER, 0
         self._changing_until = NEVER
+        self._repeats, self._repeat_at, self._repeat_until = 0, NEVER, NEVER
+        self._to_repeat: set[Target] = set()
         self._running: set[str] = set()
         self.failure: Unknown | None = NOT_READ  # of the last read
 
@@ -54,6 +57,25 @@ class Routes:
 
     def expect_changes(self) -> None:
         self._changing_until = self._context.ports.clock.now() + CHANGING_S
+
+    def take_over(self) -> None:
+        """Begin the period in which the previous holder's calls may still take effect."""
+        now = self._context.ports.clock.now()
+        with self._lock:
+            self._repeats, self._repeat_at, self._repeat_until = 0, now + RECONCILE_S, now + CHANGING_S
+            self._to_repeat.clear()
+
+    def take_repeat(self, vip: str, table: str) -> bool:
+        """True, once per pause, if the route should be set again because no read can show a late change."""
+        now = self._context.ports.clock.now()
+        with self._lock:
+            if self.failure and self._repeat_at <= now < self._repeat_until:
+                self._repeats += 1
+                self._repeat_at = now + self._backoff_s(self._repeats + 3, IDLE_S)  # from 4 s
+                self._to_repeat = set(self._known)
+            is_due = (vip, table) in self._to_repeat
+            self._to_repeat.discard((vip, table))
+        return is_due
 
     def in_background(self, name: str, describe: Callable[[], None]) -> None:
         """Start a Describe call unless the last of this name still runs: no route change may wait for it."""

@@ -151,6 +151,25 @@ def test_a_late_change_by_the_old_holder_is_repaired_sooner_than_an_idle_holder_
         world.run_until(lambda: world.tables["rtb-a"] == "eni-db2", limit_s=RECONCILE_S + 0.5)
 
 
+def test_a_new_holder_that_cannot_read_repeats_its_changes_for_a_limited_time() -> None:
+    world = with_all_endpoints()
+    throttle(world, "look")
+    world.power_off("db1")
+    world.run_until(lambda: set(world.tables.values()) == {"eni-db2"})
+    world.run(20)
+
+    tables = (world.tables, world.led[READER.vip], world.led[POOL.vip])
+    for table in tables:
+        table["rtb-a"] = "eni-db1"
+    world.run_until(lambda: all(table["rtb-a"] != "eni-db1" for table in tables), limit_s=15)
+
+    world.run(CHANGING_S)
+    assert count(world, "point", "db2") <= 12 * sum(map(len, tables))
+    routes(world, "db2").calls.clear()
+    world.run(CHANGING_S)
+    assert count(world, "point", "db2") == 0
+
+
 def test_no_route_comes_before_the_lease_and_the_address_and_the_end_of_old_sessions() -> None:
     """The route may come before the gate opens, as the API takes its time; but not before these."""
     world = World("db1", "db2")
