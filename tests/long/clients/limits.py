@@ -99,10 +99,10 @@ LIMITS = [
     ),
     Limit(
         "transaction mode",
-        "Session state passes to other clients: `SET` (also JDBC's `setTransactionIsolation`), `PREPARE`,"
-        " `LISTEN`, `currval`, temporary tables, session advisory locks, `WITH HOLD` cursors (Django's"
-        " `iterator()`). `pg_restore` leaves them an empty `search_path`. A prepared `SELECT *` fails after"
-        " `ADD COLUMN`, even in new sessions.",
+        "Session state is lost, or passes to other clients: `SET` (also JDBC's `setTransactionIsolation`),"
+        " `PREPARE`, `LISTEN`, `currval`, temporary tables, session advisory locks, `WITH HOLD` cursors"
+        " (Django's `iterator()`). `pg_restore` leaves others an empty `search_path`. A prepared `SELECT *`"
+        " fails after `ADD COLUMN`, even in new sessions.",
         (
             "sql.set_search_path",
             "jdbc.serializable",
