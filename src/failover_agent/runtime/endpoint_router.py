@@ -66,9 +66,15 @@ class EndpointRouter:
         self.told = ()
 
     def begin(self) -> None:
-        """Find the addresses that the previous run bound, so that the first report includes them."""
-        with suppress(AgentError):  # the first round reports the error
-            self.here = self._bound() if self.endpoints else None
+        """Find the addresses that the previous run bound, so that the first report includes them.
+
+        Without such endpoints no round runs, so stop the previous run's forwarding here.
+        """
+        with suppress(AgentError):  # the first round, if there is one, reports the error
+            if self.endpoints:
+                self.here = self._bound()
+            else:
+                self._context.ports.addresses.forward(())
 
     def round(self) -> None:
         epoch, now = self._context.keeper.gate.epoch_as_primary(), self._context.ports.clock.now()

@@ -42,7 +42,7 @@ OURS = (
     SYSTEMD / "failover-backup-ledger.service",
     *(SYSTEMD / timer for timer in OUR_TIMERS),
 )
-TABLE = ("inet", "failover_gate")
+TABLES = (("inet", "failover_gate"), ("ip", "primacy_sessions"))
 ALTER_SYSTEM_SETTLED_SINCE = 17  # older servers refuse to start with `allow_alter_system`
 INTERFACE = "primacy-vip"
 NOBODYS = "# Left by playbooks/remove.yml; yours to change.\n"
@@ -56,7 +56,7 @@ class Steps:
         self.runs = self.primary or wish["standbys"] == "stream"
 
     def do(self) -> None:
-        self._open_the_gate_for_good()
+        self._delete_our_tables()
         self._write(AGENT_CONFIG, self._settings(), like=AGENT_CONFIG.parent / "postgresql.conf")
         self._write(UNIT, plain_unit(UNIT.read_text()))
         self._signal()
@@ -67,10 +67,11 @@ class Steps:
         self._remove_what_is_ours()
         self._run("systemctl", "daemon-reload")
 
-    def _open_the_gate_for_good(self) -> None:
-        if self._ok("nft", "list", "table", *TABLE):
-            self._run("nft", "delete", "table", *TABLE)
-            self.changed.append("the gate's table is gone")
+    def _delete_our_tables(self) -> None:
+        for family, name in TABLES:
+            if self._ok("nft", "list", "table", family, name):
+                self._run("nft", "delete", "table", family, name)
+                self.changed.append(f"the nftables table {name} is gone")
 
     def _settings(self) -> str:
         """Return the settings that replace the agent's. A standby keeps its current upstream."""

@@ -22,6 +22,7 @@ from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.gate import NftGate
 from failover_agent.adapters.linux.gate_table import GatePlan
 from failover_agent.core.network.forwarding import Forwarding
+from primacy.hosts import plain_server
 from tests.contract.namespaces import entered, ip
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
@@ -163,3 +164,17 @@ def test_a_connection_that_is_opened_with_a_syn_cookie_is_not_passed_on(vpc: Vpc
         vpc.move(name)
 
         assert met(vpc.connect("app")) == name
+
+
+@pytest.mark.parametrize("what", ["the last endpoint", "Primacy"])
+def test_the_table_is_deleted_with(vpc: Vpc, what: str) -> None:
+    vpc.move("db2")
+    with entered(space("db1")):
+        if what == "Primacy":
+            plain_server.Steps({"role": "primary"})._delete_our_tables()
+        else:
+            DummyAddresses().forward(())
+        tables = subprocess.run(("nft", "list", "tables"), capture_output=True, text=True, check=True).stdout
+
+    assert "primacy_sessions" not in tables
+    assert met(vpc.connect("db1")) == "db1"

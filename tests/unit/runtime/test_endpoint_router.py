@@ -9,6 +9,7 @@ from tests.support.world import World
 
 from failover_agent.core.model import Endpoint
 from failover_agent.core.network.endpoints import CALM_S
+from failover_agent.core.network.forwarding import Forwarding
 from failover_agent.core.timings import PROFILES
 from failover_agent.runtime.endpoint_router import HICCUP_S, ROUND_S
 
@@ -304,3 +305,14 @@ def test_every_node_tells_where_each_zone_is_led_and_why(world: World) -> None:
         assert reader["tables"] == led(world)
         assert {zone["az"]: zone["node"] for zone in reader["zones"]}["az-2"] == "db2"
         assert all(zone["because"] for zone in reader["zones"])
+
+
+def test_an_agent_without_such_endpoints_stops_the_forwarding_of_its_previous_run() -> None:
+    world = World("db1", "db2")
+    world.bring_up()
+    world.stop_agent("db2")
+    world.nodes["db2"].addresses.forward((Forwarding(READER.vip, 5432, 1, "10.0.0.2", (), "10.0.0.1"),))
+
+    world.start_agent("db2")
+
+    assert world.nodes["db2"].addresses.plans == ()

@@ -24,7 +24,13 @@ _CONNECTION = "ip saddr . tcp sport . ip daddr"
 
 
 def table_text(plans: Sequence[Forwarding]) -> str:
-    """Return one transaction that replaces the table. It runs before the gate's, which still applies (G2)."""
+    """Return one transaction that replaces the table, or deletes it if there is nothing to forward.
+
+    The table runs before the gate's, which still applies (G2).
+    """
+    delete = f"add table {TABLE}\ndelete table {TABLE}\n"
+    if not plans:
+        return delete
     plans = [plan for plan in plans if ":" not in plan.vip + plan.here]  # IPv4 only
     chains = {
         # A listener is not the connection. Any other socket matches the second rule, even a half-open one.
@@ -56,7 +62,7 @@ def table_text(plans: Sequence[Forwarding]) -> str:
         ],
     }
     body = "".join(f"chain {name} {{\n" + "\n".join(rules) + "\n}\n" for name, rules in chains.items())
-    return f"add table {TABLE}\ndelete table {TABLE}\ntable {TABLE} {{\n{_OPENED}{body}}}\n"
+    return f"{delete}table {TABLE} {{\n{_OPENED}{body}}}\n"
 
 
 def _remember(plan: Forwarding) -> str:
