@@ -29,7 +29,12 @@ class SessionProbe:
         self._next = 0.0
         self._refused = False
         self.answered = 0
-        self.unanswered = 0
+        self._abandoned = 0  # since the last response
+
+    @property
+    def unanswered(self) -> int:
+        """The attempts that may yet cause a commit. Of the abandoned ones, only the latest count."""
+        return len(self._out) + min(self._abandoned, MOST_OUT)
 
     @property
     def asking(self) -> bool:
@@ -40,30 +45,31 @@ class SessionProbe:
         if now >= self._next and len(self._out) < MOST_OUT:
             self._next = now + PROBE_EVERY_S
             self._out.append(Attempt(self._conninfo, _STATEMENT, now))
-            self.unanswered += 1
         for attempt in list(self._out):
             if attempt.has_ended(PROMPT_S):
                 self._leave(attempt)
                 self._ended(attempt.words)
             elif now - attempt.started >= PATIENCE_S:
-                self._leave(attempt)  # still counts as unanswered: it may yet reach the server
+                self._leave(attempt)
+                self._abandoned += 1
 
     def rest(self) -> None:
         """Stop probing, because this node is not the primary."""
         self._refused = False
         for attempt in list(self._out):
             self._leave(attempt)
-        self.unanswered = 0
+        self._abandoned = 0
 
     def _leave(self, attempt: Attempt) -> None:
         self._out.remove(attempt)
         attempt.end()
 
     def _ended(self, words: str) -> None:
-        self.unanswered -= 1
         alive = not words or _is_an_answer(words)
         self._refused = not alive
         self.answered += alive
+        if alive:  # the server accepts connections in order, so it has seen the earlier ones
+            self._abandoned = 0
 
 
 def _is_an_answer(words: str) -> bool:
