@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from failover_agent.core.lease.lease_writes import with_pause
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
+from failover_agent.core.timings import RESTART_TTL_S
 from failover_agent.errors import AgentError, PauseRefused
 from failover_agent.runtime.commands.command import CommandContext, impossible
 from failover_agent.runtime.commands.lease_change import ORDER_S, LeaseChange
@@ -41,7 +42,7 @@ class Pause(LeaseChange):
     def when_silent(self, asked: CommandContext) -> str:
         if _pauses(asked.order):
             return _AGAIN
-        ttl_s = asked.context.settings.timings.ttl_s
+        ttl_s = max(asked.context.settings.timings.ttl_s, RESTART_TTL_S)  # its agent may be restarting (L8)
         return f"Once its lease has expired (at most {ttl_s:g} s), run `failoverctl resume` again here."
 
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
