@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from failover_agent.adapters.linux.certificates import common_name
 from failover_agent.pool_watch.silence import MARK
 from failover_agent.pool_watch.watch import End, LoginRefused, Server
 
@@ -41,7 +42,7 @@ class Connection:
 
                 self._session = login.Session(address, port, secret)
             # libpq does not show the certificate. This connection spans the login, so both reach one server.
-            self.server = Server(address, self._fingerprint())
+            self.server = Server(address, self._identify())
         except (OSError, LoginRefused):
             self.close()
             raise
@@ -87,8 +88,8 @@ class Connection:
         if self._session:
             self._session.connection.close()
 
-    def _fingerprint(self) -> str:
-        """Negotiate TLS, and return the digest of the server's certificate; empty without TLS."""
+    def _identify(self) -> str:
+        """Negotiate TLS, and return the certificate's name, which a renewal keeps; empty without TLS."""
         self._line.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         for option in (socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL):
             self._line.setsockopt(socket.IPPROTO_TCP, option, KEEPALIVE_S)
@@ -99,7 +100,8 @@ class Connection:
         if answer != b"S":
             return ""
         self._line = secured = _context().wrap_socket(self._line)
-        return hashlib.sha256(secured.getpeercert(binary_form=True) or b"").hexdigest()
+        der = secured.getpeercert(binary_form=True) or b""
+        return common_name(der) or hashlib.sha256(der).hexdigest()
 
     def _silent_s(self) -> float:
         """Return the seconds since the peer's last TCP ACK, which its kernel sends without PostgreSQL."""

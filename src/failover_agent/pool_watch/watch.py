@@ -28,7 +28,7 @@ class Server:
     """The identity of the server that answered."""
 
     address: str
-    certificate: str  # its fingerprint; empty for a server without TLS
+    certificate: str  # its common name, or else its fingerprint; empty for a server without TLS
 
 
 class End(Enum):

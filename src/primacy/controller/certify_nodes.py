@@ -82,7 +82,7 @@ def has_unit(certificate: x509.Certificate) -> bool:
 
 
 def leave_to_postgresql(folder: Path, name: str) -> None:
-    """Let PostgreSQL keep a shared certificate: poolers take a new one for a failover, and end sessions."""
+    """Let PostgreSQL keep a shared certificate: released poolers take a new one for a failover."""
     shared, own = folder / "nodes" / f"{name}.crt", folder / "servers" / f"{name}.crt"
     if own.exists() or not shared.exists() or not shared.with_suffix(".key").exists():
         return

@@ -20,7 +20,7 @@ from failover_agent.adapters.linux import sockets
 from failover_agent.pool_watch import server
 from failover_agent.pool_watch.watch import End
 from tests.contract.namespaces import entered, ip, node_with_neighbours
-from tests.support.certificates import Authority
+from tests.support.certificates import Authority, certify
 
 HOST = "127.0.0.1"
 VIP = "172.16.52.1"
@@ -82,6 +82,22 @@ def test_two_servers_at_one_address_are_told_apart_by_their_certificates(
 
     assert first == again
     assert (second.address, second.certificate != first.certificate) == (first.address, True)
+
+
+def test_a_server_is_the_same_after_its_certificate_is_renewed(
+    postgres: Postgres, authority: Authority
+) -> None:
+    """The first certificate is like those of release 24e36fc, whose subject has no organizational unit."""
+    before = server.Connection(HOST, postgres.port).server
+    postgres.stop()
+    authority.store_key()
+    folder = authority.ca.parent
+    certify(folder, nodes={"db1": [HOST]}, instances={"db1": "i-1"}).check_returncode()
+    renewed = Postgres(folder / "servers/db1.crt", folder / "servers/db1.key", port=postgres.port)
+    after = server.Connection(HOST, postgres.port).server
+    renewed.stop()
+
+    assert after == before
 
 
 def test_a_server_that_ends_the_connection_does_so_in_order(postgres: Postgres) -> None:

@@ -1,4 +1,4 @@
-"""Reads when a certificate expires. Importing `cryptography` for that would delay the agent's start."""
+"""Reads a certificate's expiry and name. Importing `cryptography` would delay the agent's start."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 _VERSION_TAG, _UTC_TIME_TAG = 0xA0, 0x17
+_COMMON_NAME = b"\x55\x04\x03"  # OID 2.5.4.3
 
 
 def expiries(paths: Mapping[str, Path]) -> tuple[tuple[str, float], ...]:
@@ -23,12 +24,26 @@ def expiries(paths: Mapping[str, Path]) -> tuple[tuple[str, float], ...]:
 def _not_after(pem: str) -> float:
     """Return notAfter of the first certificate (RFC 5280, 4.1)."""
     first = pem[pem.index(ssl.PEM_HEADER) : pem.index(ssl.PEM_FOOTER)] + ssl.PEM_FOOTER
-    certificate = _elements(ssl.PEM_cert_to_DER_cert(first))[0][1]
-    fields = [value for tag, value in _elements(_elements(certificate)[0][1]) if tag != _VERSION_TAG]
-    tag, text = _elements(fields[3])[1]  # after serial number, signature algorithm and issuer
+    tag, text = _elements(_fields(ssl.PEM_cert_to_DER_cert(first))[3])[1]
     if tag == _UTC_TIME_TAG:
         text = (b"20" if text < b"50" else b"19") + text
     return float(calendar.timegm((int(text[:4]), *(int(text[at : at + 2]) for at in range(4, 14, 2)))))
+
+
+def common_name(der: bytes) -> str:
+    """Return the common name of the certificate's subject; empty if it has none or cannot be read."""
+    with contextlib.suppress(ValueError, IndexError):
+        for _, attributes in _elements(_fields(der)[4]):
+            (_, oid), (_, value) = _elements(_elements(attributes)[0][1])
+            if oid == _COMMON_NAME:
+                return value.decode(errors="backslashreplace")
+    return ""
+
+
+def _fields(der: bytes) -> list[bytes]:
+    """Return serial number, signature algorithm, issuer, validity, subject and the fields after them."""
+    certificate = _elements(der)[0][1]
+    return [value for tag, value in _elements(_elements(certificate)[0][1]) if tag != _VERSION_TAG]
 
 
 def _elements(der: bytes) -> list[tuple[int, bytes]]:
