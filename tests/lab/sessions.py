@@ -27,7 +27,7 @@ def busy_session(cluster: Cluster, conninfo: str) -> Iterator[Callable[[], str]]
     psql = f"psql '{conninfo}' -XAt -f {name}.sql >{name}.out 2>{name}.err </dev/null"
     shell(rf"printf '%s\n' 'select 1 \watch 0.05' >{name}.sql; setsid {psql} & echo $! >{name}.pid")
     try:
-        wait_for("the session to begin", lambda: shell(f"head -1 {name}.out"), 60)
+        wait_for("the session to begin", lambda: bool(shell(f"head -1 {name}.out")), 60)
         yield lambda: shell(f"cat {name}.err; kill -0 $(cat {name}.pid) || echo psql has exited")
     finally:
         shell(f"kill $(cat {name}.pid); rm {name}.*")

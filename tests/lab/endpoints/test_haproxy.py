@@ -104,8 +104,8 @@ def test_a_frozen_primary_loses_its_sessions_and_new_ones_reach_its_successor(pr
     with busy_session(proxy, through(WRITER)) as ended:
         proxy.lab.fault("pause", old)
         try:
-            wait_for("HAProxy to end the session", ended, SOON_S)
-            reached = wait_for("a way to its successor", partial(led_to, proxy, WRITER), SOON_S)
+            wait_for("HAProxy to end the session", lambda: bool(ended()), SOON_S)
+            reached = wait_for("a way to its successor", lambda: led_to(proxy, WRITER) or None, SOON_S)
         finally:
             proxy.lab.fault("resume", old)
 
