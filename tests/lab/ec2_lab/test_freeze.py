@@ -100,7 +100,6 @@ def frozen():
         yield one, other, hosts
 
 
-@pytest.mark.smoke
 def test_two_copies_have_all_that_was_frozen_and_then_go_their_own_ways(frozen):
     one, other, hosts = frozen
     assert not one.is_up()

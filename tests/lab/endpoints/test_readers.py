@@ -23,7 +23,6 @@ BEYOND_THE_LIMIT = (
 )
 
 
-@pytest.mark.smoke
 def test_a_standby_that_lags_gets_no_reads_and_gets_them_back(run: TestRun) -> None:
     cluster, own, primary = run.cluster, own_standby(run.cluster), run.cluster.primary()
     wait_for(f"reads from {own}", lambda: reads_from(cluster) == own, SOON_S)
