@@ -189,7 +189,9 @@ class Peer:
             self.shell(server, STANDBY % (server, server))
         self.shell(APP, START, user="root")
         wait_for(
-            "pgpool to serve", lambda: self.shell(APP, f"psql '{POOL}' -XAtqc 'select 1'", check=False), 60
+            "pgpool to serve",
+            lambda: self.shell(APP, f"psql '{POOL}' -XAtqc 'select 1'", check=False) or None,
+            60,
         )
 
     def remove(self) -> None:

@@ -117,7 +117,7 @@ def test_two_copies_have_all_that_was_frozen_and_then_go_their_own_ways(frozen):
     one.call("frozen", "delete", NAME)
     assert (read(one), read(other), NAME in listed(one)) == ({"later"}, {"first"}, False)
     client(other).start_instances(InstanceIds=[other.instance_id("spare")])
-    wait_for("the stopped host to boot", lambda: other.running("spare"), SOON_S)
+    wait_for("the stopped host to boot", lambda: other.running("spare") or None, SOON_S)
     assert state(one, "spare") == "stopped"
 
 
@@ -165,7 +165,7 @@ def test_a_copy_can_be_frozen_again_with_a_hung_volume_while_the_controller_writ
     s3.create_bucket(Bucket="busy", CreateBucketConfiguration={"LocationConstraint": ZONE[:-1]})
     with ThreadPoolExecutor(1) as controller:
         controller.submit(overwrite)
-        wait_for("an object", lambda: s3.list_objects_v2(Bucket="busy")["KeyCount"], SOON_S)
+        wait_for("an object", lambda: s3.list_objects_v2(Bucket="busy")["KeyCount"] > 0, SOON_S)
         one.call("freeze", NAME)
 
     one.call("up", "--from", NAME)

@@ -59,9 +59,9 @@ def test_a_wrong_password_is_logged_with_the_clients_address(cluster: Cluster) -
 
     cluster.lab.execute(cluster.app, "psql", "service=writer password=wrong", "-Xc", "", check=False)
 
-    def failures() -> list[str]:
+    def failures() -> list[str] | None:
         lines = cluster.journal(primary, since, "primacy-postgresql").splitlines()
-        return [line for line in lines if "password authentication failed" in line]
+        return [line for line in lines if "password authentication failed" in line] or None
 
     assert address(cluster, cluster.app) in wait_for("the log line", failures, timeout_s=30)[0].split()
 
