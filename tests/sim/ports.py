@@ -48,6 +48,12 @@ class SimGate(NftGate):
         self._disturbed: Callable[[], None] = lambda: None
         self.flushed = False
 
+    def open_until(self, deadline: float) -> None:
+        super().open_until(deadline)
+        host, life = self._host, self._host.life
+        if life is not None and host.postgres.writes() and deadline - host.boottime() > host.timings.ttl_s:
+            life.world.trigger(host, "gate-extended")
+
     def end_sessions(self) -> int:
         self._host.busy(0.001, 0.006)
         return self._host.end_sessions()

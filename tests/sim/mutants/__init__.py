@@ -61,7 +61,7 @@ def caught() -> dict[str, Catch]:
 
 
 def write_down(catches: dict[str, Catch]) -> None:
-    lines = ["# Written by `./run sim --planted`: the first seed that caught each planted bug.\n"]
+    lines = ["# Written by `./run sim --planted`: a seed that catches each planted bug.\n"]
     for name, catch in sorted(catches.items()):
         checks = ", ".join(f'"{check}"' for check in catch.checks)
         lines.append(f"\n[{name}]\nseed = {catch.seed}\nchecks = [{checks}]\n")

@@ -1,0 +1,173 @@
+"""Sequences of faults in which a single safety rule prevents the damage, and which chance seldom produces.
+
+One of them may follow a run's last phase. No other fault disturbs it there, and changing it shifts nothing
+that comes before.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from tests.sim.backlogs import roles
+from tests.sim.faults import Faults
+from tests.sim.faults_network import Undo
+from tests.sim.host import Host
+from tests.sim.network import Way
+
+if TYPE_CHECKING:
+    from tests.sim.world import World
+
+SHARE = 0.15  # of the runs
+
+
+class NearMisses:
+    def __init__(self, world: World, dice: random.Random, faults: Faults) -> None:
+        self._world = world
+        self._dice = dice
+        self._faults = faults
+        self._after = world.scheduler.after
+        self._strike = faults.strike_by_name
+        self._ttl_s = world.timings_to.ttl_s
+
+    def begin(self) -> float:
+        """Begin a story that suits this healthy cluster. Return how many seconds it needs."""
+        world, item = self._world, self._world.item()
+        primary, standbys = roles(world)
+        assert primary is not None
+        assert item is not None
+        synchronous, several = item.mode != "async", len(standbys) > 1
+        stories = (  # each with whether it suits, and its length
+            (self._killed_with_an_extended_gate, True, 4 * self._ttl_s),
+            (self._promises_are_forgotten, synchronous and world.failsafe, 2 * self._ttl_s),
+            (self._outage_with_a_silent_standby, several and world.failsafe, 2 * self._ttl_s),
+            (self._returns_while_it_is_removed, item.mode == "quorum", world.leave_after_s + 2 * self._ttl_s),
+            (self._missed_twice, synchronous, 3 * self._ttl_s),
+            (self._promoted_twice, several and not synchronous, 6 + 4 * self._ttl_s),
+        )
+        story, seconds = self._dice.choice([(story, seconds) for story, suits, seconds in stories if suits])
+        world.trace("", "story", {"what": story.__name__.lstrip("_")})
+        story(primary, standbys)
+        return seconds
+
+    def _cut(self, host: Host, others: list[Host], length: float) -> Undo:
+        """Cut the links between `host` and `others`; the result mends them early."""
+        links = [link for other in others for link in ((host.name, other.name), (other.name, host.name))]
+        return self._for(length, "cut off", host, lambda: self._faults.links(links))
+
+    def _store(self, host: Host, way: Way, length: float) -> Undo:
+        ways, name = self._world.network.store_ways, "store-away" if way.away else "answers-lost"
+        return self._for(length, name, host, lambda: self._faults.way(ways, host.name, way))
+
+    def _for(self, length: float, name: str, host: Host, begin: Callable[[], Undo]) -> Undo:
+        begun: list[Undo] = []  # stays empty once the faults have ended
+
+        def fault(_: Host, __: float) -> Undo:
+            begun.append(self._faults.once(begin()))
+            return begun[0]
+
+        self._faults.strike_for(length, name, host, fault)
+        return begun[0] if begun else lambda: None
+
+    def _killed_with_an_extended_gate(self, primary: Host, _: list[Host]) -> None:
+        """In a planned restart, the agent is killed as its gate follows the extension (L8).
+
+        The next run may start after the usual ttl, and stalls at its first renewal.
+        """
+        life, dice = primary.life, self._dice
+        if life is None or life.agent is None:
+            return
+
+        def kill() -> None:
+            self._world.trace(primary.name, "dies-at", {})
+            life.ends()
+            self._faults.trigger_at("renewal", stall)
+
+        def stall(host: Host) -> None:
+            self._after(0.0, lambda: self._strike("agent-stopped", host, dice.uniform(2, 4) * self._ttl_s))
+
+        life.away_s = dice.uniform(0.5, 1.5) * self._ttl_s
+        life.agent.stop()
+        self._faults.trigger_at("gate-extended", lambda _: self._after(0.0, kill))
+
+    def _promises_are_forgotten(self, primary: Host, standbys: list[Host]) -> None:
+        """The standbys promise, their agents restart, and they no longer hear the primary (P1)."""
+
+        def forget() -> None:
+            self._cut(primary, standbys, 2 * self._ttl_s)
+            for host in standbys:
+                self._strike("agent-killed", host, 0.0)
+            for end in ends[1:]:
+                end()
+
+        ends = [self._store(host, Way(away=True), 3 * self._ttl_s) for host in (primary, *standbys)]
+        self._faults.trigger_at("promise", lambda _: self._after(self._dice.uniform(0.01, 0.1), forget))
+
+    def _outage_with_a_silent_standby(self, primary: Host, standbys: list[Host]) -> None:
+        """DynamoDB is away for all nodes but one standby, which the primary cannot ask to promise (P2)."""
+        silent = self._dice.choice(standbys)
+        self._cut(primary, [silent], 2 * self._ttl_s)
+        for host in (primary, *standbys):
+            if host is not silent:
+                self._store(host, Way(away=True), 2 * self._ttl_s)
+
+    def _returns_while_it_is_removed(self, primary: Host, standbys: list[Host]) -> None:
+        """A standby returns while its removal from the sync set is unanswered (S4), and may inherit (N4)."""
+        dice, away = self._dice, self._dice.choice(standbys)
+        mend = self._cut(primary, [away], self._world.leave_after_s + self._ttl_s)
+
+        def removed(holder: Host) -> None:
+            mend()
+            self._store(holder, Way(lost_answers=1.0), dice.uniform(0.4, 0.7) * self._ttl_s)
+            if len(standbys) == 1:
+                name = dice.choice(("switchover", "postmaster-dies"))
+                self._after(dice.uniform(0.1, 0.4) * self._ttl_s, lambda: self._strike(name, holder, 0.0))
+
+        self._faults.trigger_at("sync", removed)
+
+    def _missed_twice(self, primary: Host, standbys: list[Host]) -> None:
+        """The standbys seal but cannot claim; the primary returns, changes the sync set, and is lost (F4)."""
+        ttl_s = self._ttl_s
+        ends = [self._cut(primary, standbys, 2 * ttl_s), self._store(primary, Way(away=True), 2 * ttl_s)]
+
+        def sealed(_: Host) -> None:
+            for host in standbys:
+                self._store(host, Way(away=True), self._dice.uniform(0.2, 0.4) * ttl_s)
+            for end in ends:
+                end()
+            self._after(self._dice.uniform(0.5, 1.5) * ttl_s, lambda: self._strike("pause", primary, ttl_s))
+
+        self._faults.trigger_at("seal", sealed)
+
+    def _promoted_twice(self, primary: Host, standbys: list[Host]) -> None:
+        """The primary reboots, is promoted, crashes before it serves, and is lost in its next promotion.
+
+        One standby has followed it to a timeline that the lease never names, and misses the failover (N2).
+        """
+        ttl_s, follower = self._ttl_s, self._dice.choice(standbys)
+
+        def next_time(moment: str, then: Callable[[Host], None]) -> None:
+            self._after(0.0, lambda: self._faults.trigger_at(moment, then))
+
+        def publishes(host: Host) -> None:
+            if not host.postgres.writes() or host.life is None:
+                next_time("renewal", publishes)
+                return
+            host.life.away_s = 1.3  # the standbys reconnect meanwhile
+            self._after(0.0, host.life.ends)
+            self._after(host.life.away_s, lambda: self._strike("postmaster-dies", host, 0.0))
+            next_time("promote", again)
+
+        def again(host: Host) -> None:
+            for other in standbys:
+                if other is not follower:
+                    self._strike("lags", other, 2.0)
+            self._after(0.0, lambda: self._strike("agent-stopped", host, 2.0))
+            self._after(1.5, lambda: self._strike("power-loss", host, 3 * ttl_s))
+            self._after(1.5, lambda: self._strike("pause", follower, 2 * ttl_s))
+
+        for host in standbys:  # so that none of them takes over
+            self._strike("agent-stopped", host, 2 * ttl_s + 2)
+        self._strike("power-loss", primary, 0.2)
+        next_time("promote", lambda _: next_time("renewal", publishes))
