@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from tests.sim.backlogs import roles
+from tests.sim.commits import SENDER_TIMEOUT_S
 from tests.sim.faults import Faults
 from tests.sim.faults_network import Undo
 from tests.sim.host import Host
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from tests.sim.world import World
 
 SHARE = 0.15  # of the runs
+UNFENCED_S = 22.0  # longer than any run's fencing timeout
 
 
 class NearMisses:
@@ -30,6 +32,7 @@ class NearMisses:
         self._after = world.scheduler.after
         self._strike = faults.strike_by_name
         self._ttl_s = world.timings_to.ttl_s
+        self._left_s = SENDER_TIMEOUT_S + world.leave_after_s + 2  # by then a silent member is removed (S6)
 
     def begin(self) -> float:
         """Begin a story that suits this healthy cluster. Return how many seconds it needs."""
@@ -42,9 +45,12 @@ class NearMisses:
             (self._killed_with_an_extended_gate, True, 4 * self._ttl_s),
             (self._promises_are_forgotten, synchronous and world.failsafe, 2 * self._ttl_s),
             (self._outage_with_a_silent_standby, several and world.failsafe, 2 * self._ttl_s),
-            (self._returns_while_it_is_removed, item.mode == "quorum", world.leave_after_s + 2 * self._ttl_s),
+            (self._returns_while_it_is_removed, item.mode == "quorum", self._left_s + self._ttl_s),
             (self._missed_twice, synchronous, 3 * self._ttl_s),
             (self._promoted_twice, several and not synchronous, 6 + 4 * self._ttl_s),
+            (self._lost_in_its_promotion, several and not synchronous, 4 * self._ttl_s),
+            (self._return_one_by_one, several and item.mode == "quorum", self._left_s + 8),
+            (self._fence_is_unanswered, world.history.waits_for_fences, UNFENCED_S + 2 * self._ttl_s),
         )
         story, seconds = self._dice.choice([(story, seconds) for story, suits, seconds in stories if suits])
         world.trace("", "story", {"what": story.__name__.lstrip("_")})
@@ -113,9 +119,9 @@ class NearMisses:
                 self._store(host, Way(away=True), 2 * self._ttl_s)
 
     def _returns_while_it_is_removed(self, primary: Host, standbys: list[Host]) -> None:
-        """A standby returns while its removal from the sync set is unanswered (S4), and may inherit (N4)."""
+        """A standby returns while its removal from the sync set is unanswered, and may inherit (N4)."""
         dice, away = self._dice, self._dice.choice(standbys)
-        mend = self._cut(primary, [away], self._world.leave_after_s + self._ttl_s)
+        mend = self._cut(primary, [away], self._left_s)
 
         def removed(holder: Host) -> None:
             mend()
@@ -171,3 +177,49 @@ class NearMisses:
             self._strike("agent-stopped", host, 2 * ttl_s + 2)
         self._strike("power-loss", primary, 0.2)
         next_time("promote", lambda _: next_time("renewal", publishes))
+
+    def _lost_in_its_promotion(self, primary: Host, _: list[Host]) -> None:
+        """The successor begins a timeline unnoticed and is lost, so the next one takes the same ID (N2)."""
+
+        def promotes(host: Host) -> None:
+            self._after(0.0, lambda: self._strike("agent-stopped", host, 1.0))
+            self._after(0.5, lambda: self._strike("power-loss", host, 3 * self._ttl_s))
+
+        self._faults.trigger_at("promote", promotes)
+        self._strike("switchover", primary, 0.0)
+
+    def _return_one_by_one(self, primary: Host, standbys: list[Host]) -> None:
+        """All standbys leave the sync set, and the first one to return lags again.
+
+        Either as PostgreSQL begins to wait for it (S3), or as the others overtake it during the write (S4).
+        """
+        dice, trigger_at, ways = self._dice, self._faults.trigger_at, self._world.network.store_ways
+        first, *others = dice.sample(standbys, len(standbys))
+        slow = Way(slow_s=0.5 * self._world.timings_to.request_timeout_s)
+        lags: list[Undo] = []
+
+        def lag(host: Host) -> Undo:
+            return self._for(4.0, "lags", host, lambda: self._faults.lags(host, 0.0))
+
+        def back() -> None:
+            lags.extend(lag(host) for host in others)
+            if dice.random() < 0.3:
+                trigger_at("waits", lambda _: self._strike("lags", first, 4.0))
+            else:
+                trigger_at("sync", written)
+
+        def written(holder: Host) -> None:
+            way = dice.choice((slow, Way(lost_answers=1.0)))
+            self._for(0.3 * self._ttl_s, "store-slow", holder, lambda: self._faults.way(ways, "", way))
+            lag(first)
+            for end in lags:
+                end()
+
+        self._cut(primary, standbys, self._left_s)
+        self._after(self._left_s, back)
+
+    def _fence_is_unanswered(self, primary: Host, _: list[Host]) -> None:
+        """The primary is lost while no node reaches EC2 to stop its instance."""
+        length, ways = UNFENCED_S + 2 * self._ttl_s, self._world.network.ec2_ways
+        self._for(length, "ec2-away", primary, lambda: self._faults.way(ways, "", Way(away=True)))
+        self._strike("power-loss", primary, length)
