@@ -16,7 +16,7 @@ from tests.sim.mutants import DoesNotFit, Mutant, caught, load, mutated, names
 from tests.sim.run import run_seed
 
 SEEDS = 300
-ONCE_WRONG = (1191, 4205, 5485, 5742, 5785, 6646, 7805)  # each showed a bug of the agent
+ONCE_WRONG = (1013, 1191, 4205, 5485, 5742, 5785, 6646, 7805)  # each showed a bug of the agent
 
 
 def test_seeds_show_no_anomaly() -> None:

@@ -97,9 +97,12 @@ class PacemakerRequests:
         return told, followed if isinstance(followed, int) else 0
 
     def _note(self) -> None:
-        told = self.told
-        page: dict[str, object] = {"followed": self.followed}
-        self._notes.save(NOTE, page if told is None else page | {"role": told.role, "at": told.at})
+        """Save the state, and again if it changed meanwhile: two saves can finish in either order."""
+        saved = None
+        while (state := (self.told, self.followed)) != saved:
+            told, followed = saved = state
+            page: dict[str, object] = {"followed": followed}
+            self._notes.save(NOTE, page if told is None else page | {"role": told.role, "at": told.at})
 
     def _try_to_note(self) -> None:
         try:
