@@ -47,7 +47,7 @@
       when: failover_agent__state is match('(clone|rewind|initdb)')
 
     # First, so that the pause cannot outlast a run that is interrupted or loses the primary.
-    - name: Have a standby resume failover in five minutes
+    - name: Have a standby resume failover in five minutes # noqa: command-instead-of-module
       ansible.builtin.shell: >-
         systemctl stop primacy-resume.timer primacy-resume.service 2>/dev/null;
         systemd-run --unit=primacy-resume --collect --on-active=5min --timer-property=RemainAfterElapse=no
