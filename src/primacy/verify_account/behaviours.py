@@ -77,7 +77,7 @@ def _connection_is_reset(stage: Stage) -> dict[str, object]:
         found == connection_reset.RESET,
         found or "the client reported nothing",
         "after a power loss, a client that waits for a response may wait until its own timeout: set"
-        " keepalives and tcp_user_timeout as in docs/how-to/connect.md",
+        " keepalives as in docs/how-to/connect.md",
     )
 
 
