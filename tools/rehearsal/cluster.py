@@ -137,7 +137,9 @@ class Cluster:
 
         def ordered() -> str | None:
             primary = self.primary()
-            return "" if primary == to else self._taken(primary, "switchover", "--to", to, "--yes", "--json")
+            if primary == to:
+                return "{}"
+            return self._taken(primary, "switchover", "--to", to, "--yes", "--json")
 
         return wait_for(f"a switchover to {to} to be accepted", ordered, ORDER_S)
 

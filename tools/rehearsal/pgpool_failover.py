@@ -190,7 +190,7 @@ class Peer:
         self.shell(APP, START, user="root")
         wait_for(
             "pgpool to serve",
-            lambda: self.shell(APP, f"psql '{POOL}' -XAtqc 'select 1'", check=False) or None,
+            lambda: self.shell(APP, f"psql '{POOL}' -XAtqc 'select 1'", check=False),
             60,
         )
 

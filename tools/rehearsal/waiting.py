@@ -12,11 +12,10 @@ T = TypeVar("T")
 
 
 def wait_for(what: str, look: Callable[[], T | None], timeout_s: float, every_s: float = 0.2) -> T:
-    """Poll `look` until it returns neither None nor False; raise NeverHappened after `timeout_s`."""
+    """Poll `look` until it returns a true value, and return that; raise WaitTimedOut after `timeout_s`."""
     deadline = time.monotonic() + timeout_s
     while True:
-        seen = look()
-        if seen is not None and seen is not False:
+        if seen := look():
             return seen
         if time.monotonic() > deadline:
             raise WaitTimedOut(

@@ -46,7 +46,7 @@ def test_backups_are_switched_on_and_go_where_the_primary_goes(run: TestRun, tmp
     with ThreadPoolExecutor(1) as elsewhere:
         made = elsewhere.submit(backups, cluster, old, "create", "too-late")
         runs = ("pgrep", "-f", "pgbackrest.* backup$")
-        wait_for("a backup that runs", lambda: cluster.lab.execute(old, *runs, check=False) or None, BACKUP_S)
+        wait_for("a backup that runs", lambda: cluster.lab.execute(old, *runs, check=False), BACKUP_S)
         cluster.switch_over(new)
         assert made.result()["error"] == "BackupElsewhere"
     assert cluster.lab.execute(old, *runs, check=False) == "", "nothing of it is left"

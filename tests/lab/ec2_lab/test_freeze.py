@@ -117,7 +117,7 @@ def test_two_copies_have_all_that_was_frozen_and_then_go_their_own_ways(frozen):
     one.call("frozen", "delete", NAME)
     assert (read(one), read(other), NAME in listed(one)) == ({"later"}, {"first"}, False)
     client(other).start_instances(InstanceIds=[other.instance_id("spare")])
-    wait_for("the stopped host to boot", lambda: other.running("spare") or None, SOON_S)
+    wait_for("the stopped host to boot", lambda: other.running("spare"), SOON_S)
     assert state(one, "spare") == "stopped"
 
 

@@ -105,7 +105,7 @@ def test_a_frozen_primary_loses_its_sessions_and_new_ones_reach_its_successor(pr
         proxy.lab.fault("pause", old)
         try:
             wait_for("HAProxy to end the session", lambda: bool(ended()), SOON_S)
-            reached = wait_for("a way to its successor", lambda: led_to(proxy, WRITER) or None, SOON_S)
+            reached = wait_for("a way to its successor", lambda: led_to(proxy, WRITER), SOON_S)
         finally:
             proxy.lab.fault("resume", old)
 

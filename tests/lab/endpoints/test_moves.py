@@ -64,7 +64,7 @@ def test_a_report_and_a_pooled_migration_outlive_the_moves_that_they_cause(clust
         )
         migration.ask("drop table if exists reported; create table reported (n int);")
         for one in (report, other_report):
-            wait_for("the table", lambda one=one: one.ask("select to_regclass('reported');") or None, SOON_S)  # type: ignore[misc]
+            wait_for("the table", lambda one=one: one.ask("select to_regclass('reported');"), SOON_S)  # type: ignore[misc]
             one.ask("begin; select count(*) from reported;")
         met = {one: one.ask(WHERE) for one in (report, *pooled)}
 

@@ -96,7 +96,7 @@ class Tables:
             for entry in self._since(since)
             if entry["who"].startswith(f"{instance}/") and entry["fault"] == fault
         ]
-        return sorted(found) or None
+        return sorted(found)
 
     def repaired(self, node: str, since: float) -> bool:
         """Whether a route was pointed at `node` in time: by itself, or by another that it asked to."""

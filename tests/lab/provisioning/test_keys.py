@@ -61,7 +61,7 @@ def test_a_wrong_password_is_logged_with_the_clients_address(cluster: Cluster) -
 
     def failures() -> list[str] | None:
         lines = cluster.journal(primary, since, "primacy-postgresql").splitlines()
-        return [line for line in lines if "password authentication failed" in line] or None
+        return [line for line in lines if "password authentication failed" in line]
 
     assert address(cluster, cluster.app) in wait_for("the log line", failures, timeout_s=30)[0].split()
 

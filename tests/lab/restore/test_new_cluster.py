@@ -26,7 +26,7 @@ def cut_ssh_during_the_restore(lab):
 
     if not on_db1("systemctl -q is-active primacy-restore && systemctl kill -s STOP primacy-restore && echo"):
         return []
-    wait_for("a task that waits", lambda: on_db1("grep -lzx timeout /proc/*/cmdline") or None, 60)
+    wait_for("a task that waits", lambda: on_db1("grep -lzx 'timeou[t]' /proc/[0-9]*/cmdline"), 60)
     return on_db1("ss -HK sport = :22; systemctl kill -s CONT primacy-restore").splitlines()
 
 

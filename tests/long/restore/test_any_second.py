@@ -101,9 +101,7 @@ def kill_a_backup(cluster: Cluster) -> None:
     with ThreadPoolExecutor(1) as elsewhere:
         elsewhere.submit(failoverctl, cluster, "backup", "create")
         primary = cluster.primary()
-        wait_for(
-            "a backup to kill", lambda: cluster.lab.execute(primary, *kill, check=False) or None, BACKUP_S
-        )
+        wait_for("a backup to kill", lambda: cluster.lab.execute(primary, *kill, check=False), BACKUP_S)
 
 
 def failoverctl(cluster: Cluster, *words: str) -> dict[str, Any]:

@@ -81,15 +81,16 @@ class Recorder:
 
     def present(self) -> set[int]:
         """Return the IDs on the primary, read through the virtual IP. Retries while the gate is closed."""
-        return wait_for(f"the test table to be readable from {self._app}", self._read_ids, timeout_s=30)
+        table = wait_for(f"the test table to be readable from {self._app}", self._read_table, timeout_s=30)
+        return {int(row) for row in table.split()[1:]}
 
-    def _read_ids(self) -> set[int] | None:
-        query = "select id from rehearsal"
+    def _read_table(self) -> str | None:
+        """Return the IDs under a header, so that an empty table is an answer too."""
+        query = ("psql", "-X", "--csv", "-c", "select id from rehearsal", "service=writer")
         try:
-            rows = self._lab.execute(self._app, "psql", "-XAtqc", query, "service=writer", timeout_s=60)
+            return self._lab.execute(self._app, *query, timeout_s=60)
         except BuildFailed:
             return None
-        return {int(row) for row in rows.split()}
 
     def _alive(self) -> bool:
         status = self._program.ended_with()
