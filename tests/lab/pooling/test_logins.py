@@ -30,6 +30,18 @@ for _ in range(12):
         print(error, file=sys.stderr)
 print(admitted)
 """
+# The owner of a database revokes its own CONNECT, and logs in without a pause until it is refused.
+LOG_IN_UNTIL_REFUSED = """
+import sys, psycopg
+with psycopg.connect(sys.argv[1]) as session:
+    session.execute(f"revoke connect on database {session.info.dbname} from public, near")
+try:
+    while True:
+        with psycopg.connect(sys.argv[1], connect_timeout=20) as session:
+            session.execute("select 1")
+except psycopg.OperationalError:
+    print("refused")
+"""
 # The lab's own metadata service, on the host's loopback interface.
 ASK_METADATA = "import socket; socket.create_connection(('169.254.169.254', 80), 5); print('reached')"
 
@@ -120,6 +132,19 @@ def test_each_change_of_a_role_applies_to_the_next_login(cluster: Cluster, poole
 
     change(cluster, "drop role changing")
     assert logins("second") == 0
+
+
+def test_a_revoked_connect_reaches_a_role_that_is_never_idle(cluster: Cluster, pooler: str) -> None:
+    """PgBouncer keeps a busy server connection for `server_lifetime`, by default an hour."""
+    database = f"busy_{pooler}"
+    way = f"service=pool user=near password={FIRST} dbname={database}"
+    change(cluster, f"create database {database} owner near")
+    try:
+        assert admitted(cluster, "pool", "near", database=database) == 12
+        program = ("timeout", "150", "python3", "-c", LOG_IN_UNTIL_REFUSED, way)
+        assert cluster.lab.execute(cluster.app, *program, timeout_s=180).strip() == "refused"
+    finally:
+        cluster.change(f"drop database {database} with (force)")
 
 
 def test_a_database_that_its_clients_left_can_be_copied_and_dropped(cluster: Cluster, pooler: str) -> None:
