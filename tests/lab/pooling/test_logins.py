@@ -39,7 +39,7 @@ try:
     while True:
         with psycopg.connect(sys.argv[1], connect_timeout=20) as session:
             session.execute("select 1")
-except psycopg.OperationalError:
+except (psycopg.OperationalError, psycopg.errors.InsufficientPrivilege):  # PgBouncer: at the first query
     print("refused")
 """
 # The lab's own metadata service, on the host's loopback interface.
