@@ -31,7 +31,7 @@
     rolling_tasks: restart
     rolling_stops_postgresql: false
 
-- name: Verify that every node runs the installed release
+- name: Verify that every node runs the installed release, and set up the monitors
   hosts: db:&up
   any_errors_fatal: true
   become: true
@@ -42,3 +42,7 @@
         name: failover_agent
         tasks_from: verify
       when: not ansible_check_mode
+
+    - name: Set up the monitor
+      ansible.builtin.include_role:
+        name: monitor

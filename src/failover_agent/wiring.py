@@ -16,7 +16,7 @@ from failover_agent.adapters.aws.egress import Ec2Egress
 from failover_agent.adapters.aws.fencing import IsolateSubnet, StopInstance
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
 from failover_agent.adapters.aws.route_tables import Ec2RouteTables
-from failover_agent.adapters.http.checks import Checks
+from failover_agent.adapters.http.checks import STATUS_SOCKET, Checks
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.identity import AgentIdentities
 from failover_agent.adapters.http.peers import HttpPeers, client_context
@@ -96,6 +96,11 @@ def open_listeners(config: Config, wired: Wired) -> None:
     if config.peers.check_port:
         wired.listeners.open_checks(config.me.address, config.peers.check_port, Checks(wired.agent.report))
     wired.peers.start()
+    try:  # only the monitor needs this socket
+        status = Checks(wired.agent.report, wired.agent.cluster)
+        wired.listeners.open_status(config.postgres.socket_dir / STATUS_SOCKET, status)
+    except CannotListen as error:
+        wired.agent.context.journal.problem("the socket for the monitor", error)
 
 
 def take_lock(run_dir: Path) -> int:

@@ -1,6 +1,6 @@
 ---
 # A node has one certificate for its agent and one for PostgreSQL. They cover its name, its address and the virtual IPs, so that
-# verify-full works for each of them.
+# verify-full works for each of them. Its monitor has a third.
 - name: Issue certificates that are missing, expire soon or are outdated
   ansible.builtin.command:
     argv: ["{{ ansible_playbook_python }}", "{{ role_path }}/../../src/primacy/controller/certify_nodes.py"]

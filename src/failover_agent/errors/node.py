@@ -224,6 +224,12 @@ class CheckTookTooLong(AgentError):
     remedy = "Look for a hung disk, or a network that drops packets."
 
 
+class NoMonitor(AgentError):
+    """The monitor on this node does not respond, or refuses the request. Failover does not depend on it."""
+
+    remedy = "Run `systemctl status failover-monitor`. On a cluster from an earlier release, run `site.yml`."
+
+
 class NoAgent(AgentError):
     """The agent on this node does not respond on its control socket."""
 

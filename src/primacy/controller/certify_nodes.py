@@ -1,4 +1,4 @@
-"""Create the keys and certificates of all agents, PostgreSQL servers and poolers.
+"""Create the keys and certificates of all agents, PostgreSQL servers, monitors and poolers.
 
 Reads JSON from standard input: `folder` (the cluster's secrets), `nodes` and `poolers` ({name: [address,
 …]}), `instances` ({name: instance ID}), `days` and `renew_days`. A certificate is reissued, always with a new
@@ -22,8 +22,13 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-# Folder: (hosts, organizational unit). Agents accept only the unit `agent`, and only it is for clients too.
-KINDS = {"nodes": ("nodes", "agent"), "servers": ("nodes", "postgresql"), "poolers": ("poolers", "pooler")}
+# Folder: (hosts, organizational unit). Agents and monitors each accept only their own unit.
+KINDS = {
+    "nodes": ("nodes", "agent"),
+    "servers": ("nodes", "postgresql"),
+    "monitors": ("nodes", "monitor"),
+    "poolers": ("poolers", "pooler"),
+}
 DIGITAL_SIGNATURE = x509.KeyUsage(True, False, False, False, False, False, False, False, False)
 CLOCK_SKEW = timedelta(hours=1)  # by which a host's or client's clock may be behind the controller's
 PEM = serialization.Encoding.PEM
@@ -123,7 +128,7 @@ def issue(wanted: Wanted, authority: Authority, now: datetime, days: int) -> Non
         x509.NameAttribute(NameOID.ORGANIZATIONAL_UNIT_NAME, wanted.unit),
         x509.NameAttribute(NameOID.COMMON_NAME, wanted.name),
     ]
-    as_client = [ExtendedKeyUsageOID.CLIENT_AUTH] if wanted.unit == "agent" else []
+    as_client = [ExtendedKeyUsageOID.CLIENT_AUTH] if wanted.unit in ("agent", "monitor") else []
     signed_by = x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key())
     certificate = (
         x509.CertificateBuilder()
@@ -154,8 +159,10 @@ def main() -> None:
     made = []
     for kind, (hosts, unit) in KINDS.items():
         for name, addresses in wish[hosts].items():
-            names = [general_name(each) for each in dict.fromkeys([name, *addresses])]
-            wanted = Wanted(folder / kind / f"{name}.crt", name, unit, names)
+            # A monitor must not pass for the writer or, with released agents, for a member.
+            holder, *others = (f"{name}-monitor", addresses[0]) if unit == "monitor" else (name, *addresses)
+            names = [general_name(each) for each in dict.fromkeys([holder, *others])]
+            wanted = Wanted(folder / kind / f"{name}.crt", holder, unit, names)
             wanted.path.parent.mkdir(mode=0o700, exist_ok=True)
             # A replaced instance's volume or its snapshots may still hold the key.
             record, instance = wanted.path.with_suffix(".instance"), wish["instances"].get(name, "")

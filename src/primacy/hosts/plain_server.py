@@ -37,6 +37,10 @@ OURS = (
     Path("/etc/primacy/backup.json"),
     Path("/var/lib/failover-agent"),
     Path("/run/failover-agent"),
+    Path("/etc/failover-monitor"),
+    Path("/var/lib/failover-monitor"),
+    Path("/var/lib/failover-monitor.started-with"),
+    SYSTEMD / "failover-monitor.service",
     SYSTEMD / "failover-agent.service",
     SYSTEMD / "failover-backup.service",
     SYSTEMD / "failover-backup-ledger.service",
@@ -123,9 +127,9 @@ class Steps:
         for unit in ("failover-agent.service", "failover-gate.service"):
             if (SYSTEMD / unit).exists():
                 self._run("systemctl", "disable", unit)
-        for timer in OUR_TIMERS:
-            if (SYSTEMD / timer).exists():
-                self._run("systemctl", "disable", "--now", timer)
+        for unit in (*OUR_TIMERS, "failover-monitor.service"):
+            if (SYSTEMD / unit).exists():
+                self._run("systemctl", "disable", "--now", unit)
         for path in OURS:
             if path.is_symlink() or path.is_file():
                 path.unlink()

@@ -15,6 +15,7 @@ from typing import Any
 from failover_agent.core.model import NodeReport, Server, ServerState
 
 FRESH_S = 0.2
+STATUS_SOCKET = ".failover-agent-status"  # next to PostgreSQL's socket, for the monitor
 ASKING = ("GET", "HEAD", "OPTIONS")
 _STATUS = {
     200: "200 OK",
@@ -64,24 +65,29 @@ ANSWERS: Mapping[str, Callable[[NodeReport], tuple[int, object]]] = {
 
 
 class Checks:
-    """The WSGI application that answers health checks from the agent's report."""
+    """The WSGI application that answers health checks from the agent's report.
 
-    def __init__(self, report: Callable[[], NodeReport]) -> None:
+    With `cluster`, it also serves `/cluster`, as the monitor's socket does.
+    """
+
+    def __init__(self, report: Callable[[], NodeReport], cluster: Callable[[], object] | None = None) -> None:
         self._look = report
+        self._cluster = cluster
         self._lock = threading.Lock()
         self._seen: tuple[float, NodeReport] | None = None
 
     def __call__(self, environ: Mapping[str, Any], start_response: Callable[..., Any]) -> list[bytes]:
-        answer = ANSWERS.get(str(environ.get("PATH_INFO", "")))
+        path = str(environ.get("PATH_INFO", ""))
+        cluster = self._cluster if path == "/cluster" else None
         status: int
         body: object
-        if answer is None:
+        if path not in ANSWERS and cluster is None:
             status, body = 404, {"why": f"unknown path; use one of {', '.join(ANSWERS)}"}
         elif environ.get("REQUEST_METHOD") not in ASKING:
             status, body = 405, {"why": "this port is read-only"}
         else:
             try:
-                status, body = answer(self._report())
+                status, body = (200, cluster()) if cluster else ANSWERS[path](self._report())
             except Exception as error:  # without a response, the client would consider the host dead
                 status, body = 500, {"why": type(error).__name__}
         plain = body if isinstance(body, bytes) else json.dumps(body).encode()

@@ -36,7 +36,7 @@ class Refused(AgentError):
         return super().fields() | {"error": self.kind}
 
 
-class _ToSocket(HTTPConnection):
+class UnixConnection(HTTPConnection):
     """HTTP over a Unix socket."""
 
     def __init__(self, path: Path, timeout_s: float) -> None:
@@ -94,7 +94,7 @@ class ControlClient:
         self, method: str, path: str, body: Mapping[str, Any] | None, timeout_s: float
     ) -> tuple[int, bytes]:
         plain = json.dumps(body) if body is not None else None
-        with closing(_ToSocket(self._socket, timeout_s)) as connection:
+        with closing(UnixConnection(self._socket, timeout_s)) as connection:
             with suppress(BrokenPipeError):  # the agent may respond before it has read the entire request
                 connection.request(method, path, plain, {"Content-Type": "application/json"})
             response = connection.getresponse()

@@ -52,10 +52,17 @@ class HttpServers:
 
     def open_checks(self, address: str, port: int, checks: Checks) -> None:
         """Listen without TLS, and therefore with a separate application. Raises CannotListen."""
-        server = BoundedServer((address, port), checks, MOST_CONNECTIONS_FOR_CHECKS)
+        self._open_read_only((address, port), f"{address}:{port}", checks)
+
+    def open_status(self, path: Path, checks: Checks) -> None:
+        """Listen on a socket that every local user can open. Raises CannotListen."""
+        self._open_read_only(str(path), str(path), checks)
+
+    def _open_read_only(self, bind: str | tuple[str, int], where: str, checks: Checks) -> None:
+        server = BoundedServer(bind, checks, MOST_CONNECTIONS_FOR_CHECKS)
         server.max_request_body_size = 1024  # none is needed, but cheroot would read it into memory
         server.answer_line = checks.agent_check
-        self._serve(server, f"{address}:{port}")
+        self._serve(server, where)
 
     def close(self) -> None:
         with ThreadPoolExecutor() as pool:  # each waits for the end of its expiration_interval

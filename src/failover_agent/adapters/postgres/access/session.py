@@ -48,6 +48,11 @@ def local(plan: PostgresPlan, more: Mapping[str, object] | None = None) -> str:
     return _options(_SUPERUSERS | _settings(plan.version, more))
 
 
+def unprivileged(version: int, more: Mapping[str, object] | None = None) -> str:
+    """Return PGOPTIONS for a role that is not a superuser."""
+    return _options(_settings(version, more))
+
+
 def connect(
     plan: PostgresPlan,
     name: str,

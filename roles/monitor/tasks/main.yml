@@ -1,0 +1,45 @@
+---
+# Installs:
+#   /etc/failover-monitor               settings, certificate and key
+#   failover-monitor.service            runs from the agent's release; its data is in /var/lib/failover-monitor
+#   primacy_monitor                     a system user and, with pg_monitor, a database role
+- name: Create the monitor's user
+  ansible.builtin.user:
+    name: primacy_monitor
+    system: true
+    home: /nonexistent
+    create_home: false
+    shell: /usr/sbin/nologin
+
+- name: Install the monitor's certificate and key
+  file_set:
+    entries:
+      - {path: "{{ monitor__folder }}", state: directory}
+      - {path: "{{ monitor__folder }}/ca.crt", content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/ca.crt') }}\n"}
+      - {path: "{{ monitor__folder }}/node.crt", content: "{{ lookup('ansible.builtin.file', monitor__certificate ~ '.crt') }}\n"}
+      - path: "{{ monitor__folder }}/node.key"
+        content: "{{ lookup('ansible.builtin.file', monitor__certificate ~ '.key') }}\n"
+        owner: primacy_monitor
+        mode: "0400"
+  no_log: true
+  when: not ansible_check_mode or (monitor__certificate ~ '.crt') is file # check mode issues no certificates
+
+- name: Write the monitor's settings and unit
+  file_set:
+    entries:
+      - {path: "{{ monitor__folder }}", state: directory}
+      - path: "{{ monitor__folder }}/monitor.yml"
+        content: "{{ monitor__config | to_nice_yaml(indent=2) }}"
+        validate: "{{ omit if ansible_check_mode else monitor__program ~ ' --check --config %s' }}"
+      - path: /etc/systemd/system/failover-monitor.service
+        content: "{{ lookup('ansible.builtin.template', 'failover-monitor.service.j2') }}"
+
+- name: Create the monitor's database role
+  ansible.builtin.import_tasks: role.yml
+
+- name: Start the monitor, or restart it if its files have changed
+  ansible.builtin.command:
+    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'start.sh') }}"]
+  register: monitor__started
+  changed_when: monitor__started.stdout != ''
+  when: not ansible_check_mode

@@ -1,0 +1,20 @@
+---
+monitor__folder: /etc/failover-monitor
+monitor__program: /opt/failover-agent/current/bin/failover-monitor
+monitor__certificate: "{{ primacy_secrets_dir }}/monitors/{{ inventory_hostname }}"
+monitor__config:
+  cluster: "{{ primacy_cluster }}"
+  node: "{{ inventory_hostname }}"
+  members: "{{ primacy_members }}"
+  store:
+    table: "{{ primacy_store_table }}"
+    region: "{{ primacy_region }}"
+    endpoint_url: "{{ primacy_endpoint_urls.dynamodb | default('') }}"
+  postgres:
+    version: "{{ postgresql_version | default(17) | int }}"
+    port: "{{ postgresql_port | default(5432) | int }}"
+    data_mount: "{{ postgresql_data_mount | default('/srv/postgresql') }}"
+  tls: {ca: "{{ monitor__folder }}/ca.crt", cert: "{{ monitor__folder }}/node.crt", key: "{{ monitor__folder }}/node.key"}
+  port: "{{ monitor_port | int }}"
+  max_bytes: "{{ monitor_max_mib | int * 1048576 }}"
+  thresholds: "{{ monitor_thresholds }}"

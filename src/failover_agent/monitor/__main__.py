@@ -1,0 +1,67 @@
+"""`failover-monitor`: the daemon, under systemd with Type=notify."""
+
+from __future__ import annotations
+
+import importlib
+import signal
+import sys
+import time
+from pathlib import Path
+
+import click
+
+from failover_agent.adapters.http.server import HttpServers
+from failover_agent.adapters.linux.systemd import NotifySupervisor
+from failover_agent.errors import AgentError
+from failover_agent.monitor import config as configuration
+from failover_agent.monitor.api import Api
+from failover_agent.monitor.client import SOCKET
+from failover_agent.monitor.context import Monitor
+
+# Modules of this package that have `start(monitor)`.
+PARTS: tuple[str, ...] = ()
+RESTART_JOURNALCTL_S = 5.0
+
+
+@click.command(context_settings={"help_option_names": ["-h", "--help"]})
+@click.option(
+    "--config",
+    "path",
+    type=click.Path(path_type=Path),
+    default=configuration.DEFAULT_PATH,
+    show_default=True,
+    help="The configuration file.",
+)
+@click.option("--check", is_flag=True, help="Only validate the configuration file.")
+def main(path: Path, check: bool) -> None:
+    """Run this node's monitor, which records database load, changes of the primary, and alerts."""
+    try:
+        monitor = Monitor(configuration.load(path))
+        if check:
+            return
+        listeners = start(monitor)
+    except AgentError as error:
+        click.echo(str(error), err=True)
+        sys.exit(1)
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, lambda *_: monitor.stopping.set())
+    NotifySupervisor().ready()
+    monitor.stopping.wait()
+    listeners.close()
+
+
+def start(monitor: Monitor) -> HttpServers:
+    """Start the parts and the listeners. Raises CannotListen."""
+    config = monitor.config
+    monitor.route("/status", lambda _: {"node": config.node, "at": time.time(), "status": monitor.status()})
+    for part in PARTS:
+        importlib.import_module(f"{__package__}.{part}").start(monitor)
+    monitor.every("journal", RESTART_JOURNALCTL_S, monitor.follower.follow)
+    listeners, tls = HttpServers(Api(monitor)), config.tls
+    listeners.open_unix(config.run_dir / SOCKET.name)
+    listeners.open_https(config.address_of(config.node), config.port, ca=tls.ca, cert=tls.cert, key=tls.key)
+    return listeners
+
+
+if __name__ == "__main__":
+    main()

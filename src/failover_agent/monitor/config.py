@@ -1,0 +1,65 @@
+"""The monitor's configuration file. It contains no secrets."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Annotated
+
+import yaml
+from pydantic import Field, ValidationError
+
+from failover_agent.config import Address, Name, Part, Port, Store, Tls
+from failover_agent.errors import ConfigRefused
+
+DEFAULT_PATH = Path("/etc/failover-monitor/monitor.yml")
+
+
+class Member(Part):
+    name: Name
+    address: Address
+    az: str
+    instance_id: str = ""
+
+
+class Postgres(Part):
+    version: int
+    socket_dir: Path = Path("/run/postgresql")
+    port: Port = 5432
+    data_mount: Path = Path("/srv/postgresql")
+
+
+class MonitorConfig(Part):
+    cluster: Name
+    node: Name
+    members: tuple[Member, ...]
+    store: Store
+    postgres: Postgres
+    tls: Tls
+    port: Port = 8011
+    max_bytes: Annotated[int, Field(ge=1)] = 1 << 30  # of the load samples
+    thresholds: dict[str, float] = Field(default_factory=dict)  # by the alert's name
+    state_dir: Path = Path("/var/lib/failover-monitor")
+    run_dir: Path = Path("/run/failover-monitor")
+
+    def address_of(self, node: str) -> str:
+        """Return a member's address. Raises ValueError."""
+        for member in self.members:
+            if member.name == node:
+                return member.address
+        raise ValueError(f"{node!r} is not one of the nodes {', '.join(m.name for m in self.members)}")
+
+
+def load(path: Path) -> MonitorConfig:
+    """Read and validate the file. Raises ConfigRefused."""
+    try:
+        return MonitorConfig.model_validate(yaml.safe_load(path.read_text()))
+    except ValidationError as error:
+        why = "; ".join(f"{'.'.join(map(str, one['loc']))}: {one['msg']}" for one in error.errors())
+    except (OSError, yaml.YAMLError) as error:
+        why = str(error)
+    raise ConfigRefused.about(
+        str(path),
+        value=why,
+        expected="the monitor's settings",
+        hint="Correct the inventory, and run site.yml.",
+    )

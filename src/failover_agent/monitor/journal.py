@@ -1,0 +1,73 @@
+"""Follows the systemd journal with one journalctl process, and resumes where the last monitor stopped."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import subprocess
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+SAVE_EVERY_S = 10.0
+FIRST_START = "--since=-1h"
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    at: float  # Unix time
+    message: str
+
+
+class Follower:
+    def __init__(self, cursor_file: Path) -> None:
+        self._cursor_file = cursor_file
+        self._readers: dict[str, list[Callable[[Entry], None]]] = {}
+        self._cursor = ""
+        self._saved_at = float("-inf")
+
+    def add(self, unit: str, on_entry: Callable[[Entry], None]) -> None:
+        self._readers.setdefault(f"{unit.removesuffix('.service')}.service", []).append(on_entry)
+
+    def follow(self) -> None:
+        """Pass entries on until journalctl ends or a reader raises; the next call resumes after that entry."""
+        if not self._readers:
+            return
+        with contextlib.suppress(OSError, ValueError):
+            self._cursor = self._cursor or self._cursor_file.read_text()
+        command = [
+            *("journalctl", "--follow", "--no-tail", "--all", "--quiet", "--output=json"),
+            "--output-fields=MESSAGE,_SYSTEMD_UNIT",
+            "--merge",  # otherwise --follow shows only the current boot
+            f"--after-cursor={self._cursor}" if self._cursor else FIRST_START,
+            *(f"_SYSTEMD_UNIT={unit}" for unit in self._readers),
+        ]
+        with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as journalctl:
+            assert journalctl.stdout is not None, "opened as a pipe"
+            try:
+                for line in journalctl.stdout:
+                    self._pass_on(line)
+            except BaseException:
+                journalctl.kill()
+                raise
+        if journalctl.returncode > 0:  # it does not accept the cursor
+            self._cursor = ""
+            self._cursor_file.unlink(missing_ok=True)
+        raise OSError(f"journalctl exited with {journalctl.returncode}")
+
+    def _pass_on(self, line: bytes) -> None:
+        fields = json.loads(line)
+        self._cursor = fields["__CURSOR"]
+        message = fields.get("MESSAGE") or ""
+        if not isinstance(message, str):  # journalctl gives an array of bytes unless it is printable UTF-8
+            message = bytes(message).decode(errors="replace")
+        entry = Entry(int(fields["__REALTIME_TIMESTAMP"]) / 1e6, message)
+        for on_entry in self._readers.get(fields.get("_SYSTEMD_UNIT"), ()):
+            on_entry(entry)
+        if time.monotonic() - self._saved_at >= SAVE_EVERY_S:
+            self._saved_at = time.monotonic()
+            with contextlib.suppress(OSError):  # with a full disk, the next monitor reads some entries again
+                half = self._cursor_file.with_suffix(".half")
+                half.write_text(self._cursor)
+                half.replace(self._cursor_file)
