@@ -61,6 +61,11 @@
         name: postgresql
         tasks_from: objects
 
+    - name: Create the monitor's role
+      ansible.builtin.include_role:
+        name: monitor
+        tasks_from: role
+
 - name: Update the passwords in the poolers
   ansible.builtin.import_playbook: pool_passwords.yml
 

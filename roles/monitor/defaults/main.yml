@@ -1,4 +1,3 @@
 ---
-monitor_port: 8011
 monitor_max_mib: 1024
 monitor_thresholds: {}

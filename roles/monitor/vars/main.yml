@@ -15,6 +15,6 @@ monitor__config:
     port: "{{ postgresql_port | default(5432) | int }}"
     data_mount: "{{ postgresql_data_mount | default('/srv/postgresql') }}"
   tls: {ca: "{{ monitor__folder }}/ca.crt", cert: "{{ monitor__folder }}/node.crt", key: "{{ monitor__folder }}/node.key"}
-  port: "{{ monitor_port | int }}"
+  port: "{{ primacy_monitor_port | int }}"
   max_bytes: "{{ monitor_max_mib | int * 1048576 }}"
   thresholds: "{{ monitor_thresholds }}"

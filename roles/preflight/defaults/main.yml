@@ -5,7 +5,7 @@ preflight_pooler: "{{ primacy_pooler }}"
 preflight_pool_port: "{{ primacy_pool_port }}"
 preflight_other_ports: >-
   {{ [22, postgresql_port | default(5432), failover_agent_replication_port | default(5433), failover_agent_peer_port | default(8009),
-  monitor_port | default(8011)] }}
+  primacy_monitor_port] }}
 preflight_pool_connections: "{{ primacy_pool_connections }}"
 preflight_max_connections: "{{ postgresql_max_connections | default(200) }}"
 preflight_poolers: "{{ groups['pool'] | default([]) | length or preflight_node_count }}"

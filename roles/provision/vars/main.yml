@@ -110,7 +110,7 @@ provision_all_groups:
         cidr_ip: "{{ [provision_vpc_cidr] | union(provision_client_networks) }}"
       - {proto: tcp, ports: ["{{ provision_pool_port }}"], cidr_ip: "{{ [provision_vpc_cidr] | union(provision_client_networks) }}"}
       - proto: tcp
-        ports: "{{ [failover_agent_replication_port | default(5433) | int, provision_peer_port, monitor_port | default(8011) | int] }}"
+        ports: "{{ [failover_agent_replication_port | default(5433) | int, provision_peer_port, primacy_monitor_port | int] }}"
         group_name: "{{ provision_cluster }}-db"
       - proto: udp
         ports: "{{ [provision_peer_port] + ([5405] if provision_ha_stack == 'pacemaker' else []) }}" # Corosync

@@ -1,1 +1,1 @@
-"""The monitor: a process on every node that records load, history and alerts. The agent never waits for it."""
+"""The monitor: a process on each node that records load, history and alerts. The agent never waits for it."""

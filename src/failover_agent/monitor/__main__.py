@@ -45,7 +45,7 @@ def main(path: Path, check: bool) -> None:
         sys.exit(1)
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: monitor.stopping.set())
-    NotifySupervisor().ready()
+    NotifySupervisor().ready("running")
     monitor.stopping.wait()
     listeners.close()
 

@@ -31,7 +31,7 @@ class Follower:
         self._readers.setdefault(f"{unit.removesuffix('.service')}.service", []).append(on_entry)
 
     def follow(self) -> None:
-        """Pass entries on until journalctl ends or a reader raises; the next call resumes after that entry."""
+        """Pass entries on until journalctl ends or a reader raises; the next call resumes from there."""
         if not self._readers:
             return
         with contextlib.suppress(OSError, ValueError):

@@ -4,6 +4,7 @@
 primacy_client_cidrs: ["{{ primacy_vpc_cidr }}"]
 primacy_store_table: primacy
 primacy_check_port: 0
+primacy_monitor_port: "{{ 8012 if primacy_check_port | int == 8011 else 8011 }}"
 primacy_vip_reader: ""
 primacy_vip_pool: ""
 primacy_pool_port: 9999
