@@ -1,4 +1,4 @@
-"""The commands behind `./run`: demo, cluster, ctl, play, clean, measure."""
+"""The commands behind `./run`: demo, cluster, ctl, primacy, play, clean, measure."""
 
 from __future__ import annotations
 
@@ -127,7 +127,8 @@ def cluster(
         "./run lab exec app1 -- psql service=writer\n"
         "./run lab fault crash db1                 cut a host's power; fault start db1 restores it\n"
         "./run ctl switchover --yes                switch over to a standby\n"
-        "./run clean                               remove everything"
+        "./run clean                               remove everything\n"
+        "./run primacy page                        watch the cluster in your browser"
     )
 
 
@@ -158,6 +159,26 @@ def play(playbook: str, words: tuple[str, ...]) -> None:
     os.chdir(ROOT)
     command = ["ansible-playbook", f"playbooks/{playbook}", "-i", "inventory/lab", *words]
     os.execvpe(command[0], command, lab.environment())  # noqa: S606  # our own venv's program, without a shell
+
+
+@main.command(
+    context_settings={
+        "ignore_unknown_options": True,
+        "help_option_names": [],
+        "allow_interspersed_args": False,
+    }
+)
+@click.argument("words", nargs=-1, type=click.UNPROCESSED)
+def primacy(words: tuple[str, ...]) -> None:
+    """Run primacy against the running cluster."""
+    from rehearsal.cluster import ROOT
+
+    lab = Lab(CLUSTER_LAB)
+    if not lab.is_up():
+        raise NoCluster(f"no cluster is running in the lab {lab.name}", hint="./run cluster builds one.")
+    program = str(Path(sys.executable).with_name("primacy"))
+    environment = lab.environment() | {"ANSIBLE_INVENTORY": str(ROOT / "inventory/lab")}
+    os.execve(program, [program, *words], environment)  # noqa: S606  # our own venv's program, without a shell
 
 
 @main.command()

@@ -1,0 +1,1 @@
+"""`primacy`: the operator's command on the controller."""

@@ -1,0 +1,292 @@
+"""The cluster as the commands see it: its hosts, and ways to run programs on them."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import queue
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+from urllib.parse import urlencode
+
+from primacy.cli import inventory as inventories
+from primacy.cli.errors import Failure, Interrupted, NoMonitor, Unreachable
+from primacy.cli.inventory import Host, Inventory
+
+if TYPE_CHECKING:
+    from paramiko import Channel
+
+    from primacy.cli.ssh import Link
+
+__all__ = ["Cluster", "Host", "Result"]
+T = TypeVar("T")
+
+MONITOR_SOCKET = "/run/failover-monitor/monitor.sock"
+# Runs on a node for as long as the connection lasts, so that a request costs no sudo and no new process.
+# It reads a path per line, and answers with a line "STATUS LENGTH" and the body. Status 0: no monitor.
+RELAY = """
+import http.client, socket, sys
+for line in sys.stdin:
+    try:
+        with socket.socket(socket.AF_UNIX) as unix:
+            unix.settimeout(60)
+            unix.connect(sys.argv[1])
+            client = http.client.HTTPConnection("monitor")
+            client.sock = unix
+            client.request("GET", line.strip())
+            answer = client.getresponse()
+            status, body = answer.status, answer.read()
+    except (OSError, http.client.HTTPException) as error:
+        status, body = 0, str(error).encode()
+    sys.stdout.buffer.write(b"%d %d\\n" % (status, len(body)) + body)
+    sys.stdout.buffer.flush()
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    """The outcome of a command that ran to its end."""
+
+    host: str
+    status: int
+    raw: bytes  # standard output
+    stderr: str
+
+    @property
+    def stdout(self) -> str:
+        return self.raw.decode(errors="replace")
+
+    @property
+    def ok(self) -> bool:
+        return self.status == 0
+
+
+class Cluster:
+    """The hosts of an inventory, with one lasting SSH connection to each. Safe for use by many threads."""
+
+    def __init__(self, inventory: Sequence[str] = ()) -> None:
+        self.inventory = tuple(inventory)
+        self._known: Inventory | None = None
+        self._read_at = 0.0
+        self._reading = threading.Lock()
+        self._locks: dict[tuple[str, str], threading.Lock] = {}
+        self._links: dict[str, Link] = {}
+        self._relays: dict[str, Channel] = {}
+
+    @property
+    def name(self) -> str:
+        return self._read().name
+
+    @property
+    def region(self) -> str:
+        return self._read().region
+
+    @property
+    def secrets_dir(self) -> Path:
+        return self._read().secrets_dir
+
+    @property
+    def hosts(self) -> list[Host]:
+        return list(self._read().hosts)
+
+    @property
+    def nodes(self) -> list[Host]:
+        return [host for host in self.hosts if host.group == "db"]
+
+    def host(self, name: str) -> Host:
+        """Return the host of this name, or raise Failure."""
+        return _named(name, self.hosts, "host")
+
+    def node(self, name: str) -> Host:
+        """Return the database node of this name, or raise Failure."""
+        return _named(name, self.nodes, "database node")
+
+    def link(self, host: Host | str, timeout_s: float = 60) -> Link:
+        """Return the open connection to `host`, connecting if necessary, or raise Unreachable."""
+        from primacy.cli.ssh import Link
+
+        name, end = _name(host), time.monotonic() + timeout_s
+        with self._turn(name, "connect", timeout_s):
+            if (link := self._links.get(name)) and link.is_open:
+                return link
+            if link:
+                link.close()
+                self._refresh()
+            link = self._links[name] = Link(host if isinstance(host, Host) and not link else self.host(name))
+            link.open(min(link.host.connect_timeout_s, _left(end)))
+            return link
+
+    def run(
+        self, host: Host | str, argv: Sequence[str], timeout_s: float = 30, stdin: bytes | str = b""
+    ) -> Result:
+        """Run `argv` as root. Raises Unreachable if it was not started, Interrupted if it did not end."""
+        from primacy.cli.ssh import deadline
+
+        name, end = _name(host), time.monotonic() + timeout_s
+        link = self.link(host, timeout_s)
+        with deadline(_left(end), link.close):
+            channel = link.start(argv)
+        errors: list[bytes] = []
+        reader = _thread(lambda: errors.append(channel.makefile_stderr().read()))
+        _thread(lambda: _feed(channel, stdin.encode() if isinstance(stdin, str) else stdin))
+        with deadline(_left(end), lambda: _close(channel)):
+            output = channel.makefile().read()
+            status = channel.recv_exit_status()
+            reader.join()
+        _close(channel)
+        if status < 0:
+            late = time.monotonic() >= end
+            raise Interrupted(name, f"no answer in {timeout_s:g} s" if late else "the connection was lost")
+        return Result(name, status, output, b"".join(errors).decode(errors="replace"))
+
+    def on_each(self, hosts: Iterable[Host], work: Callable[[Host], T]) -> Iterator[tuple[Host, T | Failure]]:
+        """Call `work` for all hosts at once, and yield each outcome as it arrives."""
+        outcomes: queue.SimpleQueue[tuple[Host, T | Exception]] = queue.SimpleQueue()
+
+        def attempt(host: Host) -> None:
+            try:
+                outcomes.put((host, work(host)))
+            except Exception as error:  # handed to the caller's thread
+                outcomes.put((host, error))
+
+        for _ in [_thread(attempt, host) for host in hosts]:
+            host, outcome = outcomes.get()
+            if isinstance(outcome, Exception) and not isinstance(outcome, Failure):
+                raise outcome
+            yield host, outcome
+
+    def on_any_node(self, argv: Sequence[str], timeout_s: float = 30) -> Result:
+        """Run a read-only command on all nodes at once. Returns the first success, or else a failure."""
+        failed: list[Result] = []
+        silent: list[Failure] = []
+        for _, outcome in self.on_each(self.nodes, lambda node: self.run(node, argv, timeout_s)):
+            if isinstance(outcome, Failure):
+                silent.append(outcome)
+            elif outcome.ok:
+                return outcome
+            else:
+                failed.append(outcome)
+        if failed:
+            return failed[0]
+        raise none_answers(self.name, silent)
+
+    def monitor(self, node: Host | str, path: str, /, timeout_s: float = 10, **query: object) -> Any:
+        """Return the answer of the node's monitor: parsed if it is JSON, otherwise as bytes."""
+        name, end = _name(node), time.monotonic() + timeout_s
+        asked = urlencode({key: value for key, value in query.items() if value is not None})
+        with self._turn(name, "monitor", timeout_s):
+            status, body = self._relay(name, f"{path}?{asked}" if asked else path, end)
+        if status == 200:
+            try:
+                return json.loads(body)
+            except ValueError:
+                return body
+        said = body.decode(errors="replace").strip()
+        hint = f"See `primacy logs --unit failover-monitor --node {name}`. site.yml installs the monitor."
+        if status == 0:
+            raise NoMonitor(name, f"the monitor does not answer: {said}", hint=hint)
+        raise Failure(f"the monitor of {name} answered {path} with status {status}: {said}", hint=hint)
+
+    def close(self) -> None:
+        """Close every connection."""
+        for link in list(self._links.values()):
+            link.close()
+
+    def _relay(self, name: str, target: str, end: float) -> tuple[int, bytes]:
+        from primacy.cli.ssh import BROKEN, deadline
+
+        link = self.link(name, _left(end))
+        if (channel := self._relays.get(name)) is None or channel.closed:
+            with deadline(_left(end), link.close):
+                channel = self._relays[name] = link.start(["python3", "-Ic", RELAY, MONITOR_SOCKET])
+        with deadline(_left(end), lambda: _close(channel)), contextlib.suppress(*BROKEN, ValueError):
+            channel.sendall(f"{target}\n".encode())
+            answer = channel.makefile("rb")
+            status, length = map(int, answer.readline().split())
+            if len(body := answer.read(length)) == length:
+                return status, body
+        _close(channel)
+        raise Interrupted(name, "no answer in time" if link.is_open else "the connection was lost")
+
+    @contextlib.contextmanager
+    def _turn(self, host: str, purpose: str, timeout_s: float) -> Iterator[None]:
+        lock = self._locks.setdefault((host, purpose), threading.Lock())
+        if not lock.acquire(timeout=timeout_s):
+            raise Unreachable(host, f"no answer in {timeout_s:.3g} s")
+        try:
+            yield
+        finally:
+            lock.release()
+
+    def _read(self) -> Inventory:
+        with self._reading:
+            if self._known is None:
+                self._known, self._read_at = self._first_reading(), time.monotonic()
+            return self._known
+
+    def _first_reading(self) -> Inventory:
+        try:
+            return inventories.read(self.inventory)
+        except Failure:
+            # EC2's API may be down just when an operator needs the nodes.
+            if (old := inventories.cached(self.inventory)) is None:
+                raise
+            print("primacy: could not read the inventory; using the hosts last read", file=sys.stderr)
+            return old
+
+    def _refresh(self) -> None:
+        """Read the inventory again in the background, because a lost host may have been replaced."""
+
+        def again() -> None:
+            with contextlib.suppress(Failure):
+                self._known = inventories.read(self.inventory)
+
+        with self._reading:
+            if self._known and time.monotonic() - self._read_at > inventories.FRESH_S:
+                self._read_at = time.monotonic()
+                _thread(again)
+
+
+def none_answers(cluster: str, failures: Sequence[Failure]) -> Unreachable:
+    """Return the error that says why each node was silent."""
+    reasons = "".join(sorted(f"\n  {failure.message}" for failure in failures))
+    return Unreachable(f"cluster {cluster}", f"no node answers{reasons}", hint=failures[0].hint)
+
+
+def _named(name: str, hosts: Sequence[Host], kind: str) -> Host:
+    for host in hosts:
+        if host.name == name:
+            return host
+    raise Failure(
+        f"the inventory has no {kind} {name!r}", hint=f"Choose from {', '.join(one.name for one in hosts)}."
+    )
+
+
+def _name(host: Host | str) -> str:
+    return host if isinstance(host, str) else host.name
+
+
+def _left(end: float) -> float:
+    return max(end - time.monotonic(), 0.001)
+
+
+def _thread(work: Callable[..., object], *arguments: object) -> threading.Thread:
+    thread = threading.Thread(target=work, args=arguments, daemon=True)
+    thread.start()
+    return thread
+
+
+def _feed(channel: Channel, data: bytes) -> None:
+    with contextlib.suppress(OSError, EOFError):  # the command need not read its input
+        channel.sendall(data)
+        channel.shutdown_write()
+
+
+def _close(channel: Channel) -> None:
+    with contextlib.suppress(OSError, EOFError):
+        channel.close()

@@ -1,0 +1,173 @@
+"""Reads the hosts and their SSH settings from the inventory.
+
+The settings are Jinja templates and the hosts come from EC2, so Ansible renders them. That takes seconds,
+so the result is cached for a minute, or until the inventory's files or the AWS environment change.
+"""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import hashlib
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from primacy.cli.errors import Failure
+
+FRESH_S = 60.0
+RENDER_TIMEOUT_S = 120.0
+VARIABLES = (
+    *("primacy_cluster", "primacy_region", "primacy_secrets_dir", "primacy_role", "primacy_az"),
+    *("primacy_instance", "ec2_state", "group_names", "ansible_host", "ansible_port", "ansible_user"),
+    *("ansible_ssh_private_key_file", "ansible_private_key_file", "ansible_ssh_common_args"),
+    *("ansible_ssh_extra_args", "ansible_host_key_checking", "ansible_ssh_timeout"),
+)
+# Base64 between markers reads the same in the output of every callback plugin.
+TEMPLATE = (
+    "{% set found = {} %}{% for host in groups.all if host != 'localhost' %}{% set values = {} %}"
+    f"{{% for name in {list(VARIABLES)} if name in hostvars[host] %}}"
+    "{% set _ = values.update({name: hostvars[host][name]}) %}{% endfor %}"
+    "{% set _ = found.update({host: values}) %}{% endfor %}HOSTS<{{ found | to_json | b64encode }}>"
+)
+NAME_IT = "Name the cluster's inventory with -i or ANSIBLE_INVENTORY, and check your AWS credentials."
+
+
+@dataclass(frozen=True, slots=True)
+class Host:
+    """A host of the inventory."""
+
+    name: str
+    group: str
+    zone: str
+    instance_id: str
+    address: str
+    state: str  # as EC2 reported it when the inventory was read; empty in a static inventory
+    ssh_arguments: tuple[str, ...]
+    connect_timeout_s: float
+
+
+@dataclass(frozen=True, slots=True)
+class Inventory:
+    """A rendered inventory."""
+
+    name: str
+    region: str
+    secrets_dir: Path
+    hosts: tuple[Host, ...]
+
+
+def read(sources: Sequence[str]) -> Inventory:
+    """Return the inventory, from the cache if that is fresh. Without `sources`, Ansible's default applies."""
+    with contextlib.suppress(OSError):
+        if 0 <= time.time() - _cache(sources).stat().st_mtime < FRESH_S and (known := cached(sources)):
+            return known
+    variables = _render(sources)
+    inventory = parse(variables)
+    with contextlib.suppress(OSError):  # a read-only home only makes the next command slower
+        file = _cache(sources)
+        file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        with tempfile.NamedTemporaryFile("w", dir=file.parent, delete=False) as new:
+            json.dump(variables, new)
+        Path(new.name).replace(file)
+    return inventory
+
+
+def cached(sources: Sequence[str]) -> Inventory | None:
+    """Return the inventory as it was last read, however long ago."""
+    try:
+        return parse(json.loads(_cache(sources).read_text()))
+    except (OSError, ValueError):
+        return None
+
+
+def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:
+    """Build the inventory from each host's rendered variables."""
+    hosts = tuple(_host(name, variables[name]) for name in sorted(variables))
+    node = next((variables[host.name] for host in hosts if host.group == "db"), None)
+    if node is None:
+        raise Failure("the inventory has no database nodes", hint=f"{NAME_IT} site.yml builds a cluster.")
+    secrets = Path(node.get("primacy_secrets_dir", "")).expanduser()
+    return Inventory(node.get("primacy_cluster", ""), node.get("primacy_region", ""), secrets, hosts)
+
+
+def _host(name: str, values: Mapping[str, Any]) -> Host:
+    arguments: list[str] = []  # in Ansible's order, because the first value of an SSH option wins
+    if str(values.get("ansible_host_key_checking")).lower() in ("false", "no", "off", "0"):
+        arguments += ["-o", "StrictHostKeyChecking=no"]
+    key = values.get("ansible_ssh_private_key_file") or values.get("ansible_private_key_file")
+    for flag, value in (("-p", values.get("ansible_port")), ("-l", values.get("ansible_user"))):
+        arguments += [flag, str(value)] if value else []
+    arguments += ["-i", str(Path(key).expanduser())] if key else []
+    for more in ("ansible_ssh_common_args", "ansible_ssh_extra_args"):
+        arguments += shlex.split(values.get(more) or "")
+    groups = values.get("group_names") or [""]
+    return Host(
+        name=name,
+        group="db" if "db" in groups else values.get("primacy_role", groups[0]),
+        zone=values.get("primacy_az", ""),
+        instance_id=values.get("primacy_instance", {}).get("id", ""),
+        address=values.get("ansible_host") or name,
+        state=values.get("ec2_state", {}).get("name", ""),
+        ssh_arguments=tuple(arguments),
+        connect_timeout_s=float(values.get("ansible_ssh_timeout", 20)),
+    )
+
+
+def _render(sources: Sequence[str]) -> dict[str, dict[str, Any]]:
+    beside_us = str(Path(sys.executable).parent)
+    ansible = shutil.which("ansible", path=beside_us) or shutil.which("ansible")
+    if not ansible:
+        raise Failure(
+            "Ansible, which reads the inventory, is not installed",
+            hint=f"Run: {sys.executable} -m pip install 'ansible>=12,<13'",
+        )
+    command = [ansible, "all[0]", "-m", "ansible.builtin.debug", "-a", json.dumps({"msg": TEMPLATE})]
+    try:
+        done = subprocess.run(
+            [*command, *(f"--inventory={source}" for source in sources)],
+            env=os.environ | {"ANSIBLE_NOCOLOR": "1", "ANSIBLE_DISPLAY_OK_HOSTS": "1"},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            errors="replace",
+            timeout=RENDER_TIMEOUT_S,
+        )
+    except subprocess.TimeoutExpired:
+        raise Failure(f"Ansible did not read the inventory in {RENDER_TIMEOUT_S:g} s", hint=NAME_IT) from None
+    found = re.search(r"HOSTS<([A-Za-z0-9+/=]+)>", done.stdout)
+    variables: dict[str, dict[str, Any]] = json.loads(base64.b64decode(found[1])) if found else {}
+    if not found or (not variables and done.stderr.strip()):
+        said = (done.stderr.strip() or done.stdout.strip())[:1500]
+        raise Failure(f"Ansible could not read the inventory:\n{said}", hint=NAME_IT)
+    return variables
+
+
+def _cache(sources: Sequence[str]) -> Path:
+    """Return the cache file, named after everything that may select another cluster or other settings."""
+    paths = [
+        Path(source) for source in sources or os.environ.get("ANSIBLE_INVENTORY", "").split(",") if source
+    ]
+    folders = [path if path.is_dir() else path.parent for path in paths]
+    files = [*paths, Path("ansible.cfg")]
+    for folder in folders:
+        files += [*folder.glob("*.y*ml"), *folder.glob("*_vars/**/*")]
+    key = (
+        str(Path.cwd()),
+        sys.executable,
+        [str(path) for path in paths],
+        sorted((str(file), file.stat().st_mtime_ns) for file in files if file.is_file()),
+        sorted(pair for pair in os.environ.items() if pair[0].startswith(("AWS_", "ANSIBLE_", "PRIMACY_"))),
+    )
+    home = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+    return home / "primacy" / f"{hashlib.sha256(repr(key).encode()).hexdigest()[:32]}.json"

@@ -1,0 +1,26 @@
+"""`primacy`: the group of commands. Slow imports (fabric, the page's server) are left to the commands."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from primacy.cli.connection import Cluster
+
+
+@click.group(context_settings={"help_option_names": ["-h", "--help"]})
+@click.option(
+    "-i",
+    "--inventory",
+    multiple=True,
+    type=click.Path(exists=True, path_type=Path),
+    metavar="INVENTORY",
+    help="The cluster's Ansible inventory. Default: ANSIBLE_INVENTORY, or the one in ansible.cfg.",
+)
+@click.version_option(package_name="primacy", message="%(version)s")
+@click.pass_context
+def main(context: click.Context, inventory: tuple[Path, ...]) -> None:
+    """Operate a cluster from the controller, over SSH with the inventory's settings and host keys."""
+    context.obj = cluster = Cluster([str(source) for source in inventory])
+    context.call_on_close(cluster.close)

@@ -1,0 +1,13 @@
+"""Makes text from the hosts safe to print on a terminal."""
+
+from __future__ import annotations
+
+import re
+
+# C0 except the tab, DEL, C1, Unicode's line separators and bidirectional overrides, and surrogates.
+_CONTROLS = re.compile("[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+
+
+def printable(text: str) -> str:
+    """Return `text` as one line, with control characters written as escape sequences such as `\\x1b`."""
+    return _CONTROLS.sub(lambda found: found[0].encode("unicode_escape").decode(), text)
