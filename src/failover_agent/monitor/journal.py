@@ -18,6 +18,7 @@ FIRST_START = "--since=-1h"
 class Entry:
     at: float  # Unix time
     message: str
+    pid: int = 0  # of the process that wrote it
 
 
 class Follower:
@@ -38,7 +39,7 @@ class Follower:
             self._cursor = self._cursor or self._cursor_file.read_text()
         command = [
             *("journalctl", "--follow", "--no-tail", "--all", "--quiet", "--output=json"),
-            "--output-fields=MESSAGE,_SYSTEMD_UNIT",
+            "--output-fields=MESSAGE,_PID,_SYSTEMD_UNIT",
             "--merge",  # otherwise --follow shows only the current boot
             f"--after-cursor={self._cursor}" if self._cursor else FIRST_START,
             *(f"_SYSTEMD_UNIT={unit}" for unit in self._readers),
@@ -62,7 +63,7 @@ class Follower:
         message = fields.get("MESSAGE") or ""
         if not isinstance(message, str):  # journalctl gives an array of bytes unless it is printable UTF-8
             message = bytes(message).decode(errors="replace")
-        entry = Entry(int(fields["__REALTIME_TIMESTAMP"]) / 1e6, message)
+        entry = Entry(int(fields["__REALTIME_TIMESTAMP"]) / 1e6, message, int(fields.get("_PID") or 0))
         for on_entry in self._readers.get(fields.get("_SYSTEMD_UNIT"), ()):
             on_entry(entry)
         if time.monotonic() - self._saved_at >= SAVE_EVERY_S:
