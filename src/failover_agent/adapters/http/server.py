@@ -48,21 +48,15 @@ class HttpServers:
         """Listen on a socket that only `owner` (by default, we) and root can open. Raises CannotListen."""
         server = BoundedServer(str(path), self._app, MOST_CONNECTIONS)
         server.peercreds_enabled = True
-        self._serve(server, str(path), after_bind=lambda: _close_to_others(path, owner))
+        self._serve(server, str(path), after_bind=lambda: _set_access(path, 0o600, owner))
 
     def open_checks(self, address: str, port: int, checks: Checks) -> None:
         """Listen without TLS, and therefore with a separate application. Raises CannotListen."""
-        self._open_read_only((address, port), f"{address}:{port}", checks)
+        self._serve(_read_only((address, port), checks), f"{address}:{port}")
 
     def open_status(self, path: Path, checks: Checks) -> None:
         """Listen on a socket that every local user can open. Raises CannotListen."""
-        self._open_read_only(str(path), str(path), checks)
-
-    def _open_read_only(self, bind: str | tuple[str, int], where: str, checks: Checks) -> None:
-        server = BoundedServer(bind, checks, MOST_CONNECTIONS_FOR_CHECKS)
-        server.max_request_body_size = 1024  # none is needed, but cheroot would read it into memory
-        server.answer_line = checks.agent_check
-        self._serve(server, where)
+        self._serve(_read_only(str(path), checks), str(path), after_bind=lambda: _set_access(path, 0o666))
 
     def close(self) -> None:
         with ThreadPoolExecutor() as pool:  # each waits for the end of its expiration_interval
@@ -93,14 +87,21 @@ def server_context(ca: Path, cert: Path, key: Path) -> ssl.SSLContext:
     return context
 
 
-def _close_to_others(path: Path, owner: str | None) -> None:
-    """Give the socket to `owner` alone, without following a link that `owner` has put in its place."""
+def _read_only(bind: str | tuple[str, int], checks: Checks) -> BoundedServer:
+    server = BoundedServer(bind, checks, MOST_CONNECTIONS_FOR_CHECKS)
+    server.max_request_body_size = 1024  # none is needed, but cheroot would read it into memory
+    server.answer_line = checks.agent_check
+    return server
+
+
+def _set_access(path: Path, mode: int, owner: str | None = None) -> None:
+    """Set the socket's mode and owner, without following a link that someone has put in its place."""
     fd = os.open(path, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC)
     try:
         if not stat.S_ISSOCK(os.fstat(fd).st_mode):
             raise OSError(errno.ENOTSOCK, "it was replaced")
         opened = Path(f"/proc/self/fd/{fd}")
-        opened.chmod(0o600)
+        opened.chmod(mode)
         if owner is not None:
             shutil.chown(opened, owner)
     finally:
