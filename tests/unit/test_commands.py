@@ -21,7 +21,7 @@ PROGRAMS = {
     "./run": run,
     "./run sim": sim,
 }
-PASSED_ON = {("./run", "ctl"), ("./run", "play")}  # their -h is another program's
+PASSED_ON = {("./run", "ctl"), ("./run", "play"), ("./run", "primacy")}  # their -h is another program's
 
 
 def commands(way: tuple[str, ...], command: click.Command) -> Iterator[tuple[tuple[str, ...], click.Command]]:
@@ -48,6 +48,14 @@ def test_a_command_is_explained_by_either_option(way: tuple[str, ...], option: s
     shown = CliRunner().invoke(PROGRAMS[way[0]], [*way[1:], option])
 
     assert (shown.exit_code, shown.stdout.startswith("Usage: ")) == (0, True), shown.output
+
+
+@pytest.mark.parametrize("way", [way for way in ALL if way[0] == "failoverctl"], ids=" ".join)
+def test_every_command_of_failoverctl_can_print_json(way: tuple[str, ...]) -> None:
+    command = ALL[way]
+    only_a_group = isinstance(command, click.Group) and not command.invoke_without_command
+
+    assert only_a_group or any("--json" in option.opts for option in command.params)
 
 
 def test_the_lab_says_its_hint_as_all_others_do() -> None:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import io
 import sys
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, get_args
 
@@ -19,6 +18,7 @@ from failover_agent.adapters.linux.systemd import looks
 from failover_agent.cli import table
 from failover_agent.cli.backup import backup
 from failover_agent.cli.control import control_client
+from failover_agent.cli.failover import failover
 from failover_agent.cli.output import (
     Commands,
     confirm,
@@ -28,10 +28,11 @@ from failover_agent.cli.output import (
     stdout_console,
 )
 from failover_agent.cli.restore import restore
+from failover_agent.cli.status import status
+from failover_agent.cli.switchover import switchover
 from failover_agent.cli.version import own_version
 from failover_agent.cli.wait import wait
 from failover_agent.core.model import Mode, Stack
-from failover_agent.errors import LossNotAccepted
 
 READ_S = 10.0  # a node reads the holder's lease update within this time, unless it cannot reach DynamoDB
 
@@ -55,47 +56,6 @@ def main(context: click.Context, path: Path) -> None:
     context.obj = path
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")  # a Latin-1 locale has no arrows
-
-
-@main.command()
-@json_option
-@click.pass_obj
-@report_errors
-def status(path: Path, as_json: bool) -> None:
-    """Show the primary, the standbys and their lag, the endpoints' routes, and any problems."""
-    cluster = control_client(path).cluster()
-    if as_json:
-        print_json(cluster)
-    else:
-        table.show(cluster, stdout_console())
-
-
-@main.command()
-@click.option("--to", "target", default="", help="The node to promote. Default: the best standby.")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@json_option
-@click.pass_obj
-@report_errors
-def switchover(path: Path, target: str, yes: bool, as_json: bool) -> None:
-    """Make another node the primary without data loss, and wait until it serves clients.
-
-    Client sessions are terminated. The command first lists any logical replication slots that would be lost.
-    """
-    control = control_client(path)
-    cluster = control.cluster()
-    for member in cluster["members"]:
-        if (lost := member.get("lost_logical_slots")) and target in ("", member["name"]):
-            click.echo(f"promoting {member['name']} loses the logical slots {', '.join(lost)}", err=True)
-    if not yes:
-        holder, successor = cluster.get("holder") or "no primary", target or "the best standby"
-        confirm(f"Switch over from {holder} to {successor}? This ends all client sessions", "a switchover")
-    outcome = control.order("switchover", to=target)
-    if as_json:
-        print_json(outcome)
-        return
-    outage = outcome.get("outage_s")
-    took = f", {float(outage):.2f} s without a primary" if isinstance(outage, int | float) else ""
-    click.echo(f"{outcome.get('from')} → {outcome.get('target')}{took}")
 
 
 @main.command()
@@ -187,53 +147,6 @@ def _tell_pause(outcome: dict[str, object], as_json: bool) -> None:
 
 
 @main.command()
-@click.option("--to", "target", required=True, help="The standby to promote.")
-@click.option("--accept-loss", is_flag=True, help="Accept losing the commits that this standby lacks.")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@json_option
-@click.pass_obj
-@report_errors
-def failover(path: Path, target: str, accept_loss: bool, yes: bool, as_json: bool) -> None:
-    """Promote a standby even though it lacks commits of the failed primary. Refused while a primary exists.
-
-    Without --accept-loss it only reports what would be lost, and exits with status 1. An accepted loss is
-    recorded in DynamoDB and in the journal.
-    """
-    control = control_client(path)
-    answer = control.order("failover", to=target, accept_loss=False)
-    lost, waits_for = answer["lost"], answer.get("waits_for")
-    told = (
-        f"the lease last recorded {lost['lease_lsn']} on timeline {lost['lease_timeline']},"
-        f" {target} has {lost['lsn']} on timeline {lost['timeline']}: {lost['bytes']} bytes are missing,"
-        " plus anything written after the last lease renewal"
-    )
-    if waits_for:
-        told += f"; automatic failover is blocked: {waits_for}"
-    if not accept_loss:
-        raise _loss_not_accepted(target, told, answer)
-    click.echo(told, err=True)
-    if not yes:
-        confirm(f"Promote {target} and lose this data permanently?", "a failover with loss")
-    outcome = control.order("failover", to=target, accept_loss=True)
-    if as_json:
-        print_json(outcome)
-    else:
-        click.echo(f"{target} is the primary in epoch {outcome.get('epoch')}; DynamoDB records the loss")
-
-
-def _loss_not_accepted(target: str, told: str, answer: Mapping[str, Any]) -> LossNotAccepted:
-    error = LossNotAccepted(
-        told,
-        hint="Recover the failed node, or run the command again with --accept-loss. Nothing was changed.",
-        object=f"failover to {target}",
-        value=f"{answer['lost']['bytes']} bytes are missing",
-        expected="no data loss, or --accept-loss",
-    )
-    error.answer = {name: answer.get(name) for name in ("done", "target", "lost", "waits_for")}
-    return error
-
-
-@main.command()
 @click.argument("node")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
@@ -272,36 +185,49 @@ def confirm_fenced(path: Path, node: str, yes: bool, as_json: bool) -> None:
 
 
 @main.command("gate-table")
+@json_option
 @click.pass_obj
 @report_errors
-def print_gate_table(path: Path) -> None:
+def print_gate_table(path: Path, as_json: bool) -> None:
     """Print the nftables table of the closed gate, as failover-gate.service loads it at boot."""
     from failover_agent.adapters.linux.gate_table import table_text
     from failover_agent.gate_plan import gate_plan
 
-    click.echo(table_text(gate_plan(configuration.load(path))), nl=False)
+    text = table_text(gate_plan(configuration.load(path)))
+    if as_json:
+        print_json({"table": text})
+    else:
+        click.echo(text, nl=False)
 
 
 @main.command("adopt", hidden=True)
 @click.argument("system_identifier")
+@json_option
 @click.pass_obj
 @report_errors
-def adopt_data(path: Path, system_identifier: str) -> None:
+def adopt_data(path: Path, system_identifier: str, as_json: bool) -> None:
     """Prepare an existing data directory to become the cluster's first node. Used by the playbooks."""
     from failover_agent.adapters.postgres.rebuild import adopt
     from failover_agent.wiring import postgres_plan
 
     made = adopt.prepare(postgres_plan(configuration.load(path)), system_identifier)
-    click.echo(f"{system_identifier} {'was made' if made else 'is'} ready")
+    if as_json:
+        print_json({"system_identifier": system_identifier, "changed": made})
+    else:
+        click.echo(f"{system_identifier} {'was made' if made else 'is'} ready")
 
 
 @main.command("check-config")
+@json_option
 @click.pass_obj
 @report_errors
-def check_config(path: Path) -> None:
+def check_config(path: Path, as_json: bool) -> None:
     """Validate the agent's configuration file."""
     configuration.load(path)
-    click.echo(f"{path} is valid")
+    if as_json:
+        print_json({"path": str(path), "valid": True})
+    else:
+        click.echo(f"{path} is valid")
 
 
 @main.command()
@@ -333,6 +259,9 @@ def explain(path: Path, name: tuple[str, ...], as_json: bool) -> None:
         explain_node(config.node, control_client(path), as_json)
 
 
+main.add_command(status)
+main.add_command(switchover)
+main.add_command(failover)
 main.add_command(backup)
 main.add_command(restore)
 main.add_command(wait)

@@ -10,6 +10,7 @@ from rich.markup import escape
 from rich.table import Table
 
 from failover_agent.cli.healthy import HEALTHY
+from failover_agent.schedule import describe
 
 CERTIFICATE_WARNING_DAYS = 30
 EGRESS = {"nat-gateway": "a NAT gateway", "endpoints": "interface endpoints"}  # AWS manages their failover
@@ -26,6 +27,9 @@ def show(cluster: dict[str, Any], console: Console) -> None:
     if (order := cluster.get("restore")) and order["step"] not in ("done", "refused", "given up", "handed"):
         state = "has failed" if order["step"] == "failed" else "is in progress"
         console.print(f"[yellow]a restore to {order['until']} {state}; clients are locked out[/]")
+    if scheduled := cluster.get("scheduled_switchover"):
+        colour = "red" if scheduled["state"] in ("failed", "missed") else "yellow"
+        console.print(f"[{colour}]{escape(describe(scheduled))}[/]")
     if cluster.get("sync"):
         console.print(sync_line(cluster))
     console.print(_members(cluster["members"]))
@@ -34,6 +38,11 @@ def show(cluster: dict[str, Any], console: Console) -> None:
         console.print(_egresses(zones))
     elif kind := EGRESS.get(cluster.get("way_out", {}).get("kind", "")):
         console.print(f"egress: {kind}, managed by AWS")
+    if line := upkeep_line(cluster, time.time()):
+        console.print(line)
+    for member in cluster["members"]:
+        if settings := member.get("pending_restart"):
+            console.print(f"[yellow]{member['name']} needs a restart for {escape(', '.join(settings))}[/]")
     if (archive := cluster.get("archive")) and archive["failing"]:
         console.print(f"[red]{archive_line(archive)}[/]")
     for member in cluster["members"]:
@@ -42,6 +51,27 @@ def show(cluster: dict[str, Any], console: Console) -> None:
     for line in certificate_lines(cluster["members"], time.time()):
         console.print(f"[yellow]{line}[/]", soft_wrap=True)
     show_problems(cluster.get("problems", []), console)
+
+
+def upkeep_line(cluster: dict[str, Any], now: float) -> str:
+    """Describe the age of the last backup and the first certificate to expire, as far as they are known."""
+    parts = []
+    if ended := cluster.get("last_backup_at"):
+        parts.append(f"last backup {duration(now - ended)} ago")
+    elif cluster.get("backups_enabled"):
+        parts.append("no backup is known yet")
+    days = [d for member in cluster["members"] for d in member.get("certificate_days_left", {}).values()]
+    if days and min(days) >= CERTIFICATE_WARNING_DAYS:  # otherwise `certificate_lines` warns
+        parts.append(f"certificates are valid for {int(min(days))} more days")
+    return "; ".join(parts)
+
+
+def duration(seconds: float) -> str:
+    """Format a duration in the largest unit of which it has at least two."""
+    for unit, size_s in (("days", 86400), ("h", 3600), ("min", 60)):
+        if seconds >= 2 * size_s:
+            return f"{seconds / size_s:.0f} {unit}"
+    return f"{max(seconds, 0):.0f} s"
 
 
 def certificate_lines(members: list[dict[str, Any]], now: float) -> list[str]:
@@ -116,7 +146,9 @@ def show_problems(problems: list[dict[str, str]], console: Console) -> None:
 
 
 def _members(members: list[dict[str, Any]]) -> Table:
-    table = Table("node", "az", "role", "state", "lag", "timeline", "agent", box=None, pad_edge=False)
+    table = Table(box=None, pad_edge=False)
+    for name in ("node", "az", "role", "state", "lag", "replay lag", "timeline", "agent"):
+        table.add_column(name, overflow="fold")  # a narrow terminal wraps a cell, and cuts nothing off
     for member in members:
         state = str(member["state"])
         colour = "green" if state in HEALTHY else "yellow"
@@ -126,6 +158,7 @@ def _members(members: list[dict[str, Any]]) -> Table:
             str(member["role"]),
             f"[{colour}]{state}[/]{_late(member)}",
             in_bytes(member.get("lag_bytes")),
+            in_bytes(member.get("replay_lag_bytes")),
             _or_dash(member.get("timeline")),
             _or_dash(member.get("version")),
         )

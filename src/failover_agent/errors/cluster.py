@@ -52,6 +52,17 @@ class PauseRefused(AgentError):
     remedy = "Fix the cause that the message names, then run the command again."
 
 
+class ScheduleRefused(AgentError):
+    """A switchover was not scheduled or cancelled.
+
+    The time is invalid or in the past, another switchover is scheduled, or it has already started.
+    """
+
+    remedy = (
+        "`failoverctl status` shows a scheduled switchover; `failoverctl switchover --cancel` cancels it."
+    )
+
+
 class StackRefused(AgentError):
     """Control of failover was not transferred between the agents and Pacemaker.
 

@@ -15,6 +15,7 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _UNITS_S = {"s": 1, "sec": 1, "second": 1, "m": 60, "min": 60, "minute": 60, "h": 3600, "hour": 3600}
 _UNITS_S |= {"d": 86400, "day": 86400, "week": 7 * 86400}
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
+_WEEKDAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 
 _WEEKDAY = r"(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? )?"
 _MONTH = rf"(?P<month>{'|'.join(_MONTHS)})[a-z]*"
@@ -32,6 +33,11 @@ _FORMATS = tuple(
         rf"{_WEEKDAY}{_MONTH} {_DAY} {_CLOCK} {_YEAR}{_ZONE}",  # DateStyle Postgres
         rf"{_WEEKDAY}{_MONTH} {_DAY} {_CLOCK}{_ZONE} {_YEAR}",  # date(1)
     )
+)
+_TIME_OF_DAY = re.compile(
+    rf"(?:(?P<day>today|tomorrow|(?:{'|'.join(_WEEKDAYS)})[a-z]*),? (?:at )?)?"
+    rf"(?P<hour>\d\d?)(?=:| ?[ap]m\b)(?P<rest>(?::\d\d){{1,2}})?(?P<half> ?[ap]m\b)?{_ZONE}",
+    re.IGNORECASE | re.ASCII,
 )
 # `UTC+1` is not among them: people mean east of Greenwich by it, PostgreSQL and POSIX west.
 _OFFSET = re.compile(r"(?:(?:GMT|UTC)(?=.\d\d:?\d\d))?([-+])(\d\d?)(?::?([0-5]\d))?(?: \(.*\)| \w+|\[.*\])?")
@@ -53,6 +59,39 @@ def parse(text: str, now_us: int) -> int:
     return (local.replace(tzinfo=timezone(_offset(found["zone"] or "UTC", local))) - _EPOCH) // timedelta(
         microseconds=1
     )
+
+
+def parse_future(text: str, now_us: int) -> int:
+    """Parse a time that may also be relative: `in 2 hours`, `03:00`, `tomorrow 3am CET` or `Sun 03:00`.
+
+    A time of day or a weekday means its next occurrence. Raises ValueError, also for a time in the past.
+    """
+    plain = " ".join(text.split()).strip("'\"")
+    if (ahead := re.fullmatch(r"(?:in |\+)(\d{1,6}) ?([a-z]+?)s?", plain.lower())) and ahead[2] in _UNITS_S:
+        time_us = now_us + int(ahead[1]) * _UNITS_S[ahead[2]] * US
+    elif found := _TIME_OF_DAY.fullmatch(plain):
+        time_us = _next(found, now_us)
+    else:
+        time_us = parse(plain, now_us)
+    if time_us <= now_us:
+        raise ValueError(f"{show(time_us)} is in the past: it is {show(now_us - now_us % US)} now")
+    return time_us
+
+
+def _next(found: re.Match[str], now_us: int) -> int:
+    now, zone = datetime.fromtimestamp(now_us // US, UTC), found["zone"] or "UTC"
+    today = (now + _offset(zone, now.replace(hour=12, tzinfo=None))).date()
+    day = (found["day"] or "").lower()
+    if day[:3] in _WEEKDAYS:
+        first = (_WEEKDAYS.index(day[:3]) - today.weekday()) % 7
+        days = [first, first + 7]
+    else:
+        days = {"": [0, 1], "today": [0], "tomorrow": [1]}[day]
+    clock = f"{found['hour']}{found['rest'] or ':00'}{found['half'] or ''}"
+    for ahead in days:
+        if (time_us := parse(f"{today + timedelta(days=ahead)} {clock} {zone}", now_us)) > now_us:
+            break
+    return time_us
 
 
 def show(time_us: int, separator: str = "T", zone: str = "Z") -> str:

@@ -148,7 +148,7 @@ def _system_identifier(reports: dict[str, NodeReport | Unknown]) -> str:
 
 def _member(member: Member, report: NodeReport | Unknown, primary: Server | None) -> dict[str, object]:
     row: dict[str, object] = {"name": member.name, "az": member.az, "role": "unknown"}
-    row |= {"state": "silent", "lag_bytes": None, "timeline": None, "version": ""}
+    row |= {"state": "silent", "lag_bytes": None, "replay_lag_bytes": None, "timeline": None, "version": ""}
     if isinstance(report, Unknown):
         return row | {"why": report.why}
     row |= {"version": report.version, "certificates_expire_at": dict(report.certificates)} | _health(report)
@@ -158,10 +158,12 @@ def _member(member: Member, report: NodeReport | Unknown, primary: Server | None
     known = server.state in (ServerState.PRIMARY, ServerState.STANDBY)
     end = primary.received_lsn if primary else None
     lag = max(0, end - server.received_lsn) if known and end is not None and server.received_lsn else None
+    replay = max(0, end - server.replayed_lsn) if known and end is not None and server.replayed_lsn else None
     return row | {
         "role": server.state.value,
         "state": state_of(report, server, primary),
         "lag_bytes": 0 if server.state is ServerState.PRIMARY else lag,
+        "replay_lag_bytes": 0 if server.state is ServerState.PRIMARY else replay,
         "timeline": server.timeline or None,
         "upstream": server.upstream,
         "reads_open": report.reads_open,

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import os
+import pwd
 from typing import Any
 
 import pytest
@@ -17,14 +19,16 @@ LOST = {
     "timeline": "3",
     "bytes": 1 << 24,
 }
-LOOK, ORDER = ({"to": "db2", "accept_loss": accepts} for accepts in (False, True))
+BY = {"by": "alice", "reason": ""}
+LOOK, ORDER = {"to": "db2", "accept_loss": False}, {"to": "db2", "accept_loss": True, **BY}
 FIELDS = {"error", "object", "value", "expected", "remedy", "message"}
 NOT_RUNNING = FenceRefused.about("fence of db1", value="db2 waits for nobody", expected="one", hint="Look.")
 
 
 @pytest.fixture
-def behind(agent: OneAgent) -> OneAgent:
+def behind(agent: OneAgent, monkeypatch: pytest.MonkeyPatch) -> OneAgent:
     """An agent that lets db2 take over with data loss."""
+    monkeypatch.setenv("PRIMACY_OPERATOR", "alice")
 
     def failover(body: dict[str, Any]) -> dict[str, Any]:
         done = body["accept_loss"]
@@ -73,7 +77,7 @@ ORDERS = {
     "failover": (("failover", "--to", "db2", "--accept-loss"), ("/failover", ORDER), "permanently?"),
     "unfence": (("unfence", "db1"), ("/unfence", {"name": "db1"}), "Let db1 rejoin"),
     "confirm-fenced": (("confirm-fenced", "db1"), ("/confirm-fenced", {"name": "db1"}), "Are you sure"),
-    "switchover": (("switchover", "--to", "db2"), ("/switchover", {"to": "db2"}), "from db1 to db2?"),
+    "switchover": (("switchover", "--to", "db2"), ("/switchover", {"to": "db2", **BY}), "from db1 to db2?"),
 }
 every_order = pytest.mark.parametrize(("words", "order", "question"), list(ORDERS.values()), ids=list(ORDERS))
 Order = tuple[str, dict[str, Any]]
@@ -190,3 +194,21 @@ def test_an_agent_that_is_not_there_is_told_by_its_fields(agent: OneAgent) -> No
     told = json.loads(done.stdout)
     assert (done.exit_code, told["error"]) == (1, "NoAgent")
     assert all(told.values())
+
+
+@pytest.mark.parametrize("kind", ["switchover", "failover"])
+def test_the_reason_is_sent_as_one_line_without_control_characters(behind: OneAgent, kind: str) -> None:
+    behind.hears(*ORDERS[kind][0], "--yes", "--reason", 'new "kernel"\n\x1b[2J für $HOME')
+
+    assert [body["reason"] for _, body in given(behind)] == ['new "kernel" [2J für $HOME']
+
+
+def test_the_operator_is_the_one_named_else_who_ran_sudo_else_the_user(
+    behind: OneAgent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SUDO_USER", "bob")
+    for variable in ("PRIMACY_OPERATOR", "SUDO_USER", "NOTHING"):
+        behind.hears("switchover", "--yes")
+        monkeypatch.delenv(variable, raising=False)
+
+    assert [body["by"] for _, body in given(behind)] == ["alice", "bob", pwd.getpwuid(os.getuid()).pw_name]

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from failover_agent.core.facts.peers import candidate_of
-from failover_agent.core.failover.election import elect
+from failover_agent.core.failover.election import Candidate, elect, unfit
 from failover_agent.core.failover.seals import have_every_commit
 from failover_agent.core.model import LeaseItem, NodeReport, Server, ServerState, Unknown
 from failover_agent.core.replication.lsn import show
@@ -101,6 +101,21 @@ def hand_over(context: AgentContext, target: str) -> HandedOver:
 
 def _choose(context: AgentContext, to: str) -> str:
     """Choose the switchover target. Raises PeerRefused, listing why each standby is ineligible."""
+    target, reasons = assess(context, to)
+    if target:
+        return target
+    why = "; ".join(f"{name}: {reason}" for name, reason in reasons.items())
+    raise PeerRefused(
+        f"no standby can take over ({why})",
+        hint="`failoverctl status` shows the state and lag of each standby.",
+    )
+
+
+def assess(context: AgentContext, to: str) -> tuple[str, dict[str, str]]:
+    """Return the best switchover target, if any, and why each standby is ineligible; "" if it is eligible.
+
+    With `to`, only that standby is considered. Changes nothing. Raises PeerRefused if `to` is no standby.
+    """
     mine = context.keeper.mine()
     if to == context.me:
         raise PeerRefused(f"{to} is already the primary", hint="Name another node.")
@@ -109,27 +124,20 @@ def _choose(context: AgentContext, to: str) -> str:
         raise PeerRefused(
             f"cannot switch over to {to}: the other nodes are {', '.join(known)}", hint="Name one of them."
         )
-    reasons = dict.fromkeys(known, "it does not answer")
-    fit: list[NodeReport] = []
-    for name in [to] if to else known:
+    reasons = dict.fromkeys([to] if to else known, "it does not answer")
+    streaming: list[Candidate] = []
+    for name in reasons:
         heard = context.ask(name)
         if heard is None or mine is None:
             continue
         reasons[name] = _why_not_streaming(heard.report, context.me)
         if not reasons[name]:
-            fit.append(heard.report)
-    if mine is not None:
-        verdict = elect(
-            [candidate_of(r) for r in fit], _at_my_end(context, mine.item), context.settings.lag_limit_bytes
-        )
-        if verdict.winner:
-            return verdict.winner
-        reasons.update(verdict.why_not)
-    why = "; ".join(f"{name}: {reasons[name]}" for name in ([to] if to else known))
-    raise PeerRefused(
-        f"no standby can take over ({why})",
-        hint="`failoverctl status` shows the state and lag of each standby.",
-    )
+            streaming.append(candidate_of(heard.report))
+    if mine is None:
+        return "", reasons
+    lease, limit = _at_my_end(context, mine.item), context.settings.lag_limit_bytes
+    reasons |= {candidate.name: unfit(candidate, lease, limit) for candidate in streaming}
+    return elect(streaming, lease, limit).winner, reasons
 
 
 def _why_not_streaming(report: NodeReport, me: str) -> str:

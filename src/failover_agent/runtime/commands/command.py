@@ -136,5 +136,12 @@ def member(order: OperatorRequest, word: str, members: Collection[str]) -> str:
     return name
 
 
+def log_order(context: AgentContext, order: OperatorRequest, epoch: int) -> None:
+    """Log who ordered a change of primary and why, before it is carried out. `epoch` is the one to end."""
+    words = {word: order.text(word) for word in ("by", "reason", "to")}
+    at = round(context.ports.clock.wall(), 4)
+    context.journal.event("order", kind=order.kind, **words, epoch=epoch, at=at)
+
+
 def impossible(object: str, value: str, expected: str) -> Impossible:
     return Impossible(PeerRefused.about(object, value=value, expected=expected, hint=f"Specify {expected}."))

@@ -10,7 +10,7 @@ from failover_agent.core.model import Unknown
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import PeerRefused, StoreUnreachable
-from failover_agent.runtime.commands.command import Command, CommandContext, member
+from failover_agent.runtime.commands.command import Command, CommandContext, log_order, member
 from failover_agent.runtime.context import AgentContext
 
 NOTE = "loss#"  # key prefix in the lease store, followed by the abandoned epoch
@@ -36,10 +36,10 @@ class Failover(Command):
         return asked.order.text("to")
 
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
-        return failover(asked.context, asked.seen, asked.order.words.get("accept_loss") is True)
+        return failover(asked.context, asked.seen, asked.order)
 
 
-def failover(context: AgentContext, seen: Snapshot | None, accept_loss: bool) -> dict[str, object]:
+def failover(context: AgentContext, seen: Snapshot | None, order: OperatorRequest) -> dict[str, object]:
     """Fail over to this node. Without `accept_loss`, only report what could be lost."""
     if seen is None:
         raise _refused(context, "the agent has just started", hint="Run the command again in a few seconds.")
@@ -51,8 +51,9 @@ def failover(context: AgentContext, seen: Snapshot | None, accept_loss: bool) ->
         "lost": {**lost.told(), "bytes": lost.bytes},
         "waits_for": waits_for(seen),
     }
-    if not accept_loss:
+    if order.words.get("accept_loss") is not True:
         return {"ok": True, "done": False, **told}
+    log_order(context, order, lost.epoch)
     _note(context, lost)
     try:
         context.pending.accepted_loss = lost.epoch

@@ -9,7 +9,7 @@ from failover_agent.core.failover.logical_loss import logical_slots_at_risk
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import PeerSilent, PostgresFailed
 from failover_agent.runtime.actions.handover import HandedOver
-from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext, member
+from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext, log_order, member
 from failover_agent.runtime.context import AgentContext
 
 ORDER_S = 60.0  # for the old primary to start and finish the handover
@@ -32,6 +32,8 @@ class Switchover(Command):
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
         """Return once the target is serving clients."""
         context = asked.context
+        mine = context.keeper.mine()
+        log_order(context, asked.order, mine.epoch if mine else 0)
         _checkpoint_first(context)
         lost = logical_slots_at_risk(asked.seen) if asked.seen is not None else {}
         late = self.refused(
@@ -44,6 +46,7 @@ class Switchover(Command):
             done = self.wait_for_round(asked, ORDER_S, late).result
             assert isinstance(done, HandedOver), "a request without error has a result"
             served_at = _when_it_serves(context, done)
+            context.journal.event("successor-seen", epoch=done.epoch)
         return {
             "ok": True,
             "from": context.me,

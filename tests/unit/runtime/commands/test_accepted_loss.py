@@ -91,3 +91,16 @@ def test_it_is_refused_where_the_store_does_not_take_the_note() -> None:
     assert not order(world, "db2", accept=True)["ok"]
     world.run(10)
     assert not world.acknowledges("db2")
+
+
+def test_only_an_accepted_loss_is_logged_as_an_order_and_before_the_claim() -> None:
+    world = too_far_behind()
+    epoch = world.lease().epoch
+    order(world, "db2", accept=False)
+    before = len(world.events)
+
+    give(world.nodes["db2"].agent, "failover", to="db2", accept_loss=True, by="alice", reason="db1 is gone")
+
+    [(node, said)] = world.said("order")
+    assert world.events[before][2] == "order"
+    assert (node, said["kind"], said["by"], said["epoch"]) == ("db2", "failover", "alice", epoch)

@@ -1,0 +1,15 @@
+---
+- name: Write the timer for scheduled switchovers
+  file_set:
+    entries:
+      - {path: /etc/systemd/system/failover-schedule.service, content: "{{ lookup('ansible.builtin.file', 'failover-schedule.service') }}\n"}
+      - {path: /etc/systemd/system/failover-schedule.timer, content: "{{ lookup('ansible.builtin.file', 'failover-schedule.timer') }}\n"}
+  register: monitor__schedule_units
+
+- name: Start the timer for scheduled switchovers
+  ansible.builtin.systemd_service:
+    name: failover-schedule.timer
+    enabled: true
+    state: started
+    daemon_reload: "{{ monitor__schedule_units is changed }}"
+  when: not ansible_check_mode

@@ -1,0 +1,38 @@
+"""Who orders a change of primary, and why: both go to the journal of the agent that carries it out."""
+
+from __future__ import annotations
+
+import os
+import pwd
+
+import click
+
+MOST_CHARACTERS = 200
+
+
+def operator() -> str:
+    """Return PRIMACY_OPERATOR, else SUDO_USER, else the name of this process's user."""
+    name = os.environ.get("PRIMACY_OPERATOR") or os.environ.get("SUDO_USER")
+    try:
+        return _one_line(name or pwd.getpwuid(os.getuid()).pw_name)[:MOST_CHARACTERS]
+    except KeyError:
+        return str(os.getuid())
+
+
+def _one_line(text: str) -> str:
+    """Replace line breaks, control characters and undecodable bytes with spaces."""
+    return " ".join("".join(c if c.isprintable() else " " for c in text).split())
+
+
+def _reason(_context: click.Context, _option: click.Parameter, text: str) -> str:
+    if len(reason := _one_line(text)) > MOST_CHARACTERS:
+        raise click.BadParameter(f"it has {len(reason)} characters; shorten it to {MOST_CHARACTERS}.")
+    return reason
+
+
+reason_option = click.option(
+    "--reason",
+    default="",
+    callback=_reason,
+    help="Why, for `history`. It is logged with your name: $PRIMACY_OPERATOR, $SUDO_USER or the user name.",
+)

@@ -1,0 +1,111 @@
+"""`failoverctl status`: the agent's view of the cluster, completed by the monitor if one answers in time."""
+
+from __future__ import annotations
+
+import io
+import json
+import shutil
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import click
+from rich.console import Console
+
+from failover_agent import schedule
+from failover_agent.adapters.http.control_client import ControlClient
+from failover_agent.cli import table
+from failover_agent.cli.control import control_client
+from failover_agent.cli.output import print_json, report_errors, stdout_console
+from failover_agent.errors import AgentError, NoMonitor
+from failover_agent.monitor.client import SOCKET, MonitorClient
+
+MONITOR_S = 1.0  # for all requests to the monitor together
+HOME_AND_CLEAR = "\x1b[H\x1b[J"
+
+
+@click.command()
+@click.option("--watch", "-w", is_flag=True, help="Repeat until interrupted, even while the agent is down.")
+@click.option(
+    "--interval",
+    "interval_s",
+    type=click.FloatRange(0.1, 3600),
+    metavar="SECONDS",
+    help="The time between updates; implies --watch. Default: 2.",
+)
+@click.option(
+    "--json",
+    "as_json",
+    is_flag=True,
+    help="Print the status, or the error's fields, as JSON; with --watch, one object per line.",
+)
+@click.pass_obj
+@report_errors
+def status(path: Path, watch: bool, interval_s: float | None, as_json: bool) -> None:
+    """Show the primary, the standbys and their lag, the endpoints' routes, and any problems.
+
+    `lag` is the WAL that a standby has yet to receive, and `replay lag` the WAL that it has yet to apply. The
+    last backup, settings that need a restart and a scheduled switchover are shown only if the monitor runs.
+    """
+    control = control_client(path)
+    if watch or interval_s:
+        with suppress(KeyboardInterrupt):
+            while True:
+                click.echo(_json_line(control) if as_json else _screen(control), color=True)
+                time.sleep(interval_s or 2.0)
+    elif as_json:
+        print_json(full_status(control))
+    else:
+        table.show(full_status(control), stdout_console())
+
+
+def full_status(control: ControlClient) -> dict[str, Any]:
+    """Return the agent's status with the monitor's facts, which are None if unknown. Raises AgentError."""
+    cluster, now = control.cluster(), time.time()
+    database, backups, scheduled = _ask_monitor("/database", "/backups", "/scheduled")
+    for member in cluster["members"]:
+        facts = database.get("nodes", {}).get(member["name"]) or {}
+        member["pending_restart"] = (facts.get("postgres") or {}).get("pending_restart")
+        expiry = member.get("certificates_expire_at", {})
+        member["certificate_days_left"] = {kind: round((at - now) / 86400, 1) for kind, at in expiry.items()}
+    planned = scheduled.get("switchover")
+    return cluster | {
+        "backups_enabled": backups.get("enabled"),
+        "last_backup_at": (backups.get("last") or {}).get("ended"),
+        "scheduled_switchover": planned if planned and schedule.needs_attention(planned, now) else None,
+    }
+
+
+def _ask_monitor(*paths: str) -> Iterator[dict[str, Any]]:
+    """Yield the answer to each path; it is empty if it does not arrive in time."""
+    until = time.monotonic() + MONITOR_S
+    for path in paths:
+        try:
+            yield MonitorClient(SOCKET, max(until - time.monotonic(), 0.001)).get(path)
+        except NoMonitor:
+            yield {}
+
+
+def _json_line(control: ControlClient) -> str:
+    try:
+        found = full_status(control)
+    except AgentError as error:
+        found = error.fields()
+    return json.dumps({"at": round(time.time(), 3), **found})
+
+
+def _screen(control: ControlClient) -> str:
+    """Render one update. On a terminal it replaces the last one; in a pipe a blank line follows it."""
+    terminal, text = sys.stdout.isatty(), io.StringIO()
+    width = shutil.get_terminal_size().columns if terminal else 100_000
+    console = Console(file=text, highlight=False, force_terminal=terminal, width=width)
+    console.print(schedule.utc(time.time()))
+    try:
+        table.show(full_status(control), console)
+    except AgentError as error:
+        console.print(str(error), style="red", markup=False)
+    lines = "\n".join(line.rstrip() for line in text.getvalue().splitlines())
+    return f"{HOME_AND_CLEAR}{lines}" if terminal else f"{lines}\n"

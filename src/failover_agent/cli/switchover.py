@@ -1,0 +1,192 @@
+"""`failoverctl switchover`: now, as a dry run, or at a scheduled time."""
+
+from __future__ import annotations
+
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+import click
+
+from failover_agent import schedule
+from failover_agent.adapters.http.control_client import ANOTHER_RELEASE, ControlClient, Refused
+from failover_agent.cli.control import control_client, lease_store
+from failover_agent.cli.orders import operator, reason_option
+from failover_agent.cli.output import confirm, json_option, print_json, report_errors
+from failover_agent.cli.table import duration
+from failover_agent.errors import ScheduleRefused
+from failover_agent.restore import times
+
+TIMER = Path("/etc/systemd/system/timers.target.wants/failover-schedule.timer")
+FURTHEST_DAYS = 366
+
+
+@click.command()
+@click.option("--to", "target", default="", help="The node to promote. Default: the best standby.")
+@click.option(
+    "--dry-run",
+    is_flag=True,
+    help="Only show which standbys could take over. The exit status is 1 if the switchover would be refused.",
+)
+@click.option(
+    "--at",
+    metavar="TIME",
+    help="Schedule it: '03:00', 'Sun 3am Europe/Berlin', 'in 2 hours' or a date and time. Default zone: UTC.",
+)
+@click.option("--cancel", is_flag=True, help="Cancel the scheduled switchover, or dismiss one that failed.")
+@reason_option
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@json_option
+@click.pass_obj
+@report_errors
+def switchover(
+    path: Path,
+    *,
+    target: str,
+    dry_run: bool,
+    at: str | None,
+    cancel: bool,
+    reason: str,
+    yes: bool,
+    as_json: bool,
+) -> None:
+    """Make another node the primary without data loss, and wait until it serves clients.
+
+    Client sessions are terminated. The command first lists any logical replication slots that would be lost.
+
+    A scheduled switchover starts within a minute after TIME, on whichever node is the primary then. While
+    failover is paused or no standby can take over, it waits; after 5 minutes it is given up.
+    """
+    if cancel and (target or dry_run or at is not None):
+        raise click.UsageError("--cancel cannot be combined with --to, --dry-run or --at.")
+    if dry_run and at is not None:
+        raise click.UsageError("--dry-run checks the cluster as it is now. Use either --dry-run or --at.")
+    if cancel:
+        outcome, text = _cancel(path)
+    elif dry_run:
+        outcome = check(control_client(path), target)
+        text = _checked(outcome)
+    elif at is not None:
+        outcome, text = _schedule(path, target, _time(at), reason, yes)
+    else:
+        outcome, text = _now(control_client(path), target, reason, yes)
+    if as_json:
+        print_json(outcome)
+    else:
+        click.echo(text)
+    if dry_run and not outcome["possible"]:
+        sys.exit(1)
+
+
+def _now(control: ControlClient, target: str, reason: str, yes: bool) -> tuple[dict[str, Any], str]:
+    cluster = control.cluster()
+    _warn_of_slots(cluster["members"], target)
+    if not yes:
+        holder, successor = cluster.get("holder") or "no primary", target or "the best standby"
+        confirm(f"Switch over from {holder} to {successor}? This ends all client sessions", "a switchover")
+    outcome = control.order("switchover", to=target, by=operator(), reason=reason)
+    outage = outcome.get("outage_s")
+    took = f", {float(outage):.2f} s without a primary" if isinstance(outage, int | float) else ""
+    return outcome, f"{outcome.get('from')} → {outcome.get('target')}{took}"
+
+
+def _warn_of_slots(members: list[dict[str, Any]], target: str) -> None:
+    for member in members:
+        if (lost := member.get("lost_logical_slots")) and target in ("", member["name"]):
+            click.echo(f"promoting {member['name']} loses the logical slots {', '.join(lost)}", err=True)
+
+
+def check(control: ControlClient, target: str) -> dict[str, Any]:
+    """Ask the primary whether it would switch over. Raises AgentError."""
+    try:
+        return control.order("switchover-check", to=target)
+    except Refused as error:
+        if error.object == "command 'switchover-check'":  # unknown to an older agent
+            error.hint = f"Nothing was changed. {ANOTHER_RELEASE}"
+        raise
+
+
+def _checked(outcome: dict[str, Any]) -> str:
+    lines = []
+    for standby in outcome["standbys"]:
+        verdict = "can take over" if standby["can_take_over"] else f"cannot take over: {standby['why_not']}"
+        lost = ", ".join(standby["lost_logical_slots"]) if standby["can_take_over"] else ""
+        lines.append(f"{standby['name']} {verdict}{lost and f', but loses the logical slots {lost}'}")
+    if outcome["possible"]:
+        return "\n".join((*lines, f"a switchover would go from {outcome['from']} to {outcome['target']}"))
+    return "\n".join((*lines, f"a switchover would be refused: {outcome['why_not']}"))
+
+
+def _time(text: str) -> int:
+    now = time.time()
+    try:
+        at = -(-times.parse_future(text, times.from_seconds(now)) // times.US)
+        if at - now > FURTHEST_DAYS * 86400:
+            raise ValueError("more than a year from now")
+    except ValueError as error:
+        raise ScheduleRefused.about(
+            f"--at {text!r}",
+            value=str(error),
+            expected="a time in the coming year",
+            hint="Write it like '03:00', 'Sun 03:00 Europe/Berlin' or 'in 2 hours'. Nothing was changed.",
+        ) from error
+    return at
+
+
+def _schedule(path: Path, target: str, at: int, reason: str, yes: bool) -> tuple[dict[str, Any], str]:
+    if not TIMER.exists():
+        raise ScheduleRefused.about(
+            TIMER.name,
+            value="not enabled on this node",
+            expected="the timer that starts scheduled switchovers",
+            hint="Run playbooks/site.yml, which installs it. Nothing was changed.",
+        )
+    checked = check(control_client(path), target)
+    store = lease_store(path)
+    before = schedule.read(store)
+    if before and schedule.is_open(other := schedule.as_of(before, time.time())):
+        raise ScheduleRefused.about(
+            "scheduled switchover",
+            value=schedule.describe(other),
+            expected="one at a time",
+            hint="Run `failoverctl switchover --cancel` first. Nothing was changed.",
+        )
+    _warn_of_slots(checked["standbys"], target)
+    if not checked["possible"]:
+        click.echo(f"at present it would be refused: {checked['why_not']}", err=True)
+    if not yes:
+        when = f"{schedule.utc(at)}, in {duration(at - time.time())}"
+        question = f"Switch over to {target or 'the best standby'} at {when}? This ends all client sessions"
+        confirm(question, "a scheduled switchover")
+    note = {
+        "state": "scheduled",
+        "at": str(at),
+        "to": target,
+        "by": operator(),
+        "reason": reason,
+        "outcome": "",
+    }
+    schedule.write(store, note, before)
+    scheduled = schedule.as_of(note, time.time())
+    return {"changed": True, "switchover": scheduled}, schedule.describe(scheduled)
+
+
+def _cancel(path: Path) -> tuple[dict[str, Any], str]:
+    store, now = lease_store(path), time.time()
+    note = schedule.read(store)
+    if note is None or not schedule.needs_attention(found := schedule.as_of(note, now), now):
+        return {"changed": False, "switchover": None}, "no switchover is scheduled"
+    if found["state"] == "started":
+        raise ScheduleRefused.about(
+            "cancelling the switchover",
+            value=schedule.describe(found),
+            expected="one that has not started",
+            hint="Follow it with `failoverctl status --watch`.",
+        )
+    cancelled = {**note, "state": "cancelled", "outcome": f"cancelled by {operator()}"}
+    schedule.write(store, cancelled, note)
+    text = schedule.describe(found | {"state": "cancelled", "outcome": ""})
+    if found["state"] != "scheduled":
+        text = f"dismissed: {schedule.describe(found)}"
+    return {"changed": True, "switchover": schedule.as_of(cancelled, now)}, text

@@ -1,0 +1,69 @@
+"""Dry run of a switchover: applies its rule and its choice of a target, and changes nothing.
+
+It is a command of its own, because an older agent would ignore an unknown argument and really switch over.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from failover_agent.core.failover.logical_loss import logical_slots_at_risk
+from failover_agent.core.requests import OperatorRequest
+from failover_agent.core.rules import decide
+from failover_agent.core.snapshot import SwitchoverRequest
+from failover_agent.runtime.actions.handover import assess
+from failover_agent.runtime.commands.command import CommandContext
+from failover_agent.runtime.commands.switchover import Switchover
+
+
+class SwitchoverCheck(Switchover):
+    kind = "switchover-check"
+    within_s = 20.0
+    again = True
+
+    def does(self, order: OperatorRequest) -> str:
+        return f"check a switchover to {order.text('to') or 'the best standby'}"
+
+    def when_silent(self, asked: CommandContext) -> str:
+        return f"Nothing was changed. Check the agent on {asked.holder}, and upgrade it if it is older."
+
+    def carry_out(self, asked: CommandContext) -> dict[str, object]:
+        context, to = asked.context, asked.order.text("to")
+        target, reasons = assess(context, "")
+        if to == context.me:
+            why_not = f"{to} is already the primary"
+        elif to:
+            target, why_not = to, reasons[to] and f"{to} cannot take over: {reasons[to]}"
+        else:
+            why_not = "" if target else "no standby can take over"
+        why_not = _why_not_now(asked) or why_not
+        lost = logical_slots_at_risk(asked.seen) if asked.seen is not None else {}
+        return {
+            "ok": True,
+            "possible": not why_not,
+            "from": context.me,
+            "target": "" if why_not else target,
+            "why_not": why_not,
+            "standbys": [
+                {
+                    "name": name,
+                    "can_take_over": not reason,
+                    "why_not": reason,
+                    "lost_logical_slots": list(lost.get(name, ())),
+                }
+                for name, reason in sorted(reasons.items())
+            ],
+        }
+
+
+def _why_not_now(asked: CommandContext) -> str:
+    """Return why the primary would not begin a switchover, whatever its target; "" if it would."""
+    if asked.context.pending.switchover() is not None:
+        return "another switchover is in progress"
+    if asked.seen is None:
+        return "the primary's agent has just started"
+    decision = decide(replace(asked.seen, order=SwitchoverRequest(0, "")))
+    return "" if decision.rule == "switchover" else f"{asked.context.me} is not ready: {decision.because}"
+
+
+COMMAND = SwitchoverCheck()

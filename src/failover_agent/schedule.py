@@ -1,0 +1,93 @@
+"""The scheduled switchover: one note in DynamoDB, which outlasts any node and any change of primary.
+
+    scheduled ──▶ started ──▶ done | failed
+        └───────▶ cancelled | missed
+
+Every step is a conditional write, and the switchover is ordered only after `started` was confirmed. So it
+runs at most once, and never after a confirmed cancellation. The agent knows nothing of this.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from failover_agent.errors import ScheduleRefused, StoreUnreachable
+
+if TYPE_CHECKING:
+    from failover_agent.ports import LeaseStore
+
+KEY = "schedule#switchover"
+GRACE_S = 300  # a switchover that has not started this long after its time is given up
+RESULT_S = 180  # for a started switchover to record its result
+SHOWN_S = 86400  # `status` shows a switchover that failed or was missed this long
+
+Note = Mapping[str, str]  # state, at, to, by, reason, outcome
+
+
+def read(store: LeaseStore) -> Note | None:
+    """Return the last switchover that was scheduled, if any. Raises StoreUnreachable."""
+    notes = store.notes(KEY)
+    if not isinstance(notes, Mapping):
+        raise _unreachable(f"the read failed ({notes.why})", "Run the command again once DynamoDB answers.")
+    return notes.get(KEY)
+
+
+def write(store: LeaseStore, note: Note, before: Note | None) -> None:
+    """Replace the note unless it has changed since it was read. Raises ScheduleRefused, StoreUnreachable."""
+    written = store.replace_note(KEY, note, before=before)
+    hint = "Check `failoverctl status` before you run the command again."
+    if written is False:
+        raise ScheduleRefused.about(
+            "scheduled switchover", value="it has just changed", expected="one change at a time", hint=hint
+        )
+    if written is not True:
+        raise _unreachable(f"the write was not confirmed, but may have succeeded ({written.why})", hint)
+
+
+def as_of(note: Note, now: float) -> dict[str, Any]:
+    """Return the note as JSON, in the state that applies at `now` even if no node was able to record it."""
+    found: dict[str, Any] = {**note, "at": int(note["at"])}
+    late_s = now - found["at"]
+    if note["state"] == "scheduled" and late_s > GRACE_S:
+        why = note["outcome"] or "no primary ran failover-schedule.service"
+        return found | {"state": "missed", "outcome": f"given up after {GRACE_S // 60} minutes: {why}"}
+    if note["state"] == "started" and late_s > GRACE_S + RESULT_S:
+        return found | {"state": "failed", "outcome": "no result was recorded; see `failoverctl history`"}
+    return found
+
+
+def is_open(switchover: Mapping[str, Any]) -> bool:
+    return switchover["state"] in ("scheduled", "started")
+
+
+def needs_attention(switchover: Mapping[str, Any], now: float) -> bool:
+    """True for a switchover that is still to come, or that recently failed or was missed."""
+    went_wrong = switchover["state"] in ("failed", "missed")
+    return is_open(switchover) or (went_wrong and now - switchover["at"] < SHOWN_S)
+
+
+def describe(switchover: Mapping[str, Any]) -> str:
+    """Describe the result of `as_of` in one line."""
+    state = {
+        "scheduled": "is scheduled",
+        "started": "has started",
+        "done": "is done",
+        "failed": "failed",
+        "missed": "was missed",
+        "cancelled": "is cancelled",
+    }.get(switchover["state"], switchover["state"])
+    who = ": ".join(filter(None, (switchover["by"], switchover["reason"])))
+    line = f"switchover to {switchover['to'] or 'the best standby'} at {utc(switchover['at'])} {state}"
+    return "; ".join(filter(None, (f"{line} ({who})", switchover["outcome"])))
+
+
+def utc(at: float) -> str:
+    return time.strftime("%a %Y-%m-%d %H:%M:%S UTC", time.gmtime(at))
+
+
+def _unreachable(why: str, hint: str) -> StoreUnreachable:
+    return StoreUnreachable.about(
+        "scheduled switchover in DynamoDB", value=why, expected="an answer", hint=hint
+    )

@@ -1,0 +1,208 @@
+"""A scheduled switchover runs at most once, never early and never late."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+from tests.support.memory import MemoryLeaseStore
+from tests.support.one_agent import OneAgent
+
+from failover_agent import schedule
+from failover_agent.adapters.http.control_client import ControlClient
+from failover_agent.cli import switchover
+from failover_agent.cli.timer import run_if_due
+from failover_agent.core.model import Unknown
+from failover_agent.errors import AgentError, PeerRefused
+from failover_agent.monitor.scheduled import Scheduled
+from failover_agent.restore import times
+
+AT = int(time.time()) + 86400
+POSSIBLE = {"ok": True, "possible": True, "from": "db1", "target": "db2", "why_not": "", "standbys": []}
+REFUSED = POSSIBLE | {"possible": False, "target": "", "why_not": "no standby can take over"}
+
+
+class Cluster:
+    """An agent and a store, with a switchover to db2 that alice has scheduled for AT."""
+
+    def __init__(self, agent: OneAgent) -> None:
+        self.agent, self.store = agent, MemoryLeaseStore()
+        self.status = {"holder": "db1", "paused": False}
+        agent.answers["/cluster"] = lambda _: self.status
+        agent.answers["/switchover-check"] = lambda _: POSSIBLE
+        agent.answers["/switchover"] = lambda _: {"ok": True, "from": "db1", "target": "db2"}
+
+    def tick(self, *late_s: float) -> None:
+        for late in late_s:
+            run_if_due(self.store, ControlClient(self.agent.socket), lambda: AT + late)  # noqa: B023  # at once
+
+    def orders(self) -> list[dict[str, Any]]:
+        return [body for path, body in self.agent.asked if path == "/switchover"]
+
+    def state(self, late_s: float = 0) -> str:
+        return str(schedule.as_of(schedule.read(self.store) or {}, AT + late_s)["state"])
+
+
+@pytest.fixture
+def cluster(agent: OneAgent, monkeypatch: pytest.MonkeyPatch) -> Cluster:
+    made = Cluster(agent)
+    monkeypatch.setenv("PRIMACY_OPERATOR", "alice")
+    monkeypatch.setattr(switchover, "TIMER", agent.config)
+    monkeypatch.setattr(switchover, "lease_store", lambda _: made.store)
+    done = agent.hears("switchover", "--to", "db2", "--at", f"@{AT}", "--reason", "kernel", "--yes")
+    assert done.exit_code == 0, done.output
+    return made
+
+
+def test_it_runs_once_at_its_time_in_the_name_of_who_scheduled_it(cluster: Cluster) -> None:
+    cluster.tick(-60, -0.1)
+    assert cluster.orders() == []
+
+    cluster.tick(0, 60)
+
+    assert (cluster.orders(), cluster.state()) == ([{"to": "db2", "by": "alice", "reason": "kernel"}], "done")
+
+
+def test_after_the_grace_period_it_is_missed_even_if_no_node_records_that(cluster: Cluster) -> None:
+    assert (cluster.state(schedule.GRACE_S), cluster.state(schedule.GRACE_S + 1)) == ("scheduled", "missed")
+
+    cluster.tick(schedule.GRACE_S + 1)
+
+    assert (cluster.orders(), cluster.state()) == ([], "missed")
+
+
+def test_slow_checks_do_not_make_it_run_late(cluster: Cluster) -> None:
+    def now() -> float:
+        return AT + (schedule.GRACE_S + 1 if cluster.state() == "started" else 0)
+
+    run_if_due(cluster.store, ControlClient(cluster.agent.socket), now)
+
+    assert (cluster.orders(), cluster.state()) == ([], "missed")
+
+
+def test_it_waits_for_the_end_of_a_pause_and_for_a_standby(cluster: Cluster) -> None:
+    cluster.status["paused"] = True
+    cluster.tick(0)
+    cluster.status["paused"] = False
+    cluster.agent.answers["/switchover-check"] = lambda _: REFUSED
+    cluster.tick(60)
+    assert cluster.orders() == []
+
+    cluster.agent.answers["/switchover-check"] = lambda _: POSSIBLE
+    cluster.tick(120)
+
+    assert len(cluster.orders()) == 1
+
+
+def test_nothing_is_ordered_if_the_target_has_become_the_primary(cluster: Cluster) -> None:
+    cluster.status["holder"] = "db2"
+    cluster.tick(0)
+
+    assert (cluster.orders(), cluster.state()) == ([], "done")
+
+
+def test_a_switchover_that_fails_is_not_repeated(cluster: Cluster) -> None:
+    cluster.agent.answers["/switchover"] = lambda _: PeerRefused("no", hint="Look.").refusal("it")
+    cluster.tick(0, 60)
+
+    assert (len(cluster.orders()), cluster.state()) == (1, "failed")
+
+
+def test_a_claim_whose_confirmation_is_lost_orders_nothing_then_or_later(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The note is left as after a crash between the claim and the order."""
+    replace = cluster.store.replace_note
+
+    def unconfirmed(key: str, value: Mapping[str, str], *, before: Mapping[str, str]) -> Unknown:
+        replace(key, value, before=before)
+        return Unknown("timed out")
+
+    with monkeypatch.context() as patched, pytest.raises(AgentError):  # noqa: PT012  # only within it
+        patched.setattr(cluster.store, "replace_note", unconfirmed)
+        cluster.tick(0)
+    cluster.tick(60)
+
+    assert (cluster.orders(), cluster.state(60), cluster.state(3600)) == ([], "started", "failed")
+    assert cluster.agent.hears("switchover", "--cancel").exit_code == 1
+
+
+def test_a_cancellation_during_the_last_check_still_prevents_it(cluster: Cluster) -> None:
+    def cancel_meanwhile(_: object) -> dict[str, Any]:
+        assert cluster.agent.hears("switchover", "--cancel").exit_code == 0
+        return POSSIBLE
+
+    cluster.agent.answers["/switchover-check"] = cancel_meanwhile
+
+    with pytest.raises(AgentError):
+        cluster.tick(0)
+
+    assert (cluster.orders(), cluster.state()) == ([], "cancelled")
+
+
+def test_a_second_one_is_refused_until_the_first_is_cancelled(cluster: Cluster) -> None:
+    def says(*words: str) -> Any:
+        return json.loads(cluster.agent.hears("switchover", *words, "--yes", "--json").stdout)
+
+    assert says("--at", "in 2 hours")["error"] == "ScheduleRefused"
+    assert [says("--cancel")["changed"] for _ in range(2)] == [True, False]
+    assert says("--at", "in 2 hours")["switchover"]["state"] == "scheduled"
+
+
+@pytest.mark.parametrize("at", ["2020-01-01 03:00", "5 minutes ago", "in 900 days", "soon", "25:00", ""])
+def test_a_time_that_cannot_work_is_refused_and_nothing_is_ordered(cluster: Cluster, at: str) -> None:
+    done = cluster.agent.hears("switchover", "--at", at, "--yes", "--json")
+
+    assert (done.exit_code, json.loads(done.stdout)["object"], cluster.orders()) == (1, f"--at {at!r}", [])
+
+
+@pytest.mark.parametrize(
+    ("typed", "means"),
+    [
+        ("in 90 min", "2026-12-26T18:10:00Z"),
+        ("+2h", "2026-12-26T18:40:00Z"),
+        ("17:00", "2026-12-26T17:00:00Z"),
+        ("3am", "2026-12-27T03:00:00Z"),
+        ("tomorrow at 5:30 PM", "2026-12-27T17:30:00Z"),
+        ("Sat 16:00", "2027-01-02T16:00:00Z"),
+        ("sunday 03:00 Europe/Berlin", "2026-12-27T02:00:00Z"),
+        ("tomorrow 03:00 Asia/Tokyo", "2026-12-27T18:00:00Z"),  # it is already Sunday there
+        ("12:00 -08:00", "2026-12-26T20:00:00Z"),
+        ("Sun 2027-01-03 03:00:00 UTC", "2027-01-03T03:00:00Z"),
+    ],
+)
+def test_times_are_read_as_people_type_them(typed: str, means: str) -> None:
+    saturday = datetime(2026, 12, 26, 16, 40, tzinfo=UTC).timestamp()
+
+    assert times.show(times.parse_future(typed, times.from_seconds(saturday))) == means
+
+
+@pytest.mark.parametrize(("answer", "exit_code"), [(POSSIBLE, 0), (REFUSED, 1)])
+def test_a_dry_run_tells_by_its_exit_status(cluster: Cluster, answer: dict[str, Any], exit_code: int) -> None:
+    cluster.agent.answers["/switchover-check"] = lambda _: answer
+
+    done = cluster.agent.hears("switchover", "--dry-run", "--yes", "--json")
+
+    assert (done.exit_code, json.loads(done.stdout), cluster.orders()) == (exit_code, answer, [])
+
+
+def test_a_dry_run_never_makes_an_older_agent_switch_over(cluster: Cluster) -> None:
+    del cluster.agent.answers["/switchover-check"]
+
+    assert (cluster.agent.hears("switchover", "--dry-run", "--yes").exit_code, cluster.orders()) == (1, [])
+
+
+def test_the_monitor_keeps_the_last_note_while_dynamodb_is_silent(cluster: Cluster) -> None:
+    scheduled = Scheduled(lambda: cluster.store)
+    fresh = scheduled.answer({})
+
+    cluster.store.silence("timed out")
+    assert scheduled.answer({}) == fresh | {"stale": True}
+    cluster.store.answer()
+    scheduled.retry()
+
+    assert scheduled.answer({}) == fresh

@@ -1,0 +1,101 @@
+"""`status` adds what the monitor knows, works without it, and keeps watching while the agent is down."""
+
+from __future__ import annotations
+
+import io
+import json
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from rich.console import Console
+from tests.support.one_agent import OneAgent, one_agent
+
+from failover_agent.cli import status, table
+
+NOW = time.time()
+MEMBER = {
+    "name": "db1",
+    "az": "ap-southeast-2a",
+    "role": "standby",
+    "state": "streaming",
+    "lag_bytes": 0,
+    "replay_lag_bytes": 3 << 20,
+    "version": "0.1.0+0123456789ab",
+    "certificates_expire_at": {"node": NOW + 100.5 * 86400},
+}
+CLUSTER = {"cluster": "c", "mode": "async", "epoch": 1, "holder": "db2", "members": [MEMBER], "endpoints": []}
+PLANNED = {"state": "scheduled", "at": NOW + 60, "to": "", "by": "alice", "reason": "[/b]", "outcome": ""}
+
+
+@pytest.fixture
+def monitor(agent: OneAgent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[OneAgent]:
+    agent.answers["/cluster"] = lambda _: CLUSTER
+    (tmp_path / "m").mkdir()
+    with one_agent(tmp_path / "m") as one:
+        one.answers["/database"] = lambda _: {"nodes": {"db1": {"postgres": {"pending_restart": ["port"]}}}}
+        one.answers["/backups"] = lambda _: {"enabled": True, "last": {"ended": NOW - 3 * 3600}}
+        one.answers["/scheduled"] = lambda _: {"switchover": PLANNED}
+        monkeypatch.setattr(status, "SOCKET", one.socket)
+        yield one
+
+
+@pytest.mark.usefixtures("monitor")
+def test_status_shows_what_the_monitor_knows(agent: OneAgent, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(status, "MONITOR_S", 60)
+
+    told, text = json.loads(agent.hears("status", "--json").stdout), agent.hears("status").stdout
+
+    assert told["members"] == [
+        MEMBER | {"pending_restart": ["port"], "certificate_days_left": {"node": 100.5}}
+    ]
+    assert (told["last_backup_at"], told["scheduled_switchover"]) == (NOW - 3 * 3600, PLANNED)
+    assert [part for part in ("3.0 MiB", "for port", "3 h ago", "100 more", "[/b]") if part not in text] == []
+
+
+@pytest.mark.parametrize("hangs", [False, True], ids=["is absent", "hangs"])
+def test_status_works_if_the_monitor(agent: OneAgent, monitor: OneAgent, hangs: bool) -> None:
+    over = threading.Event()
+    monitor.answers = {path: lambda _: {"ok": over.wait()} for path in monitor.answers}
+    if not hangs:
+        monitor.socket.unlink()
+
+    told = json.loads(agent.hears("status", "--json").stdout)
+
+    assert (told["holder"], told["last_backup_at"], told["members"][0]["pending_restart"]) == (
+        "db2",
+        None,
+        None,
+    )
+
+
+def test_a_narrow_terminal_cuts_nothing_off() -> None:
+    text = io.StringIO()
+
+    table.show(CLUSTER, Console(file=text, width=60))
+
+    assert "…" not in text.getvalue()
+
+
+def test_watch_outlasts_the_agent_and_ends_when_its_reader_leaves(agent: OneAgent) -> None:
+    agent.answers["/cluster"] = lambda _: CLUSTER
+    words = ("--config", str(agent.config), "status", "--watch", "--interval", "0.1", "--json")
+    command = (sys.executable, "-m", "failover_agent.cli.ctl", *words)
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as watch:
+        assert watch.stdout
+        assert watch.stderr
+        lines: Iterator[Any] = map(json.loads, watch.stdout)
+
+        assert next(lines)["holder"] == "db2"
+        away = agent.socket.rename(agent.socket.with_name("away"))
+        assert any(line.get("error") == "NoAgent" for line in lines)
+        away.rename(agent.socket)
+        assert any(line.get("holder") == "db2" for line in lines)
+        watch.stdout.close()
+
+        assert watch.stderr.read() == ""
