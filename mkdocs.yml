@@ -46,6 +46,7 @@ nav:
       - reference/settings.md
       - reference/errors.md
       - reference/agent-states.md
+      - reference/alerts.md
       - reference/metrics.md
       - reference/iam-ports-costs.md
       - reference/benchmarks.md

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from manual import agent_states, commands, errors, metrics, playbooks, safety_rules, settings
+from manual import agent_states, alerts, commands, errors, metrics, playbooks, safety_rules, settings
 
 ROOT = Path(__file__).parents[2]
 FOLDER = ROOT / "docs/reference"
@@ -17,6 +17,7 @@ def pages() -> dict[Path, str]:
     """The text of each file."""
     made = {
         "agent-states.md": agent_states.page(),
+        "alerts.md": alerts.page(),
         "commands.md": commands.page(),
         "errors.md": errors.page(),
         "metrics.md": metrics.page(),

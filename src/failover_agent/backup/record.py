@@ -1,9 +1,10 @@
-"""The primary's backup state, kept until reboot and exported to Prometheus' node_exporter."""
+"""The primary's backup state, kept until reboot, for the next backup, the monitor and node_exporter."""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+import time
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
@@ -11,7 +12,10 @@ from failover_agent.backup import checks
 from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.checks import Checks
 from failover_agent.backup.schedule import rest_s
+from failover_agent.backup.wal_gaps import Backup, is_on
 
+STATE_FILE = "state.json"
+RECENT = 40  # backups: ten days' worth
 TEXT = """\
 # HELP primacy_backup_last_timestamp_seconds End time of the cluster's last backup; 0 if there is none
 # TYPE primacy_backup_last_timestamp_seconds gauge
@@ -47,13 +51,16 @@ class BackupState:
     why: str = ""  # of the last failure
     # By kind: the end time, and whether the check found a problem.
     checked: Mapping[str, tuple[float, bool]] = field(default_factory=dict)
+    looked_at: float = 0  # when the repository was last read
+    earliest: float = 0  # the first time that can be restored; 0 if there is none
+    recent: Sequence[Mapping[str, object]] = ()  # backups, the newest first
 
 
 class Record:
     """A state file and a metrics file, in a directory that a reboot clears."""
 
     def __init__(self, place: Path) -> None:
-        self._state, self._metrics = place / "state.json", place / "backup.prom"
+        self._state, self._metrics = place / STATE_FILE, place / "backup.prom"
 
     def read(self) -> BackupState:
         try:
@@ -65,6 +72,9 @@ class Record:
         """Record a successful read of the repository, which covers the WAL since the last backup."""
         last = max((backup.ended for backup in seen.backups), default=0)
         known, gap = self.read(), bool(seen.gaps_in_wal())
+        usable = (backup.ended for backup in seen.backups if seen.line and is_on(seen.line, backup))
+        recent = [_described(b) for b in sorted(seen.backups, key=lambda b: -b.ended)[:RECENT]]
+        known = replace(known, looked_at=time.time(), earliest=min(usable, default=0), recent=recent)
         self._write(replace(known, last=last, gap=gap, failures=known.failures if known.rests_until else 0))
 
     def knows(self, found: Checks) -> None:
@@ -93,6 +103,18 @@ class Record:
         for kind, (ended, failed) in known.checked.items():
             text += CHECKED.format(kind=kind, what=WHAT[kind], ended=ended, failed=int(failed))
         _write(self._metrics, text)
+
+
+def _described(backup: Backup) -> dict[str, object]:
+    return {
+        "label": backup.label,
+        "kind": backup.kind,
+        "began": backup.began,
+        "ended": backup.ended,
+        "size_bytes": backup.size,
+        "stored_bytes": backup.stored,
+        "damaged": backup.damaged,
+    }
 
 
 def _write(path: Path, text: str) -> None:

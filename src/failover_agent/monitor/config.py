@@ -6,10 +6,11 @@ from pathlib import Path
 from typing import Annotated
 
 import yaml
-from pydantic import Field, ValidationError
+from pydantic import Field, ValidationError, field_validator
 
 from failover_agent.config import Address, Name, Part, Port, Store, Tls
 from failover_agent.errors import ConfigRefused
+from failover_agent.monitor.alerts import thresholds as alert_thresholds
 
 DEFAULT_PATH = Path("/etc/failover-monitor/monitor.yml")
 
@@ -40,6 +41,11 @@ class MonitorConfig(Part):
     thresholds: dict[str, float] = Field(default_factory=dict)  # by the alert's name
     state_dir: Path = Path("/var/lib/failover-monitor")
     run_dir: Path = Path("/run/failover-monitor")
+
+    @field_validator("thresholds", mode="before")
+    @classmethod
+    def _in_units_of_the_alerts(cls, given: object) -> object:
+        return alert_thresholds.parse(given) if isinstance(given, dict) else given
 
     def address_of(self, node: str) -> str:
         """Return a member's address. Raises ValueError."""
