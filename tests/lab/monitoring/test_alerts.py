@@ -13,7 +13,6 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from failover_agent.monitor.alerts.table import ALERTS
-from failover_agent.monitor.client import SOCKET
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 from tests.lab.monitoring import troubles
@@ -61,7 +60,7 @@ def wait_until_cleared(cluster: Cluster, node: str, names: Collection[str]) -> N
 
 
 def metrics(cluster: Cluster, node: str) -> dict[tuple[str, ...], float]:
-    read = f"from failover_agent.monitor.client import *; print(read_socket('{SOCKET}', '/metrics', 30)[1].decode())"
+    read = "from failover_agent.monitor.client import *; print(read_socket(SOCKET,'/metrics',30)[1].decode())"
     families = text_string_to_metric_families(cluster.lab.execute(node, troubles.PYTHON, "-c", read))
     return {(s.name, *s.labels.values()): s.value for family in families for s in family.samples}
 

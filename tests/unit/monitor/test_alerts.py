@@ -1,0 +1,263 @@
+"""Each alert fires on its trouble and is quiet just short of it. Unknown never clears one."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from failover_agent.monitor.alerts import thresholds
+from failover_agent.monitor.alerts.conditions import DAY_S, HOUR_S, Json, Seen
+from failover_agent.monitor.alerts.table import ALERTS, RUNBOOK
+from failover_agent.monitor.alerts.tracking import Active, advance, described, merge
+
+NOW, MIB = 1_800_000_000.0, 1 << 20
+MEMBER = {"lag_bytes": 0, "alarms": [], "replay_delay_min": 0, "certificates_expire_at": {"agent": NOW * 2}}
+SYNC = {"commits_hang_for": [], "longest_wait_s": 0.0}
+SLOT = {"name": "cdc", "active": False, "retained_bytes": 513 * MIB, "lost": False, "synced": False}
+STATUS = {
+    "members": [
+        MEMBER | {"name": "db1", "state": "running"},
+        MEMBER | {"name": "db2", "state": "streaming"},
+        MEMBER | {"name": "db3", "state": "streaming"},
+    ],
+    "sync": SYNC, "paused": False, "paused_since": "", "problems": [],
+}
+HEALTHY = Seen(
+    now=NOW,
+    me="db2",
+    status=STATUS,
+    cluster=STATUS,
+    agents={"db1": True, "db2": True, "db3": True},
+    agent={
+        "primacy_fsync_waits_seconds": 0, "primacy_postgres_answers": 1,
+        "primacy_way_out_open": 1, "primacy_reaches_ec2": 1,
+    },
+    near_misses=0,
+    pool={},
+    postgres={
+        "standby": True, "replay_lag_s": 0, "replay_delay_s": 0, "slots": [],
+        "connections": 5, "max_connections": 103, "reserved_connections": 3,
+        "xid_age": 9, "multixact_age": 0, "oldest_database": "shop",
+    },
+    volumes={"data": {"free_bytes": 50, "size_bytes": 100}},
+    backups={"last": NOW, "looked_at": NOW, "earliest": NOW, "failures": 0, "gap": False, "checked": {}},
+    locks={"at": NOW, "longest_wait_s": 0, "waiting": 0, "sessions": []},
+    logins={"total": 0, "failures": []},
+)
+NOTHING_KNOWN = Seen(NOW, "db2", agents={"db1": None, "db2": False, "db3": None})
+
+
+def but(source: str, base: Seen = HEALTHY, **changes: object) -> Seen:
+    changed: Any = {**getattr(base, source), **changes}
+    return replace(base, **{source: changed}, **({"cluster": changed} if source == "status" else {}))
+
+
+def member(name: str, base: Seen = HEALTHY, **changes: object) -> Seen:
+    assert base.status is not None
+    return but(
+        "status", base, members=[m | changes if m["name"] == name else m for m in base.status["members"]]
+    )
+
+
+def problem(error: str) -> Seen:
+    return but("status", problems=[{"error": error, "object": "NAT instance nat1", "value": "dead"}])
+
+
+def checked(kind: str, days_ago: float, failed: bool = False) -> Seen:
+    return but("backups", checked={kind: (NOW - days_ago * DAY_S, failed)})
+
+
+def around(source: str, key: str, limit: float, base: Seen = HEALTHY) -> tuple[Seen, Seen]:
+    return but(source, base, **{key: limit + 1}), but(source, base, **{key: limit})
+
+
+PRIMARY = but("postgres", standby=False)
+POOLER_EXPIRY = "primacy_pool_certificate_expiry_timestamp_seconds"
+# The alert, what raises it, and the nearest thing that does not.
+CASES: list[tuple[str, Seen, Seen]] = [
+    ("no-primary", member("db1", state="not serving"), member("db3", state="stopped")),
+    ("no-primary", but("agents", NOTHING_KNOWN, db1=False, db3=False), replace(HEALTHY, status=None)),
+    ("split-brain", member("db3", state="running"), member("db3", state="not serving")),
+    ("commits-hang", but("status", sync=SYNC | {"commits_hang_for": ["db3"]}), but("status", sync=None)),
+    ("commits-hang", *(but("status", sync=SYNC | {"longest_wait_s": s}) for s in (31, 30))),
+    ("disk-full", member("db2", alarms=["disk-full"]), member("db3", alarms=["disk-full"])),
+    ("node-alarm", member("db2", alarms=["storage-hung"]), member("db2", alarms=["disk-full"])),
+    ("dynamodb-unreachable", problem("CarriedByPromises"), problem("NatInstanceDead")),
+    ("wal-not-archived", *around("agent", "primacy_archive_waits_seconds", 300)),
+    ("wal-gap", but("backups", gap=True), replace(HEALTHY, backups={})),
+    ("backup-check-failed", checked("verify", 1, failed=True), checked("verify", 1)),
+    ("backup-check-failed", checked("proof", 1, failed=True), checked("proof", 1)),
+    ("transaction-id-age", *around("postgres", "xid_age", 1e9, PRIMARY)),
+    ("transaction-id-age", but("postgres", PRIMARY, xid_age=2e9), but("postgres", xid_age=2e9)),
+    ("multixact-age", *around("postgres", "multixact_age", 1e9, PRIMARY)),
+    ("node-down", *(member("db3", but("agents", db3=up), state="silent") for up in (None, False))),
+    ("node-down", member("db3", state="silent"), member("db3", state="stopped")),
+    ("agent-down", replace(HEALTHY, status=None), but("agents", db3=False)),
+    ("monitor-down", but("agents", db3=None), member("db3", but("agents", db3=None), state="silent")),
+    ("standby-not-streaming", member("db2", state="not streaming"), member("db2", state="delayed")),
+    ("replay-lag", *around("postgres", "replay_lag_s", 30)),
+    ("replay-lag", *around("postgres", "replay_lag_s", 3630, but("postgres", replay_delay_s=3600))),
+    ("receive-lag", member("db2", lag_bytes=257 * MIB), member("db2", lag_bytes=256 * MIB)),
+    ("receive-lag", *(member("db2", lag_bytes=1 << 40, replay_delay_min=delay) for delay in (0, 60))),
+    *(
+        ("slot-stale", but("postgres", slots=[SLOT]), but("postgres", slots=[SLOT | harmless]))
+        for harmless in (
+            {"active": True},
+            {"retained_bytes": 512 * MIB},
+            {"name": "primacy_db1"},
+            {"synced": 1},
+        )
+    ),
+    (
+        "slot-stale",
+        *(but("postgres", slots=[SLOT | {"retained_bytes": 0, "lost": x}]) for x in (True, False)),
+    ),
+    ("disk-space-low", *(but("volumes", root={"free_bytes": free, "size_bytes": 100}) for free in (9, 10))),
+    ("disk-slow", *around("agent", "primacy_fsync_waits_seconds", 1)),
+    ("nat-instance-dead", problem("NatInstanceDead"), problem("StoreUnreachable")),
+    ("no-egress", but("agent", primacy_way_out_open=0), HEALTHY),
+    ("ec2-unreachable", but("agent", primacy_reaches_ec2=0), HEALTHY),
+    ("failover-paused", but("status", paused=True), HEALTHY),
+    ("renewals-late", replace(HEALTHY, near_misses=3), replace(HEALTHY, near_misses=2)),
+    ("backup-failed", *around("backups", "failures", 0)),
+    ("backup-overdue", but("backups", last=NOW - 29 * HOUR_S), but("backups", last=NOW - 27 * HOUR_S)),
+    ("backup-overdue", but("backups", last=0), replace(HEALTHY, backups={})),
+    ("backup-overdue", replace(HEALTHY, backups=None, backups_unseen_s=1201), HEALTHY),
+    ("verification-overdue", checked("verify", 16), checked("verify", 14)),
+    ("verification-overdue", *(but("backups", earliest=NOW - days * DAY_S) for days in (16, 14))),
+    ("restore-test-overdue", checked("proof", 10), checked("proof", 8)),
+    ("certificate-expiring", *(but("pool", **{POOLER_EXPIRY: NOW + days * DAY_S}) for days in (29, 31))),
+    ("certificate-expiring", member("db2", certificates_expire_at={"authority": NOW - 1}), HEALTHY),
+    ("connections-high", *around("postgres", "connections", 90)),
+    ("pool-clients-waiting", *around("pool", "primacy_pool_clients_waiting", 0)),
+    ("long-lock", *around("locks", "longest_wait_s", 60)),
+    ("failed-logins", *around("logins", "total", 10)),
+]  # type: ignore[list-item]
+EACH_CASE = pytest.mark.parametrize(("name", "trouble", "harmless"), CASES, ids=[case[0] for case in CASES])
+
+
+def after(*moments: Seen, before: Sequence[Active] = ()) -> list[Active]:
+    """The state after a check of each moment, 10 s apart."""
+    for number, seen in enumerate(moments):
+        findings = {name: alert.check(seen, {}) for name, alert in ALERTS.items()}
+        before = advance(before, findings, NOW + 10 * number, 10)
+    return list(before)
+
+
+def raised(*moments: Seen) -> dict[str, Active]:
+    return {active.name: active for active in after(*moments) if active.raised}
+
+
+def test_every_alert_has_a_case() -> None:
+    assert {case[0] for case in CASES} == set(ALERTS)
+
+
+@EACH_CASE
+def test_a_trouble_raises_its_alert_within_seven_checks(name: str, trouble: Seen, harmless: Seen) -> None:
+    assert raised(*[trouble] * 7)[name].since == NOW
+
+
+@EACH_CASE
+def test_the_nearest_harmless_state_clears_it(name: str, trouble: Seen, harmless: Seen) -> None:
+    assert name not in raised(*[trouble] * 7, harmless)
+    assert name not in raised(*[harmless] * 7)
+
+
+@EACH_CASE
+def test_unknown_never_clears_an_alert(name: str, trouble: Seen, harmless: Seen) -> None:
+    still = raised(*[trouble] * 7, NOTHING_KNOWN)[name]
+
+    assert still.stale == (name != "agent-down")
+
+
+def test_a_healthy_cluster_has_no_finding_and_nothing_unknown() -> None:
+    assert [name for name, alert in ALERTS.items() if alert.check(HEALTHY, {}) != []] == []
+
+
+def test_unknown_raises_only_that_the_agent_is_down() -> None:
+    assert set(raised(*[NOTHING_KNOWN] * 20)) == {"agent-down"}
+
+
+def test_a_condition_must_hold_without_a_break_and_unknown_time_does_not_count() -> None:
+    headless = member("db1", state="not serving")
+
+    assert "no-primary" in raised(*[headless] * 4)
+    assert raised(*[headless] * 3, HEALTHY, *[headless] * 3) == {}
+    assert "no-primary" not in raised(headless, *[NOTHING_KNOWN] * 9, headless)
+
+
+def test_an_override_replaces_the_threshold() -> None:
+    lagging = but("postgres", replay_lag_s=100)
+
+    assert ALERTS["replay-lag"].check(lagging, {"long-lock": 300})
+    assert not ALERTS["replay-lag"].check(lagging, {"replay-lag": 300})
+
+
+def alert(name: str, node: str, since: float, stale: bool = False) -> Json:
+    return described(Active(name, node, "", "", since, stale=stale))
+
+
+def test_the_clusters_alerts_have_no_duplicates_and_critical_ones_come_first() -> None:
+    paused = [alert("failover-paused", "", 1, stale=True), alert("failover-paused", "", 2)]
+
+    merged = merge([*paused, alert("disk-full", "db2", 4), alert("disk-full", "db1", 3)])
+
+    assert merged == [
+        alert("disk-full", "db1", 3),
+        alert("disk-full", "db2", 4),
+        alert("failover-paused", "", 1),
+    ]
+
+
+def test_a_silent_monitors_alerts_stay_unless_the_others_can_check_them() -> None:
+    last = [alert("disk-full", "db3", 1), alert("no-primary", "", 1)]
+
+    assert merge([], last) == [alert("disk-full", "db3", 1, stale=True)]
+
+
+def test_every_anchor_is_a_heading_of_the_runbook() -> None:
+    headings = re.findall(r"^#+ (.+)", (Path(__file__).parents[3] / RUNBOOK).read_text(), re.MULTILINE)
+    anchors = {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+    assert {alert.anchor for alert in ALERTS.values()} - anchors == set()
+
+
+@pytest.mark.parametrize(
+    ("name", "typed", "value"),
+    [
+        ("replay-lag", 90, 90),
+        ("replay_lag", "5min", 300),
+        ("backup-overdue", "2 days", 48),
+        ("certificate-expiring", "14d", 14),
+        ("slot-stale", "1.5GB", 1536 * MIB),
+        ("disk-space-low", "20%", 20),
+        ("transaction-id-age", "5e8", 5e8),
+    ],
+)
+def test_a_threshold_may_have_a_unit(name: str, typed: object, value: float) -> None:
+    assert thresholds.parse({name: typed}) == {name.replace("_", "-"): value}
+
+
+@pytest.mark.parametrize(
+    ("name", "typed"),
+    [
+        ("replay-lags", 1),
+        ("no-primary", 1),
+        ("disk-space-low", 101),
+        *(("replay-lag", bad) for bad in (-1, True, None, "", "1GB", "soon", float("nan"), float("inf"))),
+    ],
+)
+def test_a_threshold_that_cannot_work_is_refused_by_name(name: str, typed: object) -> None:
+    with pytest.raises(ValueError, match=name):
+        thresholds.parse({name: typed})
+
+
+def test_every_default_can_be_typed_as_the_reference_shows_it() -> None:
+    defaults = {name: alert.threshold for name, alert in ALERTS.items() if alert.threshold is not None}
+
+    assert thresholds.parse({name: thresholds.shown(ALERTS[name]) for name in defaults}) == defaults
