@@ -98,12 +98,14 @@ FEATURES = {
         ),
         Feature("upgrade", "upgrades of the agent, also from both releases", "released", also=UPGRADES),
         Feature("doctor", "failoverctl doctor, and the errors that it reports", "errors"),
+        Feature("monitoring", "the monitor: load, history, alerts and metrics", "monitor", "monitor"),
+        Feature("operator", "the command primacy: ctl, logs, bundle, page and drills", "operator"),
         Feature("ec2_lab", "the simulated region itself", "ec2_lab rehearsal"),
     )
 }
 # Each builds on the earlier ones, and sets them up first if run alone. `default` checks the combined result.
 SCENARIOS = (
     *("preflight", "cluster_secrets", "provision", "file_set", "host_base", "nat_instance", "postgresql"),
-    *("failover_agent", "backup", "pgbouncer", "pgpool", "pool_watch", "pacemaker", "app_host", "default"),
-    "teardown",
+    *("failover_agent", "monitor", "backup", "pgbouncer", "pgpool", "pool_watch", "pacemaker", "app_host"),
+    *("default", "teardown"),
 )

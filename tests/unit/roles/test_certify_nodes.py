@@ -16,7 +16,7 @@ from tests.unit.roles.programs import ROLES
 
 DB1 = {"db1": ["10.0.0.1"]}
 WISH = {"nodes": DB1, "poolers": DB1, "instances": {"db1": "i-1"}}
-ALL = ["nodes/db1.crt", "servers/db1.crt", "poolers/db1.crt"]
+ALL = ["nodes/db1.crt", "servers/db1.crt", "monitors/db1.crt", "poolers/db1.crt"]
 
 
 @pytest.fixture
@@ -64,7 +64,7 @@ def test_a_run_interrupted_between_key_and_certificate_is_completed(folder: Path
     assert issued(folder) == ["nodes/db1.crt"]
 
 
-def test_of_a_released_directory_only_the_agents_certificate_is_new(tmp_path: Path) -> None:
+def test_of_a_released_directory_only_the_agents_and_monitors_certificates_are_new(tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     authority.store_key()
     for kind in ("nodes", "poolers"):
@@ -73,7 +73,7 @@ def test_of_a_released_directory_only_the_agents_certificate_is_new(tmp_path: Pa
             path.rename(tmp_path / kind / path.name)
     shared = (tmp_path / "nodes/db1.key").read_bytes()
 
-    assert issued(tmp_path, renew_days=1) == ["nodes/db1.crt"]
+    assert issued(tmp_path, renew_days=1) == ["nodes/db1.crt", "monitors/db1.crt"]
     assert (tmp_path / "servers/db1.key").read_bytes() == shared != (tmp_path / "nodes/db1.key").read_bytes()
 
 

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import dataclasses
+import json
+import os
 import socket
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 import urllib3
@@ -13,6 +16,7 @@ from tests.unit.adapters.http.test_listeners import PRIMARY, REPORT, STANDBY
 from failover_agent.adapters.http.checks import Checks
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.core.model import NodeReport, Unknown
+from failover_agent.monitor.client import read_socket
 
 SERVES = dataclasses.replace(REPORT, server=PRIMARY, serving=True)
 TAKES_READERS = dataclasses.replace(REPORT, server=STANDBY, reads_open=True)
@@ -104,3 +108,18 @@ def test_the_agent_check_of_haproxy_learns_the_role(node: Node, report: NodeRepo
 
     assert [ask(b"/primary\n"), ask(b"/replica\n")] == told
     assert ask(b"/misspelt\n") == "down"
+
+
+def test_only_the_monitors_socket_tells_the_clusters_status_and_any_user_can_open_it(
+    node: Node, tmp_path: Path
+) -> None:
+    path, umask = tmp_path / "s", os.umask(0o077)  # as in the agent's unit
+    try:
+        node.listeners.open_status(path, Checks(node.report, lambda: {"epoch": 7}))
+    finally:
+        os.umask(umask)
+
+    status, body = read_socket(path, "/cluster", 20)
+
+    assert (status, json.loads(body), path.stat().st_mode & 0o777) == (200, {"epoch": 7}, 0o666)
+    assert node.ask("/cluster") == 404
