@@ -2,6 +2,7 @@
 # Installs:
 #   /etc/failover-monitor               settings, certificate and key
 #   failover-monitor.service            runs from the agent's release; its data is in /var/lib/failover-monitor
+#   failover-schedule.timer, .service   start a scheduled switchover
 #   primacy_monitor                     a system user and, with pg_monitor, a database role
 - name: Create the monitor's user
   ansible.builtin.user:
@@ -43,3 +44,6 @@
   register: monitor__started
   changed_when: monitor__started.stdout != ''
   when: not ansible_check_mode
+
+- name: Install the timer for scheduled switchovers
+  ansible.builtin.import_tasks: schedule.yml

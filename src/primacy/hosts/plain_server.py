@@ -23,7 +23,7 @@ BACKUP_PROGRAM = Path("/usr/local/bin/primacy-backup")
 BACKUP_UNIT = SYSTEMD / "primacy-backup.service"
 BACKUP_TIMER = SYSTEMD / "primacy-backup.timer"
 AGENT_CONFIG = Path("/etc/primacy/postgresql/agent.conf")
-OUR_TIMERS = ("failover-backup.timer", "failover-backup-ledger.timer")
+OUR_TIMERS = ("failover-backup.timer", "failover-backup-ledger.timer", "failover-schedule.timer")
 OURS = (
     SYSTEMD / "failover-gate.service",
     Path("/usr/local/bin/failover-agent"),
@@ -41,6 +41,8 @@ OURS = (
     Path("/var/lib/failover-monitor"),
     Path("/var/lib/failover-monitor.started-with"),
     SYSTEMD / "failover-monitor.service",
+    SYSTEMD / "failover-schedule.service",
+    SYSTEMD / "failover-schedule.service.d",
     SYSTEMD / "failover-agent.service",
     SYSTEMD / "failover-backup.service",
     SYSTEMD / "failover-backup-ledger.service",
