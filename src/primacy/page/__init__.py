@@ -1,0 +1,1 @@
+"""The read-only page that `primacy page` serves on the controller."""

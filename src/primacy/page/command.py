@@ -1,0 +1,90 @@
+"""`primacy page`: serves the page, or saves it as one file."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import threading
+from pathlib import Path
+
+import click
+
+from primacy.cli.connection import Cluster
+from primacy.cli.errors import Failure
+
+SAVED_RANGES_S = (900, 3600, 86400)
+SAVE_S = 60.0
+
+
+@click.command()
+@click.option(
+    "--port",
+    type=click.IntRange(0, 65535),
+    metavar="PORT",
+    help="The port on 127.0.0.1. Default: a free one.",
+)
+@click.option("--no-open", is_flag=True, help="Print the address without opening a browser.")
+@click.option(
+    "--html",
+    type=click.Path(dir_okay=False, writable=True, path_type=Path),
+    metavar="FILE",
+    help="Save the page as one self-contained file, with the load of the last 24 hours, and exit.",
+)
+@click.pass_obj
+def page(cluster: Cluster, port: int | None, no_open: bool, html: Path | None) -> None:
+    """Show alerts, nodes, load, locks, failovers and backups in a browser.
+
+    The page is read-only, and stays live through a failover. It is served on this computer's loopback until
+    Ctrl-C, at an address that contains a random token. Its data comes over SSH.
+    """
+    if html is None:
+        _serve(cluster, port or 0, browse=not no_open)
+    elif port is not None:
+        raise click.UsageError("--html saves the page without serving it; leave out --port.")
+    else:
+        _save(cluster, html)
+
+
+def _serve(cluster: Cluster, port: int, browse: bool) -> None:
+    import webbrowser
+
+    from primacy.page.feed import Feed
+    from primacy.page.server import ADDRESS, serving
+
+    with contextlib.suppress(KeyboardInterrupt), contextlib.ExitStack() as stack:
+        feed = Feed(cluster)
+        try:
+            address = stack.enter_context(serving(feed, port))
+        except OSError as error:
+            hint = "Choose another --port, or leave it out to take a free one."
+            raise Failure(f"cannot listen on {ADDRESS}:{port}: {error}", hint=hint) from error
+        stack.enter_context(feed)
+        click.echo(address)
+        click.echo(f"Serving the page of cluster {cluster.name}. Press Ctrl-C to stop.", err=True)
+        if browse:
+            webbrowser.open(address)
+        threading.Event().wait()
+
+
+def _save(cluster: Cluster, file: Path) -> None:
+    from primacy.page.feed import GROUPINGS, Feed, View
+    from primacy.page.files import snapshot
+
+    hint = "Name a file in a directory that you can write to."
+    if not file.parent.is_dir():
+        raise Failure(f"cannot write {file}: there is no directory {file.parent}", hint=hint)
+    with Feed(cluster) as feed:
+        data = feed.complete([View(by, range_s) for range_s in SAVED_RANGES_S for by in GROUPINGS], SAVE_S)
+    if not any(part["value"] for part in data["parts"].values()):
+        whys = "".join(f"\n  {node['name']}: {node['why'] or 'no answer'}" for node in data["nodes"])
+        raise Failure(
+            f"no node of cluster {cluster.name} answers, so {file} was not written{whys}",
+            hint="Check this computer's network and AWS credentials, then the instances' state in EC2.",
+        )
+    try:
+        # Private, because it names users, hosts and tables.
+        with open(file, "w", encoding="utf-8", opener=lambda path, flags: os.open(path, flags, 0o600)) as out:
+            out.write(snapshot(data))
+    except OSError as error:
+        raise Failure(f"cannot write {file}: {error.strerror}", hint=hint) from error
+    click.echo(f"Saved {file}")

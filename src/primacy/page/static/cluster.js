@@ -1,0 +1,168 @@
+// The sections about the cluster itself: nodes, endpoints, changes of primary and backups. Each returns { note, body }.
+// Agents of earlier releases lack some fields of the status.
+"use strict";
+
+const HEALTHY = ["running", "streaming", "delayed"];
+const DOWN = ["silent", "stopped", "absent", "no answer from PostgreSQL"];
+const toneOf = (member) => (HEALTHY.includes(member.state) ? "good" : DOWN.includes(member.state) ? "critical" : "warning");
+const stateOf = (member) => (member.state === "silent" ? "unreachable" : member.state);
+const primaryOf = (status) => status.members.find((member) => member.state === "running");
+
+function grouped(items, key) {
+  const groups = new Map();
+  for (const item of items) groups.set(key(item), [...(groups.get(key(item)) ?? []), item]);
+  return [...groups];
+}
+
+function memberCard(member, status) {
+  const tone = toneOf(member);
+  const known = ["primary", "standby"].includes(member.role);
+  const standby = member.role === "standby";
+  const targets = status.endpoints.filter((endpoint) => Object.values(endpoint.tables ?? {}).includes(member.name));
+  const card = el(
+    `.member.${member.state === "running" ? "primary" : ""}.${tone === "critical" ? "down" : ""}`,
+    el(
+      ".line",
+      el("strong", member.name),
+      known && badge(standby ? "plain" : "accent", member.role),
+      status.sync?.members.includes(member.name) && titled(badge("good", "sync"), "In the sync set: it may acknowledge commits"),
+      status.fencing?.fenced?.includes(member.name) && badge("critical", "fenced"),
+      (member.alarms ?? []).map((alarm) => badge("critical", alarm)),
+      el(`span.end.toned.${tone}`, el("span.dot"), stateOf(member)),
+    ),
+    el(
+      "dl.facts",
+      standby && fact("Lag", bytes(member.lag_bytes)),
+      standby && member.replay_lag_bytes != null && fact("Replay lag", bytes(member.replay_lag_bytes)),
+      standby && member.replay_delay_min > 0 && fact("Delay", duration(member.replay_delay_min * 60)),
+      member.timeline && fact("Timeline", String(member.timeline)),
+      member.health?.free_bytes >= 0 && fact("Free disk", bytes(member.health.free_bytes)),
+      targets.length > 0 && fact("Serves", targets.map((endpoint) => endpoint.name).join(", ")),
+    ),
+    member.why && el("p.why", member.why),
+  );
+  card.dataset.node = member.name;
+  return card;
+}
+
+function syncLine({ sync }) {
+  if (!sync) return "commits wait for no standby: a failover may lose the latest commits";
+  const line = `commits wait for ${sync.k ? `any ${sync.k} of ${sync.members.join(", ")}` : "no standby: none is available"}`;
+  if (sync.commits_hang_for?.length) return [line, badge("critical", `blocked by ${sync.commits_hang_for.join(", ")}`)];
+  return sync.waiting_for ? `${line}; waiting for ${sync.waiting_for}` : line;
+}
+
+function topology(status) {
+  const egress = (az) => {
+    const route = status.way_out?.zones?.find((zone) => zone.az === az);
+    if (route?.open === false) return el("span.toned.critical", "egress is down");
+    return route?.leads_to && el("span", `egress through ${route.leads_to}`);
+  };
+  const zones = grouped(status.members, (member) => member.az)
+    .sort(([a], [b]) => a.localeCompare(b))
+    .map(([az, members]) => el(".zone", el("h3", az, egress(az)), members.map((member) => memberCard(member, status))));
+  return { note: syncLine(status), body: el(".zones", zones) };
+}
+
+function endpoints(status) {
+  const rows = status.endpoints.flatMap((endpoint) => {
+    const zones = endpoint.zones ?? Object.entries(endpoint.tables ?? {}).map(([table_id, node]) => ({ table_id, node }));
+    const who = [el("strong", endpoint.name), el("span.mono", `${endpoint.vip}:${endpoint.port}`)];
+    if (!zones.length) return [[...who, muted("unknown"), ""]];
+    return grouped(zones, (zone) => zone.node).map(([node, routes], i) => {
+      const member = status.members.find((one) => one.name === node);
+      const target = el(`span.target.${member ? toneOf(member) : "critical"}`, el("span.dot"), node || "nowhere");
+      const places = routes.length === zones.length ? "every zone" : routes.map((zone) => zone.az || zone.table_id).join(", ");
+      const reasons = [...new Set(routes.map((zone) => zone.because).filter(Boolean))];
+      return [...(i ? ["", ""] : who), target, [places, reasons.length > 0 && muted(` (${reasons.join("; ")})`)]];
+    });
+  });
+  return { body: rows.length ? table(["Name", "Address", "Routed to", "From"], rows) : empty("The cluster has no endpoint.") };
+}
+
+// Only times of the same node are subtracted, so each node has a lane that starts at zero.
+function phases(all) {
+  const longest = Math.max(0.001, ...all.map((phase) => phase.after_s));
+  const percent = (seconds) => `${(99 * seconds) / longest}%`;
+  const rows = grouped(all, (phase) => phase.node).map(([node, lane]) =>
+    lane.map((phase, i) => {
+      const from = lane[i - 1]?.after_s ?? phase.after_s;
+      const tone = phase.name === "opened" ? "good" : ["last-seen", "suspected"].includes(phase.name) ? "warning" : "accent";
+      const bar = styled(el(`.${tone}`), { marginLeft: percent(from), width: percent(phase.after_s - from) });
+      return [el("span", muted(`${node} `), phase.text), el(".track", bar), el("span.number.muted", `${phase.after_s.toFixed(2)} s`)];
+    }),
+  );
+  return el(".phases", rows);
+}
+
+function changeOfPrimary(change) {
+  const tone = change.kind.includes("failover") ? "warning" : change.kind === "switchover" ? "accent" : "plain";
+  const ordered = `${change.by ? `, by ${change.by}` : ""}${change.reason ? `: ${change.reason}` : ""}`;
+  const replaced = change.old && change.old !== change.new;
+  return el(
+    ".change-of-primary",
+    el(
+      ".line",
+      el("strong", replaced ? `${change.old} → ${change.new}` : change.new),
+      badge(tone, change.kind.replace("-", " ")),
+      change.without_primary_s != null && el("span", `${duration(change.without_primary_s)} without a primary`),
+      el("span.end.muted", `epoch ${change.epoch}${change.at ? `, ${moment(change.at)}` : ""}`),
+    ),
+    change.kind !== "created" && [
+      el("p.muted", `${change.cause}${ordered}`),
+      change.phases.length > 0 && phases(change.phases),
+      el(`p.toned.${{ nothing: "good", bytes: "critical" }[change.lost.state] ?? "warning"}`, `Lost ${change.lost.state === "nothing" ? "" : "data: "}${change.lost.text}`),
+    ],
+  );
+}
+
+function changesOfPrimary({ changes, error, read_at }) {
+  const note = error && titled(badge("warning", read_at ? `DynamoDB last read at ${clock(read_at)}` : "DynamoDB cannot be read"), error);
+  return { note, body: changes.length ? changes.map(changeOfPrimary) : empty(error || "The primary has not changed yet.") };
+}
+
+function restorableRange({ restorable, recent }) {
+  if (!restorable) return el("p.toned.warning", "Nothing can be restored yet.");
+  const { earliest, latest } = restorable;
+  const mark = ({ ended, label }) =>
+    titled(styled(el(".mark"), { left: `${100 * Math.min(1, (ended - earliest) / Math.max(1, latest - earliest))}%` }), label);
+  return [
+    el(".range", styled(el("div"), { width: "100%" }), recent.filter((one) => !one.damaged && one.ended >= earliest).map(mark)),
+    el("dl.ends", fact("Restorable from", moment(earliest)), fact("to about", moment(latest))),
+  ];
+}
+
+function backups(found, status) {
+  if (!found.enabled) return { body: empty(prose("Backups are off. Set `primacy_backup: true` in the inventory and run site.yml.")) };
+  if (found.at == null) return { body: empty("The primary has not read the backup repository yet.") };
+  const checked = (name, result) => result && badge(result.failed ? "critical" : "good", `${name} ${result.failed ? "failed" : "passed"}`);
+  const rows = found.recent.slice(0, 4).map((one) => [
+    [el("span.mono", one.label), " ", one.damaged && badge("critical", "damaged")],
+    { incr: "incremental", diff: "differential" }[one.kind] ?? one.kind,
+    moment(one.ended),
+    bytes(one.size_bytes),
+  ]);
+  return {
+    note: [
+      status?.archive?.failing && badge("critical", "WAL archiving fails"),
+      found.gap && badge("critical", "WAL gap"),
+      found.failures > 0 && badge("critical", `${plural(found.failures, "backup")} failed`),
+      checked("verification", found.verified),
+      checked("restore test", found.restore_test),
+    ],
+    body: [found.why && el("p.toned.critical", found.why), restorableRange(found), rows.length > 0 && table(["Backup", "Type", "Finished", ">Size"], rows)],
+  };
+}
+
+// Stands in for the monitors' alerts where there are none to read.
+function alertsFromStatus(status) {
+  const action = "Run `primacy ctl doctor`.";
+  const made = (severity, summary, detail, remedy = action) => ({ severity, summary, detail, action: remedy });
+  return present([
+    !primaryOf(status) && made("critical", "No node is serving as the primary"),
+    status.members.filter((member) => toneOf(member) !== "good").map((member) => made("warning", `${member.name}: ${stateOf(member)}`, member.why)),
+    status.members.filter((member) => member.alarms?.length).map((member) => made("critical", `${member.name}: ${member.alarms.join(", ")}`)),
+    status.archive?.failing && made("warning", "WAL archiving is failing"),
+    (status.problems ?? []).map((problem) => made("warning", problem.error, problem.message, problem.remedy)),
+  ]);
+}
