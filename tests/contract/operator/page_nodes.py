@@ -107,7 +107,7 @@ class Nodes:
     def _top(self, _: dict[str, Any]) -> dict[str, Any]:
         waits = [{"name": name, "average": size} for name, size in WAITS.items()]
         statement = {
-            "name": "UPDATE accounts SET n = ?" + self.text,
+            "name": f"CALL transfer(?){self.text}",
             "average": 3.5,
             "share": 1,
             "waits": waits,

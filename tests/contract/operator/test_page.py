@@ -96,13 +96,13 @@ def test_with_all_nodes_gone_the_last_data_stays_and_is_marked_until_they_return
     nodes = Nodes()
     with showing(browser, nodes) as page:
         expect(page.locator("#alerts")).to_contain_text("No active alerts")
-        expect(page.locator("#top")).to_contain_text("UPDATE accounts")
+        expect(page.locator("#top")).to_contain_text("CALL transfer")
 
         nodes.dead = {"db1", "db2", "db3"}
         expect(page.locator(".alert.critical")).to_contain_text("All nodes gone")
         expect(page.locator("#alerts")).not_to_contain_text("No active alerts")
         expect(page.locator("#title")).to_contain_text("state unknown")
-        expect(page.locator("#top.stale")).to_contain_text("UPDATE accounts")
+        expect(page.locator("#top.stale")).to_contain_text("CALL transfer")
         expect(page.locator("#topology.stale .member")).to_have_count(3)
 
         nodes.dead = set()
