@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from primacy.cli.connection import Cluster
+from primacy.page.command import page
 
 
 @click.group(context_settings={"help_option_names": ["-h", "--help"]})
@@ -24,3 +25,6 @@ def main(context: click.Context, inventory: tuple[Path, ...]) -> None:
     """Operate a cluster from the controller, over SSH with the inventory's settings and host keys."""
     context.obj = cluster = Cluster([str(source) for source in inventory])
     context.call_on_close(cluster.close)
+
+
+main.add_command(page)
