@@ -33,6 +33,7 @@ from failover_agent.adapters.pacemaker.attributes import PacemakerTools
 from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan
 from failover_agent.adapters.postgres.access import passwords
 from failover_agent.adapters.probes.monitor import NodeProbes
+from failover_agent.adapters.saved_decisions import SavedDecisions
 from failover_agent.adapters.udp.heartbeats import UdpHeartbeats
 from failover_agent.config import Config, MemberPart
 from failover_agent.core.model import Endpoint, Member
@@ -42,6 +43,7 @@ from failover_agent.ports import Fence, Pooler
 from failover_agent.runtime.agent import Agent, Ports, Settings
 from failover_agent.runtime.context import NoPooler
 from failover_agent.runtime.fencing.fence import NoFencing
+from failover_agent.runtime.primary_changes import PrimaryChanges
 
 WAL_SOCKET = ".failover-agent"  # next to PostgreSQL's socket: its user cannot access run_dir
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
@@ -70,6 +72,9 @@ def wire(config: Config, version: str, unit: Unit | None = None) -> Wired:
     ports = make_ports(config, clock, peers, heartbeats, unit)
     agent = Agent(ports, settings(config, version), lambda: uuid.uuid4().hex)
     members, journal = [m.name for m in config.members], agent.context.journal
+    saved = SavedDecisions(config.state_dir / "decisions", version, journal.event)
+    changes = PrimaryChanges(journal, clock, agent.context.sealer.heard_at, saved.save_later)
+    agent.loop.on_decision = changes.see
     app = App(
         agent,
         members,

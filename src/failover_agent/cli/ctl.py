@@ -19,6 +19,7 @@ from failover_agent.cli import table
 from failover_agent.cli.backup import backup
 from failover_agent.cli.control import control_client
 from failover_agent.cli.failover import failover
+from failover_agent.cli.history import history
 from failover_agent.cli.output import (
     Commands,
     confirm,
@@ -242,17 +243,27 @@ def doctor(path: Path, as_json: bool) -> None:
 
 @main.command()
 @click.argument("name", nargs=-1)
+@click.option(
+    "--snapshot",
+    type=click.Path(path_type=Path, readable=False),
+    metavar="FILE",
+    help="Repeat a saved decision with this release's rules. `failoverctl history` names the files.",
+)
 @json_option
 @click.pass_obj
 @report_errors
-def explain(path: Path, name: tuple[str, ...], as_json: bool) -> None:
+def explain(path: Path, name: tuple[str, ...], snapshot: Path | None, as_json: bool) -> None:
     """Explain an error, a state, an alarm or a setting: what it means and what to do.
 
-    Without NAME, explain this node's current state. With NAME, the agent does not need to be running.
+    Without NAME, explain this node's current state. With NAME or --snapshot, no agent needs to be running.
     """
-    from failover_agent.cli.explain import explain_name, explain_node
+    from failover_agent.cli.explain import explain_name, explain_node, explain_snapshot
 
-    if name:
+    if snapshot and name:
+        raise click.UsageError("give either NAME or --snapshot, not both")
+    if snapshot:
+        explain_snapshot(snapshot, as_json)
+    elif name:
         explain_name(" ".join(name), as_json)
     else:
         config = configuration.load(path)
@@ -263,6 +274,7 @@ main.add_command(status)
 main.add_command(switchover)
 main.add_command(failover)
 main.add_command(backup)
+main.add_command(history)
 main.add_command(restore)
 main.add_command(wait)
 

@@ -1,17 +1,22 @@
-"""`failoverctl explain`: prints the reference entry for a name, or for this node's current state."""
+"""`failoverctl explain`: explains a name, this node's current state, or a saved decision."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict
+from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any
 
 from rich.console import Console
 from rich.markup import escape
 
 from failover_agent.adapters.http.control_client import ControlClient
+from failover_agent.adapters.saved_decisions import load, plain_decision
 from failover_agent.cli.output import print_json, stdout_console
 from failover_agent.cli.topics import Topic, about
+from failover_agent.cli.version import own_version
+from failover_agent.core.rules import decide
 from failover_agent.errors import NameNotKnown, NoAgent
 
 LOOK_FURTHER = (
@@ -51,6 +56,30 @@ def explain_node(node: str, control: ControlClient, as_json: bool) -> None:
     console = stdout_console()
     console.print(f"{node}: {len(problems) or 'no'} problem{'' if len(problems) == 1 else 's'}\n")
     _show(found, console, problems)
+
+
+def explain_snapshot(file: Path, as_json: bool) -> None:
+    """Decide on a saved snapshot again, and compare with the saved decision. Raises SnapshotUnreadable."""
+    saved = load(file)
+    then, now = saved.decision, plain_decision(decide(saved.snapshot))
+    same = (then.rule, then.actions) == (now.rule, now.actions)  # releases may word the reason differently
+    node = saved.snapshot.me.name
+    if as_json:
+        earlier = {"release": saved.release, **asdict(then)}
+        current = {"release": own_version(), **asdict(now)}
+        print_json({"node": node, "at": saved.at, **current, "same": same, "saved": earlier})
+        return
+    when = f"{datetime.fromtimestamp(saved.at, UTC):%Y-%m-%d %H:%M:%S} UTC"
+    lines = [f"Snapshot of {node} at {when}, saved by release {saved.release}", "", *now.lines(), ""]
+    if same:
+        lines.append(f"This release ({own_version()}) decides as the agent did.")
+    else:
+        lines += [
+            f"This release ({own_version()}) decides differently. The agent decided:",
+            "",
+            *then.lines(),
+        ]
+    stdout_console(soft_wrap=True).print("\n".join(lines), markup=False, emoji=False)
 
 
 def _alarms(cluster: Mapping[str, Any], node: str) -> list[str]:

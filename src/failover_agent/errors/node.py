@@ -224,6 +224,12 @@ class CheckTookTooLong(AgentError):
     remedy = "Look for a hung disk, or a network that drops packets."
 
 
+class SnapshotUnreadable(AgentError):
+    """The file given to `failoverctl explain --snapshot` cannot be read, or is not a saved decision."""
+
+    remedy = "`failoverctl history` names each snapshot and its node. Only root can read the files."
+
+
 class NoMonitor(AgentError):
     """The monitor on this node does not respond, or refuses the request. Failover does not depend on it."""
 

@@ -1,12 +1,26 @@
-"""Format an event as one logfmt line of `key=value` pairs."""
+"""Format an event as one logfmt line of `key=value` pairs, and parse such a line."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
+
+_PAIR = re.compile(r'(\w+)=(?:"((?:[^"\\]|\\.)*)"|([^ ]*))')
+_ESCAPE = re.compile(r"\\(.)")
 
 
 def line(event: str, values: Mapping[str, object]) -> str:
     return " ".join(f"{key}={_said(value)}" for key, value in {"event": event, **values}.items())
+
+
+def parse(text: str) -> dict[str, str]:
+    """Return the pairs of a line that `line` wrote; none for any other text."""
+    if not text.startswith("event="):
+        return {}
+    return {
+        key: bare or _ESCAPE.sub(lambda found: "\n" if found[1] == "n" else found[1], quoted)
+        for key, quoted, bare in _PAIR.findall(text)
+    }
 
 
 def _said(value: object) -> str:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from failover_agent.core.model import LeaseSeen, ServerState
 from failover_agent.core.rules import decide
+from failover_agent.core.rules.rule import Decision
 from failover_agent.core.snapshot import HeldLease, Snapshot
 from failover_agent.errors import AgentError, PeerRefused
 from failover_agent.runtime.actions.execute import Executor
@@ -27,6 +30,7 @@ class Loop:
         self._turn_asked = 0.0
         self.rule = ""  # the last rule that fired
         self.seen: Snapshot | None = None  # the snapshot that it fired on
+        self.on_decision: Callable[[Snapshot, Decision], None] = lambda *_: None  # must not block
 
     def round(self) -> None:
         clock = self._context.ports.clock
@@ -36,6 +40,7 @@ class Loop:
         decision = decide(seen)
         self.rule, self.seen = decision.rule, seen
         self._context.journal.decision(decision, self._observer.last_epoch)
+        self.on_decision(seen, decision)
         self._context.sealer.see(seen)
         self._context.connection_reset.see(seen)
         if seen.mine is None:

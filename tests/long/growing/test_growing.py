@@ -156,7 +156,7 @@ def test_a_node_that_leaves_hands_over_first_and_only_its_volume_stays(grown: Gr
         wait_for(f"no slot for db4 on {node}", partial(answers, cluster, node, SLOTS, "0"), 60)
         assert cluster.ask(node, LET_IN.format(address)) == "0", f"{node} lets db4 replicate"
     assert client(cluster.lab).describe_volumes(VolumeIds=[volume])["Volumes"][0]["State"] == "available"
-    assert [key for key in store_keys(cluster) if "db4" in key] == []
+    assert [key for key in store_keys(cluster) if "db4" in key and not key.startswith("change#")] == []
 
 
 def test_six_nodes_are_a_cluster_that_a_second_run_leaves_alone(grown: Grown) -> None:

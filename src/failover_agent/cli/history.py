@@ -1,0 +1,53 @@
+"""`failoverctl history`: reads the changes of primary from DynamoDB."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+
+import click
+
+from failover_agent import config as configuration
+from failover_agent.cli.output import json_option, print_json, report_errors
+
+TIMEOUT_S = 10.0
+
+
+@click.command()
+@click.option(
+    "--limit",
+    type=click.IntRange(min=1),
+    default=20,
+    show_default=True,
+    metavar="N",
+    help="Show the last N changes. The last 100 are kept.",
+)
+@json_option
+@click.pass_obj
+@report_errors
+def history(path: Path, limit: int, as_json: bool) -> None:
+    """List the changes of primary, newest first, with cause, phases, time without a primary and data loss.
+
+    It reads DynamoDB, so neither the agent nor the monitor needs to be running.
+    """
+    from failover_agent.adapters.aws import client as aws
+    from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
+    from failover_agent.monitor.history.changes import read_changes
+    from failover_agent.monitor.history.text import as_text
+
+    config = configuration.load(path)
+    dynamodb = aws.client(
+        "dynamodb",
+        region=config.store.region,
+        endpoint_url=config.store.endpoint_url,
+        timeout_s=TIMEOUT_S,
+        credentials=aws.CredentialsAhead(),
+    )
+    store = DynamoLeaseStore(
+        dynamodb, table=config.store.table, cluster=config.cluster, request_timeout_s=TIMEOUT_S
+    )
+    changes = read_changes(store)[:limit]
+    if as_json:
+        print_json({"read_at": time.time(), "error": None, "changes": changes})
+    else:
+        click.echo(as_text(changes))

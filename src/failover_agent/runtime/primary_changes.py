@@ -1,0 +1,109 @@
+"""Log the decisions that change the primary, with the facts that `failoverctl history` needs.
+
+It sees each decision before its actions run, so it only writes a log line and never waits. It influences no
+decision.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+
+from failover_agent.core import snapshot as s
+from failover_agent.core.failover.election import on_the_line
+from failover_agent.core.model import LeaseSeen, Server
+from failover_agent.core.rules.rule import Decision
+from failover_agent.ports import Clock
+from failover_agent.runtime.journal import Journal
+
+GIVING_UP = (s.Release, s.RecoverPrimary, s.SwitchOver, s.StepDown, s.LeaveHungStorage, s.LeaveFullDisk)
+
+Save = Callable[[s.Snapshot, Decision, int, float], None]  # with the epoch that ends, and the wall clock
+
+
+def step_of(decision: Decision) -> str:
+    """Return the decision's part in a change of primary: `claim`, `give-up`, `stop`, or "" for none."""
+    if any(isinstance(action, s.Claim) for action in decision.actions):
+        return "claim"
+    if any(isinstance(action, GIVING_UP) for action in decision.actions):
+        return "give-up"
+    return "stop" if decision.rule == "fence" else ""
+
+
+class PrimaryChanges:
+    def __init__(self, journal: Journal, clock: Clock, heard_at: Callable[[str], float], save: Save) -> None:
+        self._journal = journal
+        self._clock = clock
+        self._heard_at = heard_at
+        self._save = save
+        self._previous: tuple[object, ...] = ()  # identifies the last round's decision
+        self._held = 0  # the last epoch that this run of the agent held
+        self._given_up = 0  # the epoch whose successor this node has not seen serving yet
+        self._lease: LeaseSeen | None = None  # the last successful read
+        self._renewed_at = -math.inf  # when the current token appeared, if this node saw that happen
+
+    def see(self, seen: s.Snapshot, decision: Decision) -> None:
+        try:
+            self._watch_renewals(seen)
+            self._watch_successor(seen)
+            self._log(seen, decision)
+        except Exception as error:  # a bug in the record of a failover must not stop the failover
+            self._journal.once("primary-change-not-logged", why=repr(error))
+
+    def _log(self, seen: s.Snapshot, decision: Decision) -> None:
+        self._held = seen.mine.epoch if seen.mine is not None else self._held
+        step, item = step_of(decision), seen.item()
+        epoch = (item.epoch if item else 0) if step == "claim" else self._held
+        previous, self._previous = self._previous, (decision.rule, epoch, seen.order)
+        if not step or previous == self._previous:
+            return
+        if step == "give-up":
+            self._given_up = epoch
+        at = self._wall(seen.now)
+        facts = self._claim_facts(seen) if step == "claim" else {}
+        self._journal.event("primary-change", step=step, rule=decision.rule, epoch=epoch, at=at, **facts)
+        self._save(seen, decision, epoch, at)
+
+    def _claim_facts(self, seen: s.Snapshot) -> dict[str, object]:
+        if not isinstance(seen.lease, LeaseSeen):
+            return {}
+        item, server = seen.lease.item, seen.server
+        vanished = item.holder is not None and item.holder.name != seen.me.name
+        last_seen = self._last_seen(seen.lease, seen.timings.beat_s) if vanished else -math.inf
+        return {
+            "old": item.last_holder,
+            "released": item.holder is None,
+            "offered_to": item.offered_to,
+            "mode": item.mode,
+            "stack": item.stack,
+            "behind_bytes": max(0, item.lsn - on_the_line(server, item))
+            if isinstance(server, Server)
+            else None,
+            "last_seen_at": self._wall(last_seen) if math.isfinite(last_seen) else None,
+        }
+
+    def _last_seen(self, lease: LeaseSeen, beat_s: float) -> float:
+        """Return the holder's last sign of life, or -inf. A renewal is read late, so contact is preferred."""
+        contact = self._heard_at(lease.item.last_holder)
+        return contact if contact >= lease.token_seen_at - beat_s else self._renewed_at
+
+    def _watch_renewals(self, seen: s.Snapshot) -> None:
+        """Note a new token as a sign of life, unless it may be old: after a start, or a gap in the reads."""
+        lease, before = seen.lease, self._lease
+        if not isinstance(lease, LeaseSeen):
+            return
+        if before is not None and before.item.token != lease.item.token:
+            watched = lease.read_at - before.read_at <= 2 * seen.timings.beat_s
+            self._renewed_at = lease.token_seen_at if watched else -math.inf
+        self._lease = lease
+
+    def _watch_successor(self, seen: s.Snapshot) -> None:
+        """Log the end of a handover on the clock that saw its beginning."""
+        for heard in seen.heard if self._given_up else ():
+            if heard.report.serving and heard.report.epoch == self._given_up + 1:
+                self._journal.event("successor-seen", epoch=self._given_up, at=self._wall(heard.at))
+                self._given_up = 0
+                return
+
+    def _wall(self, moment: float) -> float:
+        return round(self._clock.wall() - (self._clock.now() - moment), 4)
