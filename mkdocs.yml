@@ -20,6 +20,7 @@ nav:
       - getting-started/first-aws-cluster.md
   - How-to guides:
       - how-to/runbook.md
+      - how-to/operate.md
       - how-to/connect.md
       - how-to/pooling.md
       - how-to/pgpool-for-rds.md

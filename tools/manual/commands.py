@@ -14,14 +14,22 @@ from failover_agent.cli.archive import archive_main, restore_main
 from failover_agent.cli.ctl import main as failoverctl
 from failover_agent.cli.daemon import main as failover_agent
 from manual.table import table
+from primacy.cli.main import main as primacy
 
 RUN = Path(__file__).parents[2] / "run"
 
-NODE = """\
+CONTROLLER = """\
 # Commands
 
 Every command explains itself with `--help`.
 
+## On the controller
+
+See [Operate a cluster](../how-to/operate.md).
+
+"""
+
+NODE = """
 ## On a database node
 
 Run these as root.
@@ -65,6 +73,8 @@ def page() -> str:
     heads = ("command", "what it does", "options")
     return "".join(
         (
+            CONTROLLER,
+            table(heads, _rows("primacy", primacy)),
             NODE,
             table(heads, on_a_node),
             LOGS,

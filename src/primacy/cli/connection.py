@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import importlib.util
 import json
 import queue
 import sys
@@ -17,6 +18,7 @@ from urllib.parse import urlencode
 from primacy.cli import inventory as inventories
 from primacy.cli.errors import Failure, Interrupted, NoMonitor, Unreachable
 from primacy.cli.inventory import Host, Inventory
+from primacy.cli.text import note
 
 if TYPE_CHECKING:
     from paramiko import Channel
@@ -230,13 +232,16 @@ class Cluster:
             return self._known
 
     def _first_reading(self) -> Inventory:
+        if importlib.util.find_spec("fabric") is None:
+            hint = f"Run: {sys.executable} -m pip install 'fabric>=3.2'"
+            raise Failure("the Python package fabric is not installed", hint=hint)
         try:
             return inventories.read(self.inventory)
         except Failure:
             # EC2's API may be down just when an operator needs the nodes.
             if (old := inventories.cached(self.inventory)) is None:
                 raise
-            print("primacy: could not read the inventory; using the hosts last read", file=sys.stderr)
+            note("could not read the inventory; using the hosts last read")
             return old
 
     def _refresh(self) -> None:

@@ -26,12 +26,13 @@ from typing import Any
 from primacy.cli.errors import Failure
 
 FRESH_S = 60.0
-RENDER_TIMEOUT_S = 120.0
+KEEP_S = 30 * 86400
+RENDER_TIMEOUT_S = 60.0
 VARIABLES = (
     *("primacy_cluster", "primacy_region", "primacy_secrets_dir", "primacy_role", "primacy_az"),
     *("primacy_instance", "ec2_state", "group_names", "ansible_host", "ansible_port", "ansible_user"),
     *("ansible_ssh_private_key_file", "ansible_private_key_file", "ansible_ssh_common_args"),
-    *("ansible_ssh_extra_args", "ansible_host_key_checking", "ansible_ssh_timeout"),
+    *("ansible_ssh_extra_args", "ansible_host_key_checking", "ansible_ssh_timeout", "postgresql_port"),
 )
 # Base64 between markers reads the same in the output of every callback plugin.
 TEMPLATE = (
@@ -55,6 +56,7 @@ class Host:
     state: str  # as EC2 reported it when the inventory was read; empty in a static inventory
     ssh_arguments: tuple[str, ...]
     connect_timeout_s: float
+    postgres_port: int = 5432
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +82,9 @@ def read(sources: Sequence[str]) -> Inventory:
         with tempfile.NamedTemporaryFile("w", dir=file.parent, delete=False) as new:
             json.dump(variables, new)
         Path(new.name).replace(file)
+        for old in file.parent.iterdir():
+            if time.time() - old.stat().st_mtime > KEEP_S:
+                old.unlink()
     return inventory
 
 
@@ -121,6 +126,7 @@ def _host(name: str, values: Mapping[str, Any]) -> Host:
         state=values.get("ec2_state", {}).get("name", ""),
         ssh_arguments=tuple(arguments),
         connect_timeout_s=float(values.get("ansible_ssh_timeout", 20)),
+        postgres_port=int(values.get("postgresql_port", 5432)),
     )
 
 

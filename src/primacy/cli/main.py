@@ -6,7 +6,10 @@ from pathlib import Path
 
 import click
 
+from primacy.cli.completion import completion
 from primacy.cli.connection import Cluster
+from primacy.cli.ctl import ctl, psql
+from primacy.cli.logs import logs
 from primacy.page.command import page
 
 
@@ -28,3 +31,7 @@ def main(context: click.Context, inventory: tuple[Path, ...]) -> None:
 
 
 main.add_command(page)
+main.add_command(ctl)
+main.add_command(psql)
+main.add_command(logs)
+main.add_command(completion)

@@ -26,8 +26,8 @@ from paramiko.hostkeys import HostKeyEntry
 from primacy.cli.errors import HostKeyRejected, Interrupted, Unreachable
 from primacy.cli.inventory import Host
 
-ALIVE_EVERY_S = 3.0
-SILENT_S = 12.0  # a host that does not answer for this long is taken for dead
+ALIVE_EVERY_S = 2.0
+SILENT_S = 10.0  # a host that does not answer for this long is taken for dead
 BROKEN = (paramiko.SSHException, OSError, EOFError)
 
 logging.getLogger("paramiko").addHandler(logging.NullHandler())  # it logs tracebacks for what it also raises
@@ -184,6 +184,13 @@ class Link:
         said = " ".join(self._proxy_errors.read(1000).decode(errors="replace").split())
         if said and not isinstance(error, paramiko.AuthenticationException):
             return Unreachable(name, f"the ProxyCommand failed: {said}")
+        arguments = self.host.ssh_arguments
+        if "-i" in arguments and not Path(key := arguments[arguments.index("-i") + 1]).is_file():
+            return Unreachable(
+                name,
+                f"SSH failed, and the private key {key} does not exist",
+                hint="Copy the cluster's secrets directory here, or name it in PRIMACY_SECRETS_DIR.",
+            )
         return Unreachable(
             name,
             f"SSH failed: {error}",

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+import click
+
 # C0 except the tab, DEL, C1, Unicode's line separators and bidirectional overrides, and surrogates.
 _CONTROLS = re.compile("[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 
@@ -11,3 +13,8 @@ _CONTROLS = re.compile("[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\u
 def printable(text: str) -> str:
     """Return `text` as one line, with control characters written as escape sequences such as `\\x1b`."""
     return _CONTROLS.sub(lambda found: found[0].encode("unicode_escape").decode(), text)
+
+
+def note(text: str) -> None:
+    """Tell the user something on standard error, so that it stays out of the command's output."""
+    click.echo(printable(f"primacy: {text}"), err=True)

@@ -1,0 +1,53 @@
+"""Shell completion. It never contacts AWS or a host: names come from the inventory as it was last read."""
+
+from __future__ import annotations
+
+import click
+from click.shell_completion import CompletionItem, ShellComplete, get_completion_class
+
+from primacy.cli import inventory
+
+NODE_PARAMETERS = ("node", "nodes", "target")  # those of failoverctl that take a node's name
+
+
+@click.command()
+@click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
+@click.pass_context
+def completion(context: click.Context, shell: str) -> None:
+    """Print the script that completes the commands of `primacy`, including those after `ctl`.
+
+    Add `eval "$(primacy completion bash)"` to your shell's startup file.
+    """
+    completer = get_completion_class(shell)
+    assert completer is not None
+    click.echo(completer(context.find_root().command, {}, "primacy", "_PRIMACY_COMPLETE").source())
+
+
+def node_names(context: click.Context, _: click.Parameter | None, incomplete: str) -> list[str]:
+    """Complete the name of a database node."""
+    known = inventory.cached([str(source) for source in context.find_root().params.get("inventory") or ()])
+    hosts = known.hosts if known else ()
+    return [host.name for host in hosts if host.group == "db" and host.name.startswith(incomplete)]
+
+
+def failoverctl_command(words: list[str]) -> click.Command:
+    """Return the subcommand of this installation's failoverctl that `words` name, or else its group."""
+    from failover_agent.cli.ctl import main
+
+    command: click.Command = main
+    for word in words:
+        if isinstance(command, click.Group):
+            command = command.commands.get(word, command)
+    return command
+
+
+def failoverctl_words(context: click.Context, incomplete: str) -> list[CompletionItem]:
+    """Complete the next word after `ctl`, as failoverctl itself would."""
+    words = list(context.params.get("words") or ())
+    found = ShellComplete(failoverctl_command([]), {}, "failoverctl", "").get_completions(words, incomplete)
+    if not found and words:
+        for parameter in failoverctl_command(words).params:
+            is_next = isinstance(parameter, click.Argument) or words[-1] in parameter.opts
+            if is_next and parameter.name in NODE_PARAMETERS:
+                return [CompletionItem(name) for name in node_names(context, None, incomplete)]
+    return found

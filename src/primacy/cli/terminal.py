@@ -1,0 +1,133 @@
+"""Runs a program on a host with this process's input, output and exit status."""
+
+from __future__ import annotations
+
+import contextlib
+import getpass
+import os
+import select
+import shutil
+import signal
+import sys
+import termios
+import threading
+import tty
+from collections.abc import Callable, Iterator, Sequence
+from typing import TYPE_CHECKING
+
+from primacy.cli.errors import Interrupted
+
+if TYPE_CHECKING:
+    from paramiko import Channel
+
+    from primacy.cli.ssh import Link
+
+CHUNK_BYTES = 32768
+RESET_SCREEN = b"\x1b[0m\x1b[?25h\r\n"  # default colours and a visible cursor
+# Without a terminal, sshd leaves a program running when its client is gone. This sends it SIGINT.
+# With `prompt` its input is a terminal, so that it can ask a question while its output goes to a pipe.
+SUPERVISOR = """
+import os, select, signal, subprocess, sys, termios, threading
+def forward():
+    while data := os.read(0, 1024):
+        os.write(master, data)
+    os.write(master, b"\\4")
+stdin = None
+if sys.argv[1] == "prompt":
+    master, stdin = os.openpty()
+    modes = termios.tcgetattr(stdin)
+    modes[3] &= ~termios.ECHO
+    termios.tcsetattr(stdin, termios.TCSANOW, modes)
+    threading.Thread(target=forward, daemon=True).start()
+child = subprocess.Popen(sys.argv[2:], stdin=stdin, start_new_session=True)
+events = select.poll()
+events.register(1, 0)
+events.register(os.pidfd_open(child.pid), select.POLLIN)
+events.poll()
+if child.poll() is None:
+    os.killpg(child.pid, signal.SIGINT)
+status = child.wait()
+os._exit(status if status >= 0 else 128 - status)
+"""
+
+
+def operator() -> str:
+    """Return the name under which the cluster's history records this user's commands."""
+    with contextlib.suppress(KeyError, OSError):  # a container's user may have no name
+        return os.environ.get("PRIMACY_OPERATOR") or os.environ.get("SUDO_USER") or getpass.getuser()
+    return f"uid {os.getuid()}"
+
+
+def attach(link: Link, argv: Sequence[str], prompts: bool = False) -> int:
+    """Run `argv` as root, once, and return its exit status. Raises Interrupted if the connection is lost."""
+    on_terminal = os.isatty(0) and os.isatty(1)
+    if on_terminal:
+        channel = link.start(argv, (os.environ.get("TERM", "dumb"), *shutil.get_terminal_size()))
+    else:
+        mode = "prompt" if prompts and os.isatty(0) else "plain"
+        channel = link.start(["python3", "-Ic", SUPERVISOR, mode, *argv])
+    done, finish = os.pipe()
+    typist = threading.Thread(target=_forward_input, args=(channel, done), daemon=True)
+    errors = threading.Thread(target=_copy, args=(channel.recv_stderr, 2), daemon=True)
+    try:
+        with _raw_terminal(channel) if on_terminal else contextlib.nullcontext():
+            typist.start()
+            errors.start()
+            _copy(channel.recv, 1)
+            status = channel.recv_exit_status()
+            errors.join()
+    finally:
+        os.close(finish)
+        with contextlib.suppress(OSError, EOFError):
+            channel.close()
+    if status >= 0:
+        return status
+    if on_terminal:
+        os.write(1, RESET_SCREEN)
+    if link.is_open:  # sshd reports a signal instead of a status; on a terminal, that is Ctrl-C
+        return 128 + signal.SIGINT
+    raise Interrupted(
+        link.host.name,
+        "the connection was lost after the command was sent",
+        hint="The command may have taken effect and was not sent again. Check with `primacy ctl status`.",
+    )
+
+
+def _copy(receive: Callable[[int], bytes], fd: int) -> None:
+    stream = sys.stdout.buffer if fd == 1 else sys.stderr.buffer
+    while data := receive(CHUNK_BYTES):
+        stream.write(data)
+        stream.flush()
+
+
+def _forward_input(channel: Channel, done: int) -> None:
+    with contextlib.suppress(OSError, EOFError):  # the program need not read its input
+        while done not in select.select([0, done], [], [])[0]:
+            if not (data := os.read(0, CHUNK_BYTES)):
+                channel.shutdown_write()
+                break
+            channel.sendall(data)
+    os.close(done)
+
+
+@contextlib.contextmanager
+def _raw_terminal(channel: Channel) -> Iterator[None]:
+    """Pass every key, including Ctrl-C, and every change of the window's size to the host."""
+
+    def resize(*_: object) -> None:
+        threading.Thread(target=send_size, daemon=True).start()  # a signal handler must not take locks
+
+    def send_size() -> None:
+        with contextlib.suppress(Exception):  # the program may just have ended
+            channel.resize_pty(*os.get_terminal_size(1))
+
+    modes = termios.tcgetattr(0)
+    handlers = {signal.SIGWINCH: resize, signal.SIGTERM: lambda *_: sys.exit(128 + signal.SIGTERM)}
+    before = {number: signal.signal(number, handler) for number, handler in handlers.items()}
+    tty.setraw(0, termios.TCSADRAIN)
+    try:
+        yield
+    finally:
+        termios.tcsetattr(0, termios.TCSADRAIN, modes)
+        for number, handler in before.items():
+            signal.signal(number, handler)
