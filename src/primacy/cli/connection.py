@@ -93,6 +93,10 @@ class Cluster:
         return self._read().secrets_dir
 
     @property
+    def store_table(self) -> str:
+        return self._read().store_table
+
+    @property
     def hosts(self) -> list[Host]:
         return list(self._read().hosts)
 

@@ -16,6 +16,7 @@ from primacy.cli.terminal import attach, operator
 from primacy.cli.text import note
 
 LOST_STATUS = 255  # as ssh's
+WATCH_OPTIONS = ("--watch", "-w", "--interval")
 AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--reset-env")
 
 
@@ -45,7 +46,11 @@ def ctl(cluster: Cluster, node: str | None, words: Sequence[str]) -> None:
     if node is None:
         node, words = take_node(words)
     argv = ["env", "LC_ALL=C.UTF-8", f"PRIMACY_OPERATOR={operator()}", "failoverctl", *(words or ["--help"])]
-    only_watches = node is None and list(words[:1]) == ["status"] and "--watch" in words
+    only_watches = (
+        node is None
+        and list(words[:1]) == ["status"]
+        and any(word.partition("=")[0] in WATCH_OPTIONS for word in words)
+    )
     while True:
         host = cluster.node(node) if node is not None else _any_node(cluster)
         try:

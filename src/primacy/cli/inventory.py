@@ -33,6 +33,7 @@ VARIABLES = (
     *("primacy_instance", "ec2_state", "group_names", "ansible_host", "ansible_port", "ansible_user"),
     *("ansible_ssh_private_key_file", "ansible_private_key_file", "ansible_ssh_common_args"),
     *("ansible_ssh_extra_args", "ansible_host_key_checking", "ansible_ssh_timeout", "postgresql_port"),
+    "primacy_store_table",
 )
 # Base64 between markers reads the same in the output of every callback plugin.
 TEMPLATE = (
@@ -67,6 +68,7 @@ class Inventory:
     region: str
     secrets_dir: Path
     hosts: tuple[Host, ...]
+    store_table: str = "primacy"
 
 
 def read(sources: Sequence[str]) -> Inventory:
@@ -103,7 +105,8 @@ def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:
     if node is None:
         raise Failure("the inventory has no database nodes", hint=f"{NAME_IT} site.yml builds a cluster.")
     secrets = Path(node.get("primacy_secrets_dir", "")).expanduser()
-    return Inventory(node.get("primacy_cluster", ""), node.get("primacy_region", ""), secrets, hosts)
+    table = node.get("primacy_store_table", "primacy")  # the role's default is not in the inventory
+    return Inventory(node.get("primacy_cluster", ""), node.get("primacy_region", ""), secrets, hosts, table)
 
 
 def _host(name: str, values: Mapping[str, Any]) -> Host:
