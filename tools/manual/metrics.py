@@ -1,20 +1,29 @@
-"""docs/reference/metrics.md, from the metrics of the agent, the backups and the pool watch."""
+"""docs/reference/metrics.md, from the metrics of the agent, the monitor, the backups and the pool watch."""
 
 from __future__ import annotations
 
+import ast
+from collections import defaultdict
+from collections.abc import Iterator
+from pathlib import Path
+
+from prometheus_client import core
 from prometheus_client.parser import text_string_to_metric_families
 
+from failover_agent import monitor
 from failover_agent.adapters.http import metrics
 from failover_agent.backup import record
 from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.model import NodeReport, Server, ServerState, SyncProgress
+from failover_agent.monitor.alerts import metrics as joined
 from failover_agent.pool_watch import waiting
 from manual.table import table
 
 PAGE = """\
 # Metrics
 
-[Monitoring](../how-to/monitoring.md) explains how to collect them and which to alert on.
+The monitor's `/metrics` has all of these. [Monitoring](../how-to/monitoring.md) explains how to collect them, and
+[Alerts](alerts.md) lists the values of `primacy_alert`. A value that is unknown is absent.
 """
 
 
@@ -24,13 +33,25 @@ def page() -> str:
     report = NodeReport("db1", "a", "i-1", server, 1, True, sync=SyncProgress(), archiving=Archiving("", 1))
     checks = (record.CHECKED.format(kind=k, what=what, ended=0, failed=0) for k, what in record.WHAT.items())
     sources = {
-        "Agent, at `/metrics`": metrics.text(report).decode(),
-        "Backups, in a file for node_exporter": record.TEXT.format(last=0, failures=0, gap=0)
+        "Agent, also at its own `/metrics`": metrics.text(report).decode(),
+        "Monitor": joined.exposition({"agent": [], "monitor": list(_of_the_monitor())}).decode(),
+        "Backups, also in a file for node_exporter": record.TEXT.format(last=0, failures=0, gap=0)
         + "".join(checks),
-        "Poolers, in a file for node_exporter": waiting.TEXT.format(waiting=0)
+        "Poolers, also in a file for node_exporter": waiting.TEXT.format(waiting=0)
         + waiting.EXPIRY_TEXT.format(at=0),
     }
     return PAGE + "".join(f"\n## {title}\n\n{_table(text)}" for title, text in sources.items())
+
+
+def _of_the_monitor() -> Iterator[core.Metric]:
+    """Yield every family. Parts that need a running monitor are read from their source."""
+    yield from joined.of_database({"volumes": {}, "postgres": defaultdict(int, slots=[], pending_restart=[])})
+    for path in sorted(Path(monitor.__file__).parent.rglob("*.py")):
+        for node in ast.walk(ast.parse(path.read_text())):
+            match node:
+                case ast.Call(ast.Name(kind), [ast.Constant(str(name)), ast.Constant(str(meaning)), *_]):
+                    if kind.endswith("MetricFamily"):
+                        yield getattr(core, kind)(name, meaning)
 
 
 def _table(exposition: str) -> str:

@@ -1,0 +1,132 @@
+"""The monitor's facts on a real primary and standby, read with no more than pg_monitor."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import psycopg
+import pytest
+
+from failover_agent.monitor.alerts import metrics
+from failover_agent.monitor.alerts.database import Database
+from tests.contract.postgres_nodes import USER, newest_bin_dir, until
+
+pytestmark = pytest.mark.slow
+
+PRIMARY, STANDBY = 5432, 5433
+
+
+class Servers:
+    """Two servers that listen only on sockets in one directory."""
+
+    def __init__(self, place: Path) -> None:
+        self.place = place
+
+    def run(self, program: str, *words: str) -> None:
+        subprocess.run([newest_bin_dir() / program, *words], user=USER, cwd=self.place, check=True)
+
+    def control(self, port: int, verb: str) -> None:
+        options = f"-p {port} -k {self.place} -h '' -c fsync=off"
+        self.run("pg_ctl", "-D", str(port), "-l", f"{port}.log", "-t", "180", "-o", options, verb)
+
+    def connect(self, port: int, user: str = USER) -> psycopg.Connection[Any]:
+        return psycopg.connect(
+            host=str(self.place), port=port, user=user, dbname=USER, autocommit=user == USER
+        )
+
+    def sql(self, port: int, *statements: str) -> None:
+        with self.connect(port) as session:
+            for statement in statements:
+                session.execute(statement)
+
+    def database(self, port: int) -> Database:
+        return Database(
+            lambda: self.connect(port, "watcher"), {"data": self.place, "root": self.place / "no"}
+        )
+
+
+@pytest.fixture(scope="module")
+def servers() -> Iterator[Servers]:
+    with tempfile.TemporaryDirectory(prefix="pg-facts-") as place:
+        shutil.chown(place, USER)
+        made = Servers(Path(place))
+        made.run("initdb", "--no-sync", "-A", "trust", str(PRIMARY))
+        made.control(PRIMARY, "start")
+        try:
+            made.sql(PRIMARY, "CREATE ROLE watcher LOGIN IN ROLE pg_monitor")
+            made.run("pg_basebackup", "-h", place, "-p", str(PRIMARY), "-RN", "-cfast", "-D", str(STANDBY))
+            made.control(STANDBY, "start")
+            yield made
+            made.control(STANDBY, "stop")
+        finally:
+            made.control(PRIMARY, "stop")
+
+
+def fresh(database: Database) -> Any:
+    database.read()
+    return database.facts()["postgres"]
+
+
+def test_slots_ages_connections_and_pending_restarts_follow_the_server(servers: Servers) -> None:
+    database = servers.database(PRIMARY)
+    before = fresh(database)
+    servers.sql(
+        PRIMARY,
+        "SELECT pg_create_physical_replication_slot('old', true), pg_create_physical_replication_slot('new')",
+        *["SELECT txid_current()", "SELECT pg_switch_wal()"] * 3,
+        "ALTER SYSTEM SET shared_buffers = '20MB'",
+        "SELECT pg_reload_conf()",
+    )
+
+    with servers.connect(PRIMARY):
+        until(lambda: fresh(database)["pending_restart"] == ["shared_buffers"])
+        until(lambda: fresh(database)["connections"] == 2)
+
+    after = fresh(database)
+    new, old = after["slots"]
+    assert after["xid_age"] >= before["xid_age"] + 3
+    assert (new["retained_bytes"], old["active"], old["lost"], after["replay_lag_s"]) == (
+        0,
+        False,
+        False,
+        None,
+    )
+    assert old["retained_bytes"] > 32 << 20
+    assert list(database.facts()["volumes"]) == ["data"]
+    exported = metrics.values(list(metrics.of_database(database.facts())))
+    assert exported
+    assert exported["primacy_postgres_xid_age"] == after["xid_age"]
+    database.close()
+
+
+def test_a_delayed_standby_has_a_lag_and_tells_its_delay(servers: Servers) -> None:
+    database = servers.database(STANDBY)
+    servers.sql(STANDBY, "ALTER SYSTEM SET recovery_min_apply_delay = '90min'", "SELECT pg_reload_conf()")
+    until(lambda: fresh(database)["replay_delay_s"] == 5400)
+
+    servers.sql(PRIMARY, "CREATE TABLE late ()")
+    until(lambda: fresh(database)["replay_lag_s"] > 0.5)
+    assert fresh(database)["replay_lag_bytes"] > 0
+
+    servers.sql(STANDBY, "ALTER SYSTEM RESET recovery_min_apply_delay", "SELECT pg_reload_conf()")
+    until(lambda: fresh(database)["replay_lag_s"] == 0)
+    database.close()
+
+
+def test_a_stopped_server_is_unknown_and_a_restarted_one_is_read_at_once(servers: Servers) -> None:
+    database = servers.database(STANDBY)
+    database.read()
+    servers.control(STANDBY, "restart")
+    assert fresh(database)["standby"]
+
+    servers.control(STANDBY, "stop")
+    with pytest.raises(psycopg.OperationalError):
+        database.read()
+    assert database.facts()["postgres"] is None
+    assert database.facts()["volumes"]["data"]["free_bytes"] > 0
+    servers.control(STANDBY, "start")
