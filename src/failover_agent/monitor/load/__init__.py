@@ -1,0 +1,46 @@
+"""Records database load, blocking chains and failed logins, and keeps them for seven days."""
+
+from __future__ import annotations
+
+import time
+
+from failover_agent.monitor.context import Monitor
+from failover_agent.monitor.load.activity import Activity
+from failover_agent.monitor.load.copies import Copier
+from failover_agent.monitor.load.files import HourFiles
+from failover_agent.monitor.load.logins import FailedLogins
+from failover_agent.monitor.load.recorder import Recorder
+from failover_agent.monitor.load.routes import Routes
+
+SAMPLE_EVERY_S = 1.0
+WRITE_EVERY_S = 10.0
+COPY_EVERY_S = 5.0
+
+
+def start(monitor: Monitor) -> None:
+    config = monitor.config
+    files = HourFiles(config.state_dir / "load", config.max_bytes)
+    logins = FailedLogins(files)
+    recorder = Recorder(config.node, Activity(lambda: monitor.connect("failover-monitor")), files, logins)
+    copier = Copier(files, monitor.ask)
+    routes = Routes(monitor, files, recorder, logins)
+
+    def copy() -> None:
+        if (latest := recorder.latest()) and latest.primary:
+            return
+        if (primary := (monitor.status() or {}).get("holder")) and primary != config.node:
+            copier.copy(primary, time.time())
+
+    monitor.route("/load", routes.load)
+    monitor.route("/top", routes.top)
+    monitor.route("/locks", routes.locks)
+    monitor.route("/locks/now", lambda _: recorder.locks())
+    monitor.route("/logins", routes.logins)
+    monitor.route("/load/recent", routes.recent)
+    monitor.route("/load/stored", routes.stored)
+    monitor.route("/load/coverage", routes.coverage)
+    monitor.collectors.append(recorder.metrics)
+    monitor.follow("primacy-postgresql", logins.note)
+    monitor.every("load-sample", SAMPLE_EVERY_S, recorder.sample)
+    monitor.every("load-write", WRITE_EVERY_S, recorder.write)
+    monitor.every("load-copy", COPY_EVERY_S, copy)
