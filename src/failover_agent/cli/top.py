@@ -25,7 +25,8 @@ REFRESH_S = 2.0
 POINTS = 60
 BARS = "▁▂▃▄▅▆▇█"
 GAP = "·"
-_DURATION = re.compile(r"(\d+(?:\.\d+)?) *(s(?:ec(?:ond)?s?)?|m(?:in(?:ute)?s?)?|h(?:rs?|ours?)?|d(?:ays?)?|w(?:eeks?)?) *")
+_DURATION = re.compile(r"(\d+(?:\.\d+)?) *"
+ r"(s(?:ec(?:ond)?s?)?|m(?:in(?:ute)?s?)?|h(?:rs?|ours?)?|d(?:ays?)?|w(?:eeks?)?)(?![a-z]) *")
 
 
 def parse_since(text: str) -> int:
@@ -36,8 +37,8 @@ def parse_since(text: str) -> int:
         if seconds >= 1:
             return -round(seconds)
     with contextlib.suppress(ValueError):
-        day = f"{datetime.now(timezone.utc):%F} " if re.match(r"\d\d:", text) else ""
-        moment = datetime.fromisoformat(day + text.removesuffix("UTC").strip())
+        day = f"{datetime.now(timezone.utc):%F} " if re.match(r"\d\d?:", text) else ""
+        moment = datetime.fromisoformat(day + re.sub(r"^(?=\d:)", "0", text).removesuffix("UTC").strip())
         at = int(moment.replace(tzinfo=moment.tzinfo or timezone.utc).timestamp())
         at -= UNITS_S["d"] if day and at > time.time() else 0
         if 0 <= at < time.time():

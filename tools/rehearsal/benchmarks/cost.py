@@ -21,11 +21,11 @@ HOURS_A_MONTH = 730
 PRICES = {"dynamodb PutItem": 0.625e-6, "dynamodb GetItem": 0.125e-6, "dynamodb Query": 0.125e-6}
 
 UNIT = "failover-agent.service"
-USAGE = f"""
-cd "$(find /sys/fs/cgroup -type d -name {UNIT} | head -n 1)" || exit 1
-awk '$1 == "usage_usec" {{ print "cpu_us", $2 }}' cpu.stat
+USAGE = """
+cd "$(find /sys/fs/cgroup -type d -name "$1" | head -n 1)" || exit 1
+awk '$1 == "usage_usec" { print "cpu_us", $2 }' cpu.stat
 cat $(find . -name cgroup.procs) | while read -r pid; do
-    awk '/^Pss:/ {{ print "pss_kb", $2 }}' "/proc/$pid/smaps_rollup"
+    awk '/^Pss:/ { print "pss_kb", $2 }' "/proc/$pid/smaps_rollup"
     echo threads "$(ls "/proc/$pid/task" | wc -l)"
 done 2>/dev/null
 """
@@ -107,8 +107,8 @@ def measure(cluster: Cluster, nodes: int) -> Cost:
     )
 
 
-def usage(cluster: Cluster, node: str) -> Usage:
-    text = cluster.lab.execute(node, "sh", "-c", USAGE)
+def usage(cluster: Cluster, node: str, unit: str = UNIT) -> Usage:
+    text = cluster.lab.execute(node, "sh", "-c", USAGE, "sh", unit)
     return read_usage(text, time.monotonic())
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import sys
 import time
@@ -12,7 +13,7 @@ from pathlib import Path
 from rich.console import Console
 from rich.table import Table
 
-from rehearsal.benchmarks import backups, cost, figures, overhead, page, rewinds, series
+from rehearsal.benchmarks import backups, cost, figures, monitor, overhead, page, rewinds, series
 from rehearsal.benchmarks.figures import Measured
 from rehearsal.benchmarks.series import Reading, released
 from rehearsal.clients import load
@@ -129,7 +130,7 @@ def measure(asked: Request, json_file: Path | None, page_file: Path | None) -> b
 def _measure(cluster: Cluster, asked: Request, profile: str) -> Measured:
     story = ProgressReport(Console(stderr=True))
     busy = set(asked.only) & set(DISTURBANCES)
-    connections = load.CONNECTIONS if busy else 0
+    connections = load.CONNECTIONS if busy or asked.cost else 0
     spec = ClusterSpec(
         asked.nodes,
         asked.stack,
@@ -164,7 +165,8 @@ def read(
         backups.fill(cluster)
         log = KEPT / f"{cluster.lab.name}-backup.log"
         cluster.play("backup.yml", spec, lambda _: None, log, "-e", json.dumps(backups.SETTINGS))
-    for reading in SERIES[name](cluster, spec.nodes, runs):
+    first = monitor.measure(cluster, spec.nodes, runs) if name == "cost" else ()
+    for reading in itertools.chain(first, SERIES[name](cluster, spec.nodes, runs)):
         story.say(f"{reading.what}: {reading.value:.1f}")
         yield reading
 
