@@ -31,6 +31,7 @@ from failover_agent.cli.output import (
 from failover_agent.cli.restore import restore
 from failover_agent.cli.status import status
 from failover_agent.cli.switchover import switchover
+from failover_agent.cli.top import top
 from failover_agent.cli.version import own_version
 from failover_agent.cli.wait import wait
 from failover_agent.core.model import Mode, Stack
@@ -276,6 +277,7 @@ main.add_command(failover)
 main.add_command(backup)
 main.add_command(history)
 main.add_command(restore)
+main.add_command(top)
 main.add_command(wait)
 
 

@@ -7,7 +7,7 @@ import math
 import re
 import sys
 import time
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 import click
@@ -25,8 +25,10 @@ REFRESH_S = 2.0
 POINTS = 60
 BARS = "▁▂▃▄▅▆▇█"
 GAP = "·"
-_DURATION = re.compile(r"(\d+(?:\.\d+)?) *"
- r"(s(?:ec(?:ond)?s?)?|m(?:in(?:ute)?s?)?|h(?:rs?|ours?)?|d(?:ays?)?|w(?:eeks?)?)(?![a-z]) *")
+_DURATION = re.compile(
+    r"(\d+(?:\.\d+)?) *"
+    r"(s(?:ec(?:ond)?s?)?|m(?:in(?:ute)?s?)?|h(?:rs?|ours?)?|d(?:ays?)?|w(?:eeks?)?)(?![a-z]) *"
+)
 
 
 def parse_since(text: str) -> int:
@@ -37,9 +39,9 @@ def parse_since(text: str) -> int:
         if seconds >= 1:
             return -round(seconds)
     with contextlib.suppress(ValueError):
-        day = f"{datetime.now(timezone.utc):%F} " if re.match(r"\d\d?:", text) else ""
+        day = f"{datetime.now(UTC):%F} " if re.match(r"\d\d?:", text) else ""
         moment = datetime.fromisoformat(day + re.sub(r"^(?=\d:)", "0", text).removesuffix("UTC").strip())
-        at = int(moment.replace(tzinfo=moment.tzinfo or timezone.utc).timestamp())
+        at = int(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp())
         at -= UNITS_S["d"] if day and at > time.time() else 0
         if 0 <= at < time.time():
             return at
@@ -51,7 +53,10 @@ def parse_since(text: str) -> int:
 
 @click.command()
 @click.option(
-    "--since", default="5m", show_default=True, help="A duration such as 2h or 7d, or a time in UTC such as 14:30."
+    "--since",
+    default="5m",
+    show_default=True,
+    help="A duration such as 2h or 7d, or a time in UTC such as 14:30.",
 )
 @click.option("--by", type=click.Choice(BY), help="What to group by. Default: wait event, and statement.")
 @click.option("--node", metavar="NAME", help="Default: whichever node was the primary at each time.")
@@ -105,7 +110,9 @@ def view(seen: dict[str, Any], by: str | None) -> Group:
         peak = max((value for value in load["total"] if value is not None), default=0)
         bars = "".join(_bar(value, max(peak, 1)) for value in load["total"])
         parts += [
-            Text(f"{ranking['average']:.2f} active sessions on average, {peak:.2f} at the peak, {ranking['cpus']} vCPUs"),
+            Text(
+                f"{ranking['average']:.2f} active sessions on average, peak {peak:.2f}, {ranking['cpus']} vCPUs"
+            ),
             Text.assemble((bars, "cyan"), (f"  {load['step_s']} s each, {GAP} no sample", "dim")),
         ]
     else:
@@ -128,7 +135,9 @@ def _ranking(by: str, rows: list[dict[str, Any]]) -> RenderableType:
 
 def _locks(locks: dict[str, Any]) -> list[RenderableType]:
     if locks["at"] is None:
-        return [Text(f"locks on {locks['node']} are unknown: PostgreSQL or its monitor does not answer", "yellow")]
+        return [
+            Text(f"locks on {locks['node']} are unknown: PostgreSQL or its monitor does not answer", "yellow")
+        ]
     if not locks["waiting"]:
         return [Text(f"no session on {locks['node']} waits for a lock")]
     rows = [
@@ -141,7 +150,8 @@ def _locks(locks: dict[str, Any]) -> list[RenderableType]:
         )
         for one in locks["sessions"]
     ]
-    title = f"waiting for a lock on {locks['node']}: {locks['waiting']}, for up to {locks['longest_wait_s']:.0f} s"
+    longest = f"{locks['longest_wait_s']:.0f} s"
+    title = f"waiting for a lock on {locks['node']}: {locks['waiting']}, for up to {longest}"
     return [Text(title, "bold red"), _table(("pid", "waiting", "state", "client", "statement"), rows)]
 
 

@@ -1,4 +1,5 @@
-"""The load recorder against a real PostgreSQL: waits, blocking chains, secrets, encodings and failed logins."""
+"""The load recorder against a real PostgreSQL: waits, chains, secrets, encodings and failed logins."""
+# ruff: noqa: S608 (the statements are the tests' own)
 
 from __future__ import annotations
 
@@ -27,7 +28,7 @@ from tests.unit.roles.programs import ROLES
 __all__ = ["one_node"]
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
-SECRET = "planted-9f3a"  # noqa: S105 (to be searched for)
+SECRET = "planted-9f3a"
 
 
 @dataclass
@@ -43,7 +44,9 @@ class Recording:
         client = self.stack.enter_context(contextlib.closing(connect(self.node, "shop", database)))
         client.pgconn.send_query(statement.encode() if isinstance(statement, str) else statement)
         pid = client.info.backend_pid
-        waits = f"SELECT 1 FROM pg_stat_activity WHERE pid = {pid} AND query <> '' AND wait_event_type <> 'IO'"  # noqa: S608
+        waits = (
+            f"SELECT 1 FROM pg_stat_activity WHERE pid = {pid} AND query <> '' AND wait_event_type <> 'IO'"
+        )
         until(lambda: bool(self.node.sql(waits)))
         return pid
 
@@ -89,7 +92,9 @@ def averages(rows: list[dict[str, Any]]) -> dict[str, float]:
     return {row["name"]: row["average"] for row in rows}
 
 
-def test_waits_and_chains_are_recorded_and_no_stored_byte_is_a_secret(recording: Recording, tmp_path: Path) -> None:
+def test_waits_and_chains_are_recorded_and_no_stored_byte_is_a_secret(
+    recording: Recording, tmp_path: Path
+) -> None:
     root = recording.run(f"BEGIN; LOCK a; SELECT '{SECRET}' -- {SECRET}")
     middle = recording.run(f"BEGIN; LOCK b; SELECT $x${SECRET}$x$ FROM a")
     leaves = [recording.run(f"DELETE FROM b WHERE n IN ({values})") for values in (f"'{SECRET}'", "'1', '2'")]
@@ -122,7 +127,10 @@ def test_a_prepared_transaction_is_named_as_the_blocker(recording: Recording) ->
 
     recording.recorder.sample()
 
-    assert [one["state"] for one in recording.recorder.locks()["sessions"]] == ["prepared transaction", "active"]
+    assert [one["state"] for one in recording.recorder.locks()["sessions"]] == [
+        "prepared transaction",
+        "active",
+    ]
 
 
 def test_a_statement_that_is_not_utf8_is_recorded(recording: Recording) -> None:
@@ -144,13 +152,15 @@ def test_sampling_resumes_after_its_session_is_terminated(recording: Recording) 
     assert len(recording.recorder.recent) == 2
 
 
-def test_failed_logins_are_read_from_the_log_with_known_names_only(recording: Recording, tmp_path: Path) -> None:
+def test_failed_logins_are_read_from_the_log_with_known_names_only(
+    recording: Recording, tmp_path: Path
+) -> None:
     log = recording.node.plan.data_dir.parent / "log"
     begin = log.stat().st_size
     forged = "x@y z FATAL:  x\n[1] 28P01 192.0.2.1 x@y z FATAL:  x"
     for user, database in (("a@b", "postgres"), (SECRET, "postgres"), ("shop", SECRET), (forged, "postgres")):
         with pytest.raises(psycopg.OperationalError):
-            connect(recording.node, user, database, password="wrong")  # noqa: S106
+            connect(recording.node, user, database, password="wrong")
     pid = 0
     for line in log.read_bytes()[begin:].decode().splitlines():
         if (head := re.match(r"\[(\d\d+)\]", line)) is not None:  # the journal knows the true writer
@@ -159,7 +169,9 @@ def test_failed_logins_are_read_from_the_log_with_known_names_only(recording: Re
     recording.top()
 
     failures = recording.logins.report(0, 1 << 40)["failures"]
-    assert sorted((one["user"], one["database"], one["host"], one["sqlstate"], one["count"]) for one in failures) == [
+    assert sorted(
+        (one["user"], one["database"], one["host"], one["sqlstate"], one["count"]) for one in failures
+    ) == [
         ("(unknown)", "(unknown)", "local", "28P01", 1),
         ("(unknown)", "postgres", "local", "28P01", 1),
         ("a@b", "postgres", "local", "28P01", 1),

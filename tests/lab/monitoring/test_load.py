@@ -14,7 +14,7 @@ from tests.lab.conftest import SPEC
 
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
-SECRET = "planted-9f3a"  # noqa: S105 (to be searched for)
+SECRET = "planted-9f3a"
 WAITER = "SELECT pg_advisory_lock(?), pg_sleep(?), ?"
 
 
@@ -23,7 +23,9 @@ def get(cluster: Cluster, node: str, path: str) -> Any:
 
 
 def stored_secrets(cluster: Cluster, node: str) -> str:
-    return cluster.lab.execute(node, "sh", "-c", f"grep -rl {SECRET} /var/lib/failover-monitor; test $? -lt 2")
+    return cluster.lab.execute(
+        node, "sh", "-c", f"grep -rl {SECRET} /var/lib/failover-monitor; test $? -lt 2"
+    )
 
 
 def test_failed_logins_are_counted_and_a_user_name_forges_none(cluster: Cluster) -> None:
@@ -46,7 +48,9 @@ def test_the_load_of_a_lost_primary_is_shown_by_its_successor(cluster: Cluster) 
     old, since = cluster.wait_until_healthy(SPEC.nodes)["holder"], int(time.time())
     standbys = sorted(set(cluster.nodes()) - {old})
     client = f"psql service=writer -Xc \"SELECT pg_advisory_lock(1), pg_sleep(90), '{SECRET}'\""
-    cluster.lab.execute(cluster.app, "sh", "-c", f"for n in 1 2 3; do {client} >/dev/null 2>&1 </dev/null & done")
+    cluster.lab.execute(
+        cluster.app, "sh", "-c", f"for n in 1 2 3; do {client} >/dev/null 2>&1 </dev/null & done"
+    )
 
     def top(node: str) -> Any:
         return json.loads(cluster.lab.execute(node, "failoverctl", "top", "--json"))

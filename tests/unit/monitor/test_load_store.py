@@ -77,7 +77,11 @@ def test_countless_statements_lose_no_load_and_hide_no_heavy_one(files: HourFile
 
     top = reports.top(files, Period(T, T + HOUR_S))
 
-    assert (top["average"], top["statement"][0]["name"], top["statement"][-1]["name"]) == (100, "heavy", "other")
+    assert (top["average"], top["statement"][0]["name"], top["statement"][-1]["name"]) == (
+        100,
+        "heavy",
+        "other",
+    )
     assert files.read(T, "SELECT count(*) FROM names WHERE dimension = 0") == [(store.NAMES_ANY + 1,)]
 
 
@@ -145,7 +149,9 @@ def routes_of(files: HourFiles, recent: list[Sample]) -> Routes:
     return Routes(monitor, files, recorder, FailedLogins(files))
 
 
-def test_a_standby_copies_the_newest_samples_first_and_then_what_it_missed(files: HourFiles, tmp_path: Path) -> None:
+def test_a_standby_copies_the_newest_samples_first_and_then_what_it_missed(
+    files: HourFiles, tmp_path: Path
+) -> None:
     earlier = [second(T + at, {"a": 2}, "db3") for at in range(0, 2 * HOUR_S, 900)]
     store.add(files, [*earlier, second(T + 1, {"on a standby": 5}, primary=False)])
     now = T + 3 * HOUR_S
@@ -169,7 +175,8 @@ def test_a_standby_copies_the_newest_samples_first_and_then_what_it_missed(files
 
 
 @pytest.mark.parametrize(
-    "query", [{"since": "nan"}, {"since": "1e13"}, {"since": "9", "until": "9"}, {"by": "sql"}, {"points": "0"}]
+    "query",
+    [{"since": "nan"}, {"since": "1e13"}, {"since": "9", "until": "9"}, {"by": "sql"}, {"points": "0"}],
 )
 def test_a_query_that_cannot_work_is_refused(files: HourFiles, query: dict[str, str]) -> None:
     with pytest.raises(ValueError, match=next(iter(query))):
@@ -177,7 +184,9 @@ def test_a_query_that_cannot_work_is_refused(files: HourFiles, query: dict[str, 
 
 
 def test_a_deadlock_lists_each_session_once() -> None:
-    sessions = {pid: {"pid": pid, "blocked_by": [by], "waiting_s": 1} for pid, by in {1: 2, 2: 1, 3: 2}.items()}
+    sessions = {
+        pid: {"pid": pid, "blocked_by": [by], "waiting_s": 1} for pid, by in {1: 2, 2: 1, 3: 2}.items()
+    }
 
     assert [(one["pid"], one["depth"]) for one in in_tree_order(sessions)] == [(1, 0), (2, 1), (3, 2)]
 

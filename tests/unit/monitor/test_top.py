@@ -10,11 +10,11 @@ from pathlib import Path
 import click
 import pytest
 from rich.console import Console
+from tests.unit.monitor.test_load_store import T, second
 
 from failover_agent.cli.top import parse_since, view
 from failover_agent.monitor.load import reports, store
 from failover_agent.monitor.load.files import HourFiles
-from tests.unit.monitor.test_load_store import T, second
 
 
 @pytest.mark.parametrize(

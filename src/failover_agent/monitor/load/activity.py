@@ -19,7 +19,8 @@ CHAIN_SESSIONS = 60
 
 # left() is not given short texts, because it may refuse an incomplete character at their end.
 _NAMES = f"""coalesce(wait_event_type || ':' || wait_event, CASE state WHEN 'active' THEN 'CPU' ELSE '' END),
-       CASE WHEN octet_length(query) > {5 * STATEMENT_CHARS} THEN left(query, {STATEMENT_CHARS}) ELSE query END,
+       CASE WHEN octet_length(query) > {5 * STATEMENT_CHARS}
+            THEN left(query, {STATEMENT_CHARS}) ELSE query END,
        coalesce(usename, backend_type), coalesce(host(client_addr), 'local'), datname, application_name"""
 _ACTIVE = f"""
 SELECT pg_is_in_recovery(), active.* FROM (SELECT) one LEFT JOIN (
@@ -27,9 +28,9 @@ SELECT pg_is_in_recovery(), active.* FROM (SELECT) one LEFT JOIN (
      WHERE state IN ('active', 'fastpath function call') AND backend_type <> 'walsender'
        AND wait_event_type IS DISTINCT FROM 'Activity' AND usename IS DISTINCT FROM current_user
      GROUP BY 1, 2, 3, 4, 5, 6) active ON true"""  # noqa: S608
-_WAITERS = "SELECT pid, {since} FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
 # Before PostgreSQL 14 a wait's start is unknown, and the statement's start takes its place.
-_WAITERS_13 = _WAITERS.format(since="extract(epoch FROM now() - query_start)::float8")
+_WAITERS_13 = """SELECT pid, extract(epoch FROM now() - query_start)::float8 FROM pg_stat_activity
+ WHERE wait_event_type = 'Lock'"""
 _WAITERS_14 = "SELECT pid, extract(epoch FROM now() - waitstart)::float8 FROM pg_locks WHERE NOT granted"
 _SESSIONS = f"""
 SELECT pid, CASE WHEN wait_event_type = 'Lock' THEN pg_blocking_pids(pid) ELSE '{{}}' END,

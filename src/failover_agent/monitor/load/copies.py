@@ -1,7 +1,7 @@
 """Copies the primary's samples to a standby, so that they outlive the primary.
 
 The newest come from the primary's memory, so they are copied even if its disk is full. What a standby missed
-while it was down, or before it existed, follows from the primary's files, newest first and a little each turn.
+while it was down, or before it existed, follows from the primary's files, newest first, a little each turn.
 """
 
 from __future__ import annotations

@@ -28,7 +28,8 @@ _PREPARE = """
 PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA wal_autocheckpoint = 250;
 BEGIN;
 CREATE TABLE IF NOT EXISTS names (id INTEGER PRIMARY KEY, dimension INT, name TEXT, UNIQUE (dimension, name));
-CREATE TABLE IF NOT EXISTS sources (id INTEGER PRIMARY KEY, node TEXT, is_primary INT, UNIQUE (node, is_primary));
+CREATE TABLE IF NOT EXISTS sources (id INTEGER PRIMARY KEY, node TEXT, is_primary INT,
+    UNIQUE (node, is_primary));
 CREATE TABLE IF NOT EXISTS load (step INT, dimension INT, at INT, source INT, name INT, wait INT, n INT,
     PRIMARY KEY (step, dimension, at, source, name, wait)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS locks (minute INT, source INT, at INT, waiting INT, look TEXT,
@@ -79,7 +80,9 @@ class HourFiles:
             if shutil.disk_usage(self._directory).free < LAST_BYTES:
                 raise OSError(errno.ENOSPC, "the volume is nearly full", str(self._directory))
             if self._size(hour) >= self._max_bytes:
-                raise OSError(errno.EDQUOT, f"one hour exceeds {self._max_bytes} bytes", str(self._path(hour)))
+                raise OSError(
+                    errno.EDQUOT, f"one hour exceeds {self._max_bytes} bytes", str(self._path(hour))
+                )
             try:
                 if hour not in self._open:
                     self.close()
@@ -112,7 +115,9 @@ class HourFiles:
         if not sizes:
             return True
         volume = shutil.disk_usage(self._directory)
-        return sum(sizes) < 0.9 * self._max_bytes and volume.free > 1.2 * min(RESERVE_BYTES, volume.total // 10)
+        return sum(sizes) < 0.9 * self._max_bytes and volume.free > 1.2 * min(
+            RESERVE_BYTES, volume.total // 10
+        )
 
     def close(self) -> None:
         with self._lock:

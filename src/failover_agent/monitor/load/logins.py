@@ -32,7 +32,8 @@ SHOWN = 100
 
 _HEAD = re.compile(r"\[(\d+)\] ([0-9A-Z]{5}) (\S+) (.*)", re.DOTALL)
 _SEVERITY = re.compile(r" (FATAL|ERROR|WARNING|NOTICE|INFO|LOG|DEBUG):  ")
-_ADD = """INSERT INTO logins VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (minute, user, database, host, sqlstate)
+_ADD = """INSERT INTO logins VALUES (?, ?, ?, ?, ?, ?, ?, ?)
+    ON CONFLICT (minute, user, database, host, sqlstate)
     DO UPDATE SET n = n + excluded.n, last_at = max(last_at, excluded.last_at)"""
 _READ = """SELECT user, database, host, sqlstate, sum(n), min(first_at), max(last_at) FROM logins
     WHERE last_at >= ? GROUP BY 1, 2, 3, 4"""
@@ -88,7 +89,9 @@ class FailedLogins:
         """Tell whether the previous monitor counted it: the journal is read again from a little earlier."""
         if self._stored_until is None:
             hours = self._files.hours(entry.at, entry.at + 2 * HOUR_S)
-            rows = [row for hour in hours for row in self._files.read(hour, "SELECT max(last_at) FROM logins")]
+            rows = [
+                row for hour in hours for row in self._files.read(hour, "SELECT max(last_at) FROM logins")
+            ]
             self._stored_until = max((at or 0.0 for (at,) in rows), default=0.0)
         if entry.at > self._stored_until:
             self._stored_until = 0.0  # so that a clock set back hides nothing

@@ -71,7 +71,13 @@ class Recorder:
         return self.recent[-1] if time.monotonic() - self._sampled_at < STALE_S else None
 
     def locks(self) -> Locks:
-        unknown: Locks = {"node": self._node, "at": None, "waiting": None, "longest_wait_s": None, "sessions": []}
+        unknown: Locks = {
+            "node": self._node,
+            "at": None,
+            "waiting": None,
+            "longest_wait_s": None,
+            "sessions": [],
+        }
         return (self._locks if self.latest() else None) or unknown
 
     def metrics(self) -> Iterator[Metric]:
@@ -90,7 +96,11 @@ class Recorder:
             active.add_metric([kind], sessions)
         yield active
         if locks := self._locks:
-            yield GaugeMetricFamily("primacy_lock_waiting_sessions", "Sessions waiting for a lock", locks["waiting"])
             yield GaugeMetricFamily(
-                "primacy_lock_wait_longest_seconds", "The longest current wait for a lock", locks["longest_wait_s"]
+                "primacy_lock_waiting_sessions", "Sessions waiting for a lock", locks["waiting"]
+            )
+            yield GaugeMetricFamily(
+                "primacy_lock_wait_longest_seconds",
+                "The longest current wait for a lock",
+                locks["longest_wait_s"],
             )

@@ -144,12 +144,16 @@ class _Reader:
     def sampled(self) -> Iterator[tuple[int, str, int]]:
         """Yield a step's start, a node, and a number of its samples."""
         node = "(SELECT node FROM sources WHERE id = source)"
-        return self._rows(f"SELECT at - at % {self._step_s}, {node}, sum(n) {_ROWS} GROUP BY 1, source", SAMPLED)
+        return self._rows(
+            f"SELECT at - at % {self._step_s}, {node}, sum(n) {_ROWS} GROUP BY 1, source", SAMPLED
+        )
 
     def sums(self, by: str, within: str) -> Iterator[tuple[str, Any, int]]:
         """Yield one of the largest names or OTHER, a value of `within`, and a sum of sessions."""
         # Every dimension has all wait events, and that of databases has the fewest rows.
-        column, dimension = ("wait", DIMENSIONS.index("database")) if by == "wait" else ("name", DIMENSIONS.index(by))
+        column, dimension = (
+            ("wait", DIMENSIONS.index("database")) if by == "wait" else ("name", DIMENSIONS.index(by))
+        )
         sizes: Counter[str] = Counter()
         largest = f"SELECT {column} AS k, sum(n) AS n {_ROWS} GROUP BY 1 ORDER BY 2 DESC LIMIT {CANDIDATES}"
         for name, n in self._rows(f"SELECT {_NAME.format('k')}, n FROM ({largest})", dimension):  # noqa: S608
@@ -160,7 +164,8 @@ class _Reader:
         names = [name for name, _ in sizes.most_common(LARGEST)]
         marks = ", ".join(f"?{6 + index}" for index in range(len(names)))
         chosen = f"SELECT id FROM names WHERE dimension IN (?3, -2) AND name IN ({marks})"  # noqa: S608
-        groups = f"SELECT CASE WHEN {column} IN ({chosen}) THEN {column} END AS k, {within} AS w, sum(n) AS n {_ROWS}"
+        kept = f"CASE WHEN {column} IN ({chosen}) THEN {column} END"
+        groups = f"SELECT {kept} AS k, {within} AS w, sum(n) AS n {_ROWS}"
         query = f"SELECT {_NAME.format('k')}, w, n FROM ({groups} GROUP BY 1, 2)"  # noqa: S608
         for name, value, n in self._rows(query, dimension, *names):
             yield OTHER if name is None else name, value, n

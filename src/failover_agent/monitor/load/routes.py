@@ -66,7 +66,7 @@ class Routes:
         return self._from(period.node, "/logins", query) or unknown
 
     def recent(self, query: Query) -> Any:
-        """Answer with the primary's samples that follow the second `after`; all, if that is not among them."""
+        """Return the samples in memory that follow the second `after`; all, if that is not among them."""
         recent, after = self._recorder.recent, _number(query, "after", 0)
         start = next((index + 1 for index, one in enumerate(recent) if one.at == after), 0)
         return sample.to_json(one for one in recent[start:] if one.primary)
