@@ -16,7 +16,7 @@ WAIT_MS = 90_000
 def chromium() -> Iterator[Browser]:
     expect.set_options(timeout=WAIT_MS)
     with sync_playwright() as playwright:
-        yield playwright.chromium.launch(executable_path=CHROMIUM)
+        yield playwright.chromium.launch(executable_path=CHROMIUM, args=["--disable-gpu"])
 
 
 @contextmanager
@@ -37,3 +37,10 @@ def opened(browser: Browser, address: str, tolerated: str = "", **options: Any) 
         page.goto(address)
         yield page
     assert [text for text in wrong if not (tolerated and tolerated in text)] == []
+
+
+def screenshot(page: Page, path: str) -> None:
+    """Save the entire page, by enlarging the window: `full_page` can hang in this Chromium."""
+    height = page.evaluate("document.documentElement.scrollHeight")
+    page.set_viewport_size({"width": page.viewport_size["width"], "height": height})
+    page.screenshot(path=path)

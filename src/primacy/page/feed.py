@@ -78,7 +78,7 @@ class Contact:
     status: Status | None = None
     reachable: bool = True
     monitor: bool = False
-    why: str = ""  # there is no status
+    why: str = ""  # there is no status; also empty if the agent was not asked
 
 
 @dataclass(slots=True)
@@ -155,7 +155,7 @@ class Feed:
         contacts = self._contacts.values()
         if any(contact.status for contact in contacts):
             return "live"
-        if len(contacts) < len(self.nodes):
+        if sum(bool(contact.why) for contact in contacts) < len(self.nodes):
             return "connecting"
         return "no agent" if any(contact.reachable for contact in contacts) else "gone"
 
@@ -201,7 +201,7 @@ class Feed:
                 time.time(), status, monitor=True, why="" if status else "its agent does not answer"
             )
         except Unreachable as error:
-            return Contact(time.time(), reachable=False, why=error.why)
+            return Contact(time.time(), reachable=False, why=error.why or "no answer")
         except Exception as error:  # shown on the page; the thread must live to ask again
             return Contact(time.time(), why=_why(error))
 
@@ -211,7 +211,7 @@ class Feed:
             last = self._answers["status"]
             serving = last.value and any(member["state"] == "running" for member in last.value["members"])
             if serving and last.node != node and time.time() - last.at < FRESH_S:
-                return Contact(time.time(), why="it has no monitor")
+                return Contact(time.time())
         result = self._cluster.run(node, ["failoverctl", "status", "--json"], timeout_s=TIMEOUT_S)
         status = json.loads(result.stdout) if result.stdout.startswith("{") else {}
         if "members" not in status:

@@ -13,6 +13,7 @@ from click.testing import CliRunner
 from primacy.page.command import page as command
 from primacy.page.feed import Feed, View
 from primacy.page.server import serving
+from rehearsal.waiting import wait_for
 
 from .page_nodes import Nodes
 
@@ -53,6 +54,25 @@ def test_a_primary_that_is_cut_off_gives_way_to_the_nodes_with_the_newer_epoch()
     nodes.primary, nodes.epoch = "db3", 3
     with Feed(nodes) as feed:
         assert feed.complete([View()], 60)["parts"]["status"]["value"]["holder"] == "db3"
+
+
+@pytest.mark.slow
+def test_without_monitors_the_loss_of_the_node_in_use_is_not_taken_for_the_loss_of_all_agents() -> None:
+    nodes, states = Nodes(), set()
+    nodes.monitors, nodes.dead = False, {"db2", "db3"}
+
+    def source() -> str:
+        data = feed.read([])
+        states.add(data["state"])
+        return data["parts"]["status"]["node"]
+
+    with Feed(nodes) as feed:
+        feed.complete([], 60)
+        nodes.dead = set()
+        wait_for("all nodes", lambda: not any(node["why"] for node in feed.read([])["nodes"]), 60)
+        nodes.dead, nodes.primary = {source()}, "db2"
+        wait_for("another source", lambda: source() not in nodes.dead, 60)
+    assert states <= {"live", "connecting"}
 
 
 def test_a_port_in_use_is_refused_with_a_remedy() -> None:

@@ -20,7 +20,7 @@ from rehearsal.clients.load import prepare
 from rehearsal.cluster import Cluster
 from rehearsal.scenarios.steps import give_power_back
 from rehearsal.waiting import wait_until
-from tests.support.browser import chromium, opened
+from tests.support.browser import chromium, opened, screenshot
 
 from .command import primacy, start
 
@@ -94,7 +94,7 @@ def test_the_page_stays_live_through_a_power_loss(cluster: Cluster, tmp_path: Pa
             primacy(cluster, "page", "--html", str(tmp_path / "page.html"))
             if SCREENSHOT:
                 page.mouse.move(0, 0)
-                page.screenshot(path=SCREENSHOT, full_page=True)
+                screenshot(page, SCREENSHOT)
         with opened(browser, (tmp_path / "page.html").as_uri()) as saved:
             expect(saved.locator("#locks")).to_contain_text("month-end <report>")
             expect(saved.locator(".plot .layer").first).to_be_attached()

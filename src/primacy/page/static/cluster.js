@@ -25,7 +25,7 @@ function memberCard(member, status) {
       ".line",
       el("strong", member.name),
       known && badge(standby ? "plain" : "accent", member.role),
-      status.sync?.members.includes(member.name) && titled(badge("good", "sync"), "In the sync set: it may acknowledge commits"),
+      status.sync?.members.includes(member.name) && titled(badge(tone === "good" ? "good" : "plain", "sync"), "In the sync set: it may acknowledge commits"),
       status.fencing?.fenced?.includes(member.name) && badge("critical", "fenced"),
       (member.alarms ?? []).map((alarm) => badge("critical", alarm)),
       el(`span.end.toned.${tone}`, el("span.dot"), stateOf(member)),
@@ -92,7 +92,7 @@ function phases(all) {
       return [el("span", muted(`${node} `), phase.text), el(".track", bar), el("span.number.muted", `${phase.after_s.toFixed(2)} s`)];
     }),
   );
-  return el(".phases", rows);
+  return el(".phases", rows.map((lane) => [el(".lane"), lane]));
 }
 
 function changeOfPrimary(change) {
@@ -154,7 +154,7 @@ function backups(found, status) {
   };
 }
 
-// Stands in for the monitors' alerts where there are none to read.
+// Replaces the monitors' alerts where there are none to read.
 function alertsFromStatus(status) {
   const action = "Run `primacy ctl doctor`.";
   const made = (severity, summary, detail, remedy = action) => ({ severity, summary, detail, action: remedy });

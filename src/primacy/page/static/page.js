@@ -70,10 +70,10 @@ function drawAlerts() {
   const { alerts, status } = data.parts;
   const own = ownAlerts();
   const current = Boolean(alerts?.value) && !isStale(alerts);
-  const derived = !current && !own.length && status?.value ? alertsFromStatus(status.value) : [];
+  const derived = !current && status?.value && !isStale(status) ? alertsFromStatus(status.value) : [];
   const reported = alerts?.value?.alerts ?? [];
   const boxes = [...[...own, ...derived].map((one) => alertBox(one, false)), ...reported.map((one) => alertBox(one, !current))];
-  if (!boxes.length && status?.value) {
+  if (!boxes.length && status?.value && (current || !isStale(status))) {
     const healthy = status.value.members.every((member) => toneOf(member) === "good");
     const silent = alerts?.value?.silent?.length ? `No answer from the monitor of ${alerts.value.silent.join(", ")}.` : "";
     const quiet = current
@@ -132,7 +132,7 @@ function drawLoad() {
   const width = matchMedia("(max-width: 900px)").matches ? room : room - 288; // as .chart in page.css
   section("load", data.parts[loadKey(view)], (load) => ({
     note: `average active sessions${load.cpus ? ` on ${plural(load.cpus, "vCPU")}` : ""}, in steps of ${duration(load.step_s)}`,
-    body: load.times.length ? chart(load, width, pointer) : empty("No samples in this range."),
+    body: load.times.length ? chart(load, Math.max(width, 120), pointer) : empty("No samples in this range."),
   }));
 }
 

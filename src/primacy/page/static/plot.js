@@ -109,7 +109,7 @@ function changes(load, { edge, y, x, until }) {
 }
 
 // Lists the averages of the range, or the values of step `i`.
-function legend(load, colours, i) {
+function legend(load, colours, i, showsCpus) {
   const row = (swatch, name, value) =>
     el("li", swatch, titled(el("span.label", name || "(none)"), name), el("span", value?.toFixed(2)));
   const value = (series) => (i == null ? series.average : series.values[i]);
@@ -117,6 +117,7 @@ function legend(load, colours, i) {
   return [
     row(null, heading, i == null ? sum(load.series.map(value)) : load.total[i]),
     load.series.map((series, n) => row(styled(el("span.swatch"), { background: colours[n] }), series.name, value(series))),
+    showsCpus && row(el("span.swatch.cpus"), plural(load.cpus, "vCPU")),
     load.total.includes(null) && row(el("span.swatch.gap"), "no sample"),
   ];
 }
@@ -128,6 +129,8 @@ function chart(load, width, pointer) {
   const i = step >= 0 && step < load.times.length ? step : null;
   const hatch = { id: "hatch", width: 6, height: 6, patternUnits: "userSpaceOnUse", patternTransform: "rotate(45)" };
   const middle = scale.edge(step + 0.5);
+  const showsCpus = load.cpus > 0 && load.cpus <= scale.top;
+  const limit = scale.y(load.cpus);
   const plot = svg(
     "svg",
     { class: "plot", height: PLOT_HEIGHT, role: "img", "aria-label": `Average active sessions by ${load.by}` },
@@ -135,8 +138,9 @@ function chart(load, width, pointer) {
     gaps(load, scale),
     axes(scale),
     layers(load, colours, scale),
+    showsCpus && svg("line", { class: "cpus", x1: MARGIN.left, x2: scale.x(scale.until), y1: limit, y2: limit }),
     changes(load, scale),
     i != null && svg("line", { class: "cursor", x1: middle, x2: middle, y1: MARGIN.top, y2: scale.y(0) }),
   );
-  return el(".chart", plot, el("ul.legend", legend(load, colours, i)));
+  return el(".chart", plot, el("ul.legend", legend(load, colours, i, showsCpus)));
 }
