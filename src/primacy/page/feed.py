@@ -63,8 +63,8 @@ class View:
         load = span | {"by": self.by, "points": POINTS}
         yield Request(f"load {self.by} {self.range_s} {self.node}", "/load", every_s, load)
         yield Request("alerts", "/alerts", 3)
-        yield Request(f"top {self.range_s} {self.node}", "/top", 2 * every_s, span)
-        yield Request(f"locks {self.node}", "/locks", 5, {"node": node})
+        yield Request(f"top {self.range_s} {self.node}", "/top", 2 * every_s, span | {"by": "statement"})
+        yield Request(f"locks {self.node}", "/locks", 5, {"node": node, "since": -3600})
         yield Request("history", "/history", 5, {"limit": 10})
         yield Request("backups", "/backups", 30)
         yield from (Request(f"logins {name}", "/logins", 15, only_on=name) for name in nodes)

@@ -70,7 +70,7 @@ def lose_the_primary(cluster: Cluster, page: Page) -> None:
     expect(page.locator("#endpoints tr", has_text="writer").first).to_contain_text(new)
     expect(page.locator(".change-of-primary").first).to_contain_text(f"{old} → {new}failover")
     expect(page.locator(".plot .change").last).to_have_text(f"{old} → {new}")
-    expect(page.locator(".alert[data-alert]:not([data-alert=''])", has_text=old).first).to_be_visible()
+    expect(page.locator("[data-alert=node-down]")).to_contain_text(old, timeout=180_000)
 
     give_power_back(cluster.lab, old)
     expect(page.locator(f"[data-node={old}] .good.end")).to_have_text("streaming", timeout=240_000)
@@ -90,7 +90,7 @@ def test_the_page_stays_live_through_a_power_loss(cluster: Cluster, tmp_path: Pa
 
         with on_the_app_host(cluster, "page-lock", LOCK):
             expect(page.locator(".chains > li > .session").first).to_contain_text("month-end <report>")
-            expect(page.locator("[data-alert*=lock]")).to_be_visible(timeout=180_000)
+            expect(page.locator("[data-alert=long-lock]")).to_be_visible(timeout=180_000)
             primacy(cluster, "page", "--html", str(tmp_path / "page.html"))
             if SCREENSHOT:
                 page.mouse.move(0, 0)

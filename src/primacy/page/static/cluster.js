@@ -111,7 +111,7 @@ function changeOfPrimary(change) {
     change.kind !== "created" && [
       el("p.muted", `${change.cause}${ordered}`),
       change.phases.length > 0 && phases(change.phases),
-      el(`p.toned.${{ nothing: "good", bytes: "critical" }[change.lost.state] ?? "warning"}`, `Lost ${change.lost.state === "nothing" ? "" : "data: "}${change.lost.text}`),
+      el(`p.toned.${{ nothing: "good", bytes: "critical" }[change.lost.state] ?? "warning"}`, `${change.lost.state === "unknown" ? "Loss" : "Lost"} ${change.lost.text}`),
     ],
   );
 }

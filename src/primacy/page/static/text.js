@@ -62,7 +62,6 @@ const muted = (...text) => el("span.muted", text);
 const fact = (name, ...value) => el(".fact", el("dt", name), el("dd", value));
 const plural = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
 const sum = (values) => values.reduce((total, value) => total + (value ?? 0), 0);
-const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 // Shows the `commands` in a message as code.
 const prose = (text) => String(text ?? "").split(/`([^`]+)`/).map((part, i) => (i % 2 ? el("code", part) : part));
 
