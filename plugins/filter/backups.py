@@ -1,16 +1,20 @@
-"""Filter that validates the backup window with the backup code's own parser."""
+"""Filter that validates the backup and drill windows with the nodes' own parser."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.primacy.primacy.src.failover_agent.backup.window import parse_window
+from ansible_collections.primacy.primacy.src.failover_agent.backup.window import (
+    parse_weekly_window,
+    parse_window,
+)
 
 
-def window_complaint(window: object) -> str:
-    """Return the error in a backup window, or an empty string if it is valid."""
+def window_complaint(window: object, weekly: bool = False) -> str:
+    """Return the error in a window, or an empty string if it is valid."""
     try:
-        parse_window(str(window or ""))
+        if window:
+            (parse_weekly_window if weekly else parse_window)(str(window))
     except ValueError as error:
         return str(error)
     return ""

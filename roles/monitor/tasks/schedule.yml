@@ -4,6 +4,14 @@
     entries:
       - {path: /etc/systemd/system/failover-schedule.service, content: "{{ lookup('ansible.builtin.file', 'failover-schedule.service') }}\n"}
       - {path: /etc/systemd/system/failover-schedule.timer, content: "{{ lookup('ansible.builtin.file', 'failover-schedule.timer') }}\n"}
+      - {path: /etc/systemd/system/failover-schedule.service.d, state: directory}
+      - path: /etc/systemd/system/failover-schedule.service.d/drill.conf
+        state: "{{ 'file' if primacy_drill_window else 'absent' }}"
+        content: |
+          # Installed by Primacy's role monitor, for primacy_drill_window.
+          [Service]
+          ExecStart=-/opt/failover-agent/current/venv/bin/python -I -m failover_agent.drill scheduled \
+              --window "{{ (primacy_drill_window or '').split() | join(' ') }}"
   register: monitor__schedule_units
 
 - name: Start the timer for scheduled switchovers

@@ -24,3 +24,11 @@
     fail_msg: >-
       PostgresVersionMissing: postgresql_version is {{ preflight_postgres_version }}, expected 13 to 18, if the hosts' package sources
       provide it (Debian 13 has 17). HINT: remove postgresql_version to use the default.
+
+- name: Check the drill window
+  ansible.builtin.assert:
+    that: preflight_drill_window | primacy.primacy.window_complaint(weekly=true) == ''
+    quiet: true
+    fail_msg: >-
+      DrillWindowImpossible: primacy_drill_window: {{ preflight_drill_window | primacy.primacy.window_complaint(weekly=true) }}. HINT: use
+      a quoted UTC range such as "Sun 03:00-04:00", or remove the setting.

@@ -164,6 +164,12 @@ argument_specs:
           - >-
             The KMS key for all volumes: `create` for a new key `alias/primacy-CLUSTER` with yearly rotation, or the ARN of your own key.
             Empty: the account's default EBS key.
+      primacy_drill_window:
+        type: str
+        default: empty
+        description:
+          - "Time range (UTC) in which one switchover drill runs, such as `Sun 03:00-04:00`; daily without a day. Empty: none."
+          - Restarts nothing.
       primacy_backup:
         type: bool
         default: "`false`"

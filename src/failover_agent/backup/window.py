@@ -1,26 +1,33 @@
-"""The daily window in which backups start. Playbooks load this often, so it has no dependencies."""
+"""The windows in which backups and drills start. Playbooks load this often, so it has no dependencies."""
 
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 DAY_S = 86400
 SHORTEST_WINDOW_S = 1800
+_DAYS = ("thursday", "friday", "saturday", "sunday", "monday", "tuesday", "wednesday")  # from 1970-01-01
 _WINDOW = re.compile(r"([01]\d|2[0-3]):([0-5]\d)-([01]\d|2[0-3]):([0-5]\d)")
 
 
 @dataclass(frozen=True, slots=True)
 class Window:
-    """A daily period, in UTC, in which backups start."""
+    """A daily or weekly period, in UTC."""
 
-    opens_s: int = 0  # since midnight
+    opens_s: int = 0  # since midnight; in a weekly window, since Thursday began
     lasts_s: int = DAY_S
+    every_s: int = DAY_S
 
     def next_in(self, moment: float) -> float:
         """Return this time if it is inside the window, otherwise the window's next opening."""
-        since_open = (moment - self.opens_s) % DAY_S
-        return moment if since_open < self.lasts_s else moment + DAY_S - since_open
+        since_open = (moment - self.opens_s) % self.every_s
+        return moment if since_open < self.lasts_s else moment + self.every_s - since_open
+
+    def opened_at(self, moment: float, late_s: float = 0) -> int | None:
+        """Return when the window opened, or None if it closed more than `late_s` before this time."""
+        since_open = (int(moment) - self.opens_s) % self.every_s
+        return int(moment) - since_open if since_open < self.lasts_s + late_s else None
 
 
 def parse_window(text: str) -> Window:
@@ -37,3 +44,13 @@ def parse_window(text: str) -> Window:
             f"{text!r} lasts {lasts // 60} minutes, at least {SHORTEST_WINDOW_S // 60} are needed"
         )
     return Window(opens, lasts)
+
+
+def parse_weekly_window(text: str) -> Window:
+    """Parse a window such as Sun 03:00-04:00; without a day it is daily. Raises ValueError."""
+    day, _, hours = text.strip().rpartition(" ")
+    days = [i for i, name in enumerate(_DAYS) if day.strip().lower() in (name, name[:3])]
+    if not _WINDOW.fullmatch(hours) or (day and not days):
+        raise ValueError(f"{text!r} is not a window such as Sun 03:00-04:00")
+    daily = parse_window(hours)
+    return replace(daily, opens_s=daily.opens_s + days[0] * DAY_S, every_s=7 * DAY_S) if days else daily

@@ -156,3 +156,15 @@ class ClusterNotWhole(AgentError):
     """The cluster is not healthy: there is no primary, a node is not streaming, or a route is wrong."""
 
     remedy = "Run `failoverctl status`, then `failoverctl explain`."
+
+
+class DrillRefused(AgentError):
+    """A drill did not start, because the cluster might not survive it or another drill is running."""
+
+    remedy = "Fix what the message names, then run the drill again. Nothing was changed."
+
+
+class DrillFailed(AgentError):
+    """A drill could not continue, or the cluster did not recover from it in time."""
+
+    remedy = "Run `failoverctl status`. Each node logs its part: `journalctl -u 'failover-drill-*'`."

@@ -10,6 +10,7 @@ from primacy.cli.completion import completion
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import ctl, psql
 from primacy.cli.logs import logs
+from primacy.drill.command import drill
 from primacy.page.command import page
 
 
@@ -35,3 +36,4 @@ main.add_command(ctl)
 main.add_command(psql)
 main.add_command(logs)
 main.add_command(completion)
+main.add_command(drill)

@@ -9,8 +9,9 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from rehearsal.clients import attempts, echo, writer
-from rehearsal.clients.attempts import first_of
+from failover_agent.drill import attempts
+from failover_agent.drill.attempts import first_of
+from rehearsal.clients import echo, writer
 from rehearsal.clients.program import text_of
 
 Attempt = Callable[[], Awaitable[str]]

@@ -43,6 +43,7 @@ FINE: dict[str, Any] = {
     "primacy_backup": False,
     "primacy_backup_retention_days": 7,
     "primacy_backup_window": "",
+    "primacy_drill_window": "",
     "postgresql_archive_command": "",
     "postgresql_replay_delay_min": 0,
     "primacy_region": "eu-central-1",
@@ -58,6 +59,7 @@ WRITER = FINE["primacy_endpoints"][0]
 MISTAKES: list[tuple[str, str, dict[str, Any]]] = [
     ("timings", "TimingsImpossible", {"failover_agent_timings": {"margin_s": 0.1}}),
     ("timings", "TimingsImpossible", {"primacy_profile": "patient", "failover_agent_timings": {"ttl_s": 6}}),
+    ("timings", "DrillWindowImpossible", {"primacy_drill_window": "Son 03:00-04:00"}),
     ("timings", "PostgresVersionMissing", {"postgresql_version": 12}),
     ("fencing", "FencingMissing", {"primacy_fencing": {"method": "reboot"}}),
     ("fencing", "FencingMissing", {"primacy_fencing": {"method": "stop-instance", "timeout": 5}}),

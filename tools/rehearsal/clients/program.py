@@ -11,15 +11,15 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import ModuleType
 
-from rehearsal.clients import attempts
+from failover_agent.drill import attempts
 from rehearsal.lab import Lab
 
-# There is no package `rehearsal` on that host.
+# There is no package `failover_agent` on that host.
 _START = """\
 import sys, types
-for name in ("rehearsal", "rehearsal.clients", "rehearsal.clients.attempts"):
+for name in ("failover_agent", "failover_agent.drill", "failover_agent.drill.attempts"):
     sys.modules[name] = types.ModuleType(name)
-exec({attempts!r}, vars(sys.modules["rehearsal.clients.attempts"]))
+exec({attempts!r}, vars(sys.modules["failover_agent.drill.attempts"]))
 exec({program!r})
 """
 END_S = 15.0

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 import time
 
+from failover_agent.drill.attempts import CONNECT_S
 from rehearsal.clients import writer
-from rehearsal.clients.attempts import CONNECT_S
 from rehearsal.clients.history import Ack
 from rehearsal.clients.program import Program
 from rehearsal.errors import BuildFailed

@@ -19,7 +19,7 @@ import time
 
 import psycopg
 
-from rehearsal.clients.attempts import CONNECT_S, first_of
+from failover_agent.drill.attempts import CONNECT_S, first_of
 
 PREPARE_S, AGAIN_S = 30, 0.5
 

@@ -1,7 +1,7 @@
 """Connect to a server that may not be up yet, without inflating the measured outage.
 
 Attempts overlap: a packet sent before the server was up is never answered, so sequential attempts would be up
-to CONNECT_S late. This module is sent to lab hosts, and may use only the standard library.
+to CONNECT_S late. Fault tests send this module to lab hosts, so it may use only the standard library.
 """
 
 from __future__ import annotations

@@ -1,0 +1,119 @@
+"""Decides whether the cluster would survive a drill, and which host plays which part. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from failover_agent.cli.healthy import problems
+from failover_agent.core.failover.fencing import Fencing
+from failover_agent.errors import DrillRefused
+
+Json = Mapping[str, Any]
+
+KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent")
+FAILURES = ("power-loss", "cut-off", "agent")  # the primary does not hand over
+SHORTEST_HOLD_S = 30
+NAT_HOLD_S = 45  # three failed probes, then the repair
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    kind: str
+    victim: str  # the primary, or a NAT instance
+    observer: str  # the standby that writes and reports
+    primary: str
+    successor: str
+    epoch: int
+    mode: str
+    hold_s: int  # the fault expires after this time
+    notices: list[str] = field(default_factory=list)
+
+
+def unhealthy(status: Json) -> Iterator[str]:
+    """Yield each reason why the cluster is not ready for a failure."""
+    yield from problems(status, None, routed=True)
+    yield from (problem["message"] for problem in status.get("problems", ()))
+    if status["paused"]:
+        yield "automatic failover is paused"
+    if (sync := status["sync"]) and not (sync["members"] and sync["in_place"]):
+        yield "no synchronous standby is in place"
+
+
+def plan(kind: str, status: Json, dry_run: Json, fencing: Fencing, ttl_s: float) -> Plan:
+    """Return the plan, given the output of `status` and `switchover --dry-run`. Raises DrillRefused."""
+    if wrong := list(unhealthy(status)):
+        hint = "Run `failoverctl resume`." if status["paused"] else "See `failoverctl status`."
+        raise refused(kind, "; ".join(wrong), "a healthy cluster", hint)
+    if not dry_run.get("possible"):
+        why = [f"{s['name']}: {s['why_not']}" for s in dry_run.get("standbys", ()) if s["why_not"]]
+        value = "; ".join(why) or dry_run.get("why_not") or dry_run.get("message") or "no standby"
+        raise refused(kind, value, "a standby that can take over", "See `failoverctl switchover --dry-run`.")
+    if kind in FAILURES:
+        _check_failure(kind, status, dry_run, fencing)
+    primary, successor = status["holder"], dry_run["target"]
+    standbys = [member["name"] for member in status["members"] if member["name"] != primary]
+    observer = max(standbys, key=lambda name: (name != successor, name))  # the least likely to be promoted
+    victim = _nat(status) if kind == "nat" else primary
+    hold_s = {"switchover": 0, "nat": NAT_HOLD_S}.get(kind, max(SHORTEST_HOLD_S, round(3 * ttl_s)))
+    made = Plan(kind, victim, observer, primary, successor, status["epoch"], status["mode"], hold_s)
+    made.notices.extend(_notices(made, dry_run, fencing))
+    return made
+
+
+def refused(kind: str, value: str, expected: str, hint: str) -> DrillRefused:
+    return DrillRefused.about(
+        f"{kind} drill", value=value, expected=expected, hint=f"{hint} Nothing was changed."
+    )
+
+
+def _check_failure(kind: str, status: Json, dry_run: Json, fencing: Fencing) -> None:
+    instead = "run `primacy drill switchover`."
+    if fencing.method != "none" and fencing.undo != "automatic":
+        value = f"fencing by {fencing.method} would keep {status['holder']} out until someone unfences it"
+        hint = f"Set primacy_fencing to method stop-instance with undo automatic, or {instead}"
+        raise refused(kind, value, "a cluster that recovers without an operator", hint)
+    if kind == "agent" and status["stack"] == "pacemaker":
+        value = "Pacemaker chooses the primary"
+        raise refused(kind, value, "the agents to choose it", "Run `primacy drill power-loss` instead.")
+    streaming = [member for member in status["members"] if member["state"] == "streaming"]
+    if status["mode"] == "strict" and len(streaming) <= status["sync"]["k"]:
+        value = f"in strict mode, {dry_run['target']} could not commit until {status['holder']} is back"
+        raise refused(kind, value, "enough standbys for the new primary", f"Add a node, or {instead}")
+
+
+def _nat(status: Json) -> str:
+    """Return the NAT instance of the primary's zone. Raises DrillRefused unless another can replace it."""
+    egress = status["way_out"]
+    if egress["kind"] != "nat-instances":
+        raise refused("nat", "the cluster has no NAT instances", "two or more", "Choose another drill.")
+    victim = next((zone["leads_to"] for zone in egress["zones"] if status["holder"] in zone["nodes"]), "")
+    if not victim or not any(zone["open"] and zone["leads_to"] != victim for zone in egress["zones"]):
+        value = f"no node is known to reach EC2 without {victim or 'the NAT instance of the primary'}"
+        raise refused("nat", value, "a second NAT instance in use", "See `failoverctl status`.")
+    return str(victim)
+
+
+def _notices(made: Plan, dry_run: Json, fencing: Fencing) -> Iterator[str]:
+    victim, hold_s = made.victim, made.hold_s
+    yield {
+        "switchover": f"{victim} hands over to {made.successor}.",
+        "power-loss": f"{victim} drops off the network and reboots at once, without flushing its disks.",
+        "cut-off": f"{victim} drops all network traffic for {hold_s} s.",
+        "agent": f"The agent of {victim} is stopped for {hold_s} s.",
+        "nat": f"{victim} forwards nothing for {hold_s} s.",
+    }[made.kind]
+    if made.kind == "nat":
+        yield "Database clients should notice nothing. Outbound connections from its zones break repeatedly."
+        return
+    yield "Sessions on the primary end, open transactions roll back, and writes fail until it is replaced."
+    yield f"{victim} returns as a standby, and stays one."
+    for standby in dry_run["standbys"]:
+        if standby["lost_logical_slots"] and (made.kind in FAILURES or standby["name"] == made.successor):
+            slots = ", ".join(standby["lost_logical_slots"])
+            yield f"Promoting {standby['name']} LOSES the logical replication slots {slots}."
+    if made.kind in FAILURES and made.mode == "async":
+        yield "The mode is async: your applications' commits that no standby has received yet will be LOST."
+    if made.kind in FAILURES and fencing.method != "none":
+        yield f"Fencing stops and starts {victim}'s instance. Writes wait for EC2, possibly for minutes."

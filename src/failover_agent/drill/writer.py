@@ -1,0 +1,125 @@
+"""A drill's client: inserts numbered rows through the writer endpoint, and records each acknowledgement."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+import socket
+import threading
+import time
+from collections.abc import Callable
+
+import psycopg
+from psycopg.conninfo import make_conninfo
+
+from failover_agent.config import Config
+from failover_agent.drill.attempts import first_of
+
+LOGIN = "primacy_drill"  # also the schema
+TABLE = f"{LOGIN}.writes"
+_INSERT = f"INSERT INTO {TABLE} VALUES (%s)"  # noqa: S608  # a constant
+_SELECT = f"SELECT id FROM {TABLE}"  # noqa: S608  # a constant
+INTERVAL_S = 0.05
+CONNECT_S = 2.0  # of one attempt; attempts overlap
+STOP_S = 10.0
+# As docs/how-to/connect.md advises. Keepalives do not cover a statement that was never acknowledged.
+_TCP = "keepalives_idle=1 keepalives_interval=1 keepalives_count=1 tcp_user_timeout=1000"
+
+Connection = psycopg.AsyncConnection[tuple[int]]
+
+
+class Writer:
+    """Writes on a thread. A row without a response is neither acknowledged nor lost."""
+
+    def __init__(self, config: Config, password: str, is_routed_here: Callable[[], bool]) -> None:
+        self._config, self._password, self._is_routed_here = config, password, is_routed_here
+        self._vip = next(endpoint.vip for endpoint in config.endpoints if endpoint.name == "writer")
+        self._stopped = threading.Event()
+        self._thread = threading.Thread(target=lambda: asyncio.run(self._until_stopped()), daemon=True)
+        self.acknowledged: list[tuple[int, float]] = []  # row, monotonic time
+        self.last_error = "no answer"
+
+    def start(self) -> None:
+        self._thread.start()
+
+    def stop(self) -> None:
+        self._stopped.set()
+        if self._thread.is_alive():
+            self._thread.join(STOP_S)
+
+    def wrote_since(self, moment: float) -> bool:
+        return bool(self.acknowledged) and self.acknowledged[-1][1] > moment
+
+    def missing(self) -> int:
+        """Count the acknowledged rows that the primary lacks. Raises psycopg.Error or OSError."""
+        rows = {row for row, _ in self.acknowledged.copy()}
+        with psycopg.connect(self._conninfo()) as connection:
+            return len(rows - {row for (row,) in connection.execute(_SELECT)})
+
+    async def _until_stopped(self) -> None:
+        writing = asyncio.create_task(self._write())
+        await asyncio.to_thread(self._stopped.wait)
+        writing.cancel()
+
+    async def _write(self) -> None:
+        rows = itertools.count(1)
+        while True:
+            connection = await first_of(
+                self._connect, _close, (psycopg.Error, OSError), INTERVAL_S, CONNECT_S
+            )
+            try:
+                for row in rows:
+                    await connection.execute(_INSERT, (row,))
+                    self.acknowledged.append((row, time.monotonic()))
+                    await asyncio.sleep(INTERVAL_S)
+            except psycopg.Error as error:
+                self.last_error = str(error)
+            finally:
+                _close(connection)
+            await asyncio.sleep(INTERVAL_S)
+
+    async def _connect(self) -> Connection:
+        try:
+            return await psycopg.AsyncConnection.connect(self._conninfo(), autocommit=True)
+        except (psycopg.Error, OSError) as error:
+            self.last_error = str(error)
+            raise
+
+    def _conninfo(self) -> str:
+        """Return the way to the writer endpoint. Raises OSError while other clients would have none.
+
+        Once this node holds the virtual IP, a connection to it would skip the routes, and come from an
+        address that pg_hba.conf does not know. So it waits for the routes, then uses the node's own address.
+        """
+        config, address = self._config, self._vip
+        if _is_local(address):
+            if not self._is_routed_here():
+                raise ConnectionError("the writer endpoint is not routed to its new primary yet")
+            address = config.me.address
+        return make_conninfo(
+            _TCP,
+            host=address,
+            port=config.postgres.port,
+            dbname="postgres",
+            user=LOGIN,
+            password=self._password,
+            application_name=LOGIN,
+            sslmode="verify-ca",
+            sslrootcert=str(config.tls.ca),
+            connect_timeout=5,
+        )
+
+
+def _is_local(address: str) -> bool:
+    """True if packets to `address` would also come from it. Sends nothing."""
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    with socket.socket(family, socket.SOCK_DGRAM) as probe, contextlib.suppress(OSError):
+        probe.connect((address, 1))
+        return bool(probe.getsockname()[0] == address)
+    return False
+
+
+def _close(connection: Connection) -> None:
+    """Close the connection without waiting for the server, which may be gone."""
+    connection.pgconn.finish()

@@ -1,0 +1,180 @@
+"""The nodes' parts of a drill, with one real PostgreSQL. The agents are scripted to misbehave."""
+
+from __future__ import annotations
+
+import shutil
+import socket
+import subprocess
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import psycopg
+import pytest
+
+from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.drill import node as nodes
+from failover_agent.drill.notes import LOCK_S, Drill, Notes
+from failover_agent.drill.observer import Observer
+from failover_agent.drill.participant import take_part
+from failover_agent.drill.plan import Plan
+from failover_agent.errors import DrillFailed, DrillRefused, PeerSilent
+from tests.contract.postgres_nodes import newest_bin_dir
+from tests.support.certificates import Authority
+from tests.support.memory import MemoryLeaseStore
+from tests.support.postgres_plan import PLAN
+
+pytestmark = pytest.mark.slow
+
+NAMES = ("db1", "db2", "db3")
+SWITCHOVER = Plan("switchover", "db1", "db3", "db1", "db2", epoch=1, mode="quorum", hold_s=0, notices=["now"])
+LEFT = "SELECT 1 WHERE num_nonnulls(to_regrole('primacy_drill'), to_regnamespace('primacy_drill')) > 0"
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[PostgresPlan]:
+    with tempfile.TemporaryDirectory(prefix="pg-drill-") as name, socket.socket() as free:
+        place, programs = Path(name), newest_bin_dir()
+        free.bind(("127.0.0.1", 0))
+        port = free.getsockname()[1]
+        free.close()
+        certificate, key = Authority(place).certificate("db1", "127.0.0.1")
+        for path in (place, certificate, key):
+            shutil.chown(path, "postgres", "postgres")
+
+        def run(program: str, *words: str) -> None:
+            command = (programs / program, "-D", place / "data", *words)
+            subprocess.run(command, user="postgres", cwd="/", check=True, stdout=subprocess.DEVNULL)
+
+        run("initdb", "--no-sync", "--auth-local=trust", "--auth-host=scram-sha-256")
+        tls = f"-c ssl=on -c ssl_cert_file={certificate} -c ssl_key_file={key}"
+        run("pg_ctl", "start", "-l", str(place / "log"), "-o", f"-F -h 127.0.0.1 -p {port} -k {place} {tls}")
+        yield replace(
+            PLAN, version=int(programs.parts[4]), socket_dir=place, port=port, tls_ca=place / "ca.crt"
+        )
+        run("pg_ctl", "stop", "-m", "immediate")
+
+
+def ask(server: PostgresPlan, statement: str) -> list[Any]:
+    with psycopg.connect(host=str(server.socket_dir), port=server.port, user="postgres") as connection:
+        cursor = connection.execute(statement)
+        return cursor.fetchall() if cursor.description else []
+
+
+class Agents:
+    """A healthy cluster whose switchover also runs `meanwhile`."""
+
+    def __init__(self, meanwhile: Callable[[], object] = lambda: None, sick: str = "") -> None:
+        self.meanwhile, self.sick, self.holder, self.epoch = meanwhile, sick, "db1", 1
+        self.notes = Notes(MemoryLeaseStore(), time.time)
+
+    def cluster(self, _timeout_s: float = 0) -> dict[str, Any]:
+        members = [{"name": n, "state": "running" if n == self.holder else "streaming"} for n in NAMES]
+        writer = {"name": "writer", "target": self.holder}
+        more = {"paused": False, "sync": None, "epoch": self.epoch}
+        return {"holder": self.holder, "members": members, "endpoints": [writer], **more}
+
+    def order(self, _kind: str, to: str, **_words: str) -> None:
+        self.meanwhile()
+        self.holder, self.epoch = to, self.epoch + 1
+
+
+class ScriptedNode(nodes.Node):
+    def __init__(self, name: str, agents: Agents, server: PostgresPlan) -> None:
+        self.name, self.control, self.notes, self.postgres = name, agents, agents.notes, server
+        self.config = SimpleNamespace(
+            cluster="shop",
+            members=[SimpleNamespace(name=member) for member in NAMES],
+            me=SimpleNamespace(address="127.0.0.1"),
+            endpoints=[SimpleNamespace(name="writer", vip="127.0.0.1")],
+            postgres=server,
+            tls=SimpleNamespace(ca=server.tls_ca),
+        )
+
+    def ctl(self, *_words: str) -> dict[str, Any]:
+        return {"fine": self.name != self.control.sick, "problems": [{"message": "the disk is full"}]}
+
+    def drop_login(self) -> bool:
+        return self.name == self.control.holder and super().drop_login()
+
+
+def begun(agents: Agents, name: str = "first", **changes: Any) -> Drill:
+    drill = replace(Drill(name, SWITCHOVER, "alice", time.time(), time.time() + LOCK_S), **changes)
+    agents.notes.lock(drill)
+    return drill
+
+
+def drilled(agents: Agents, server: PostgresPlan, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
+    monkeypatch.setattr("failover_agent.drill.writer._is_local", lambda _address: False)  # all of loopback is
+    drill = begun(agents)
+    parts = [
+        threading.Thread(target=take_part, args=(ScriptedNode(n, agents, server), drill.id)) for n in NAMES
+    ]
+    for part in parts:
+        part.start()
+    Observer(ScriptedNode("db3", agents, server), drill).run()
+    for part in parts:
+        part.join()
+    assert ask(server, LEFT) == []
+    agents.notes.check_free("nat")
+    return agents.notes.reports()[0]
+
+
+def test_a_clean_switchover_passes(server: PostgresPlan, monkeypatch: pytest.MonkeyPatch) -> None:
+    report = drilled(Agents(), server, monkeypatch)
+
+    assert (report["result"], report["lost_rows"], report["new_primary"]) == ("passed", 0, "db2")
+
+
+def test_one_missing_row_fails_the_drill(server: PostgresPlan, monkeypatch: pytest.MonkeyPatch) -> None:
+    lose = "DELETE FROM primacy_drill.writes WHERE id = 1"
+
+    report = drilled(Agents(lambda: ask(server, lose)), server, monkeypatch)
+
+    assert (report["result"], report["lost_rows"]) == ("failed", 1)
+
+
+def test_a_failed_switchover_fails_the_drill(server: PostgresPlan, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail() -> None:
+        raise PeerSilent("db2 does not serve", hint="")
+
+    report = drilled(Agents(fail), server, monkeypatch)
+
+    assert (report["result"], report["reasons"]) == ("failed", ["db1: db2 does not serve"])
+
+
+def test_doctor_on_any_node_prevents_the_fault(server: PostgresPlan, monkeypatch: pytest.MonkeyPatch) -> None:
+    agents = Agents(sick="db2")
+
+    report = drilled(agents, server, monkeypatch)
+
+    assert (report["result"], report["acknowledged_rows"], agents.epoch) == ("refused", None, 1)
+
+
+def test_without_its_observer_a_drill_causes_no_fault_and_leaves_nothing(server: PostgresPlan) -> None:
+    agents = Agents()
+    drill = begun(agents, step="writing", until=time.time() - 1, fault_by=time.time() + 60, verifier="x")
+    primary = ScriptedNode("db1", agents, server)
+    primary.create_login(drill)
+    agents.notes.tell("db1", drill, "prepared")
+
+    take_part(primary, drill.id)
+
+    assert (ask(server, LEFT), agents.epoch) == ([], 1)
+
+
+def test_the_lock_admits_one_drill_until_it_expires_and_a_window_is_claimed_once() -> None:
+    agents = Agents()
+    expired = begun(agents, until=time.time() - 1)
+    begun(agents, "second")
+
+    with pytest.raises(DrillRefused):
+        begun(agents, "third")
+    with pytest.raises(DrillFailed):
+        agents.notes.update(expired)
+    assert [agents.notes.claim_window(at) for at in (100, 100, 200)] == [True, False, True]

@@ -1,0 +1,154 @@
+"""A drill is refused unless the cluster would survive it, and its verdict follows from what was measured."""
+
+from __future__ import annotations
+
+from dataclasses import asdict, replace
+from datetime import datetime
+from typing import Any
+
+import pytest
+
+from failover_agent.backup.window import parse_weekly_window
+from failover_agent.core.failover.fencing import Fencing
+from failover_agent.drill.plan import FAILURES, KINDS, Plan, plan
+from failover_agent.drill.report import Report, broken_promises, longest_gap_s, text
+from failover_agent.errors import DrillRefused
+from primacy.drill import command
+
+MEMBERS = [{"name": "db1", "state": "running"}, *({"name": n, "state": "streaming"} for n in ("db2", "db3"))]
+ZONES = [{"leads_to": f"nat{i}", "nodes": [f"db{i}"], "open": True} for i in (1, 2, 3)]
+STATUS = {
+    "holder": "db1",
+    "epoch": 4,
+    "mode": "quorum",
+    "stack": "agents",
+    "paused": False,
+    "problems": [],
+    "members": MEMBERS,
+    "sync": {"members": ["db2", "db3"], "k": 1, "in_place": True},
+    "endpoints": [{"name": "writer", "target": "db1"}],
+    "way_out": {"kind": "nat-instances", "zones": ZONES},
+}
+STANDBYS = [{"name": name, "why_not": "", "lost_logical_slots": []} for name in ("db2", "db3")]
+DRY_RUN = {"possible": True, "target": "db3", "standbys": STANDBYS}
+NO_FENCING = Fencing()
+
+
+def planned(kind: str, dry_run: Any = DRY_RUN, fencing: Fencing = NO_FENCING, **changes: Any) -> Plan:
+    return plan(kind, STATUS | changes, dry_run, fencing, ttl_s=20)
+
+
+def refused_kinds(**changes: Any) -> set[str]:
+    found = set()
+    for kind in KINDS:
+        try:
+            planned(kind, **changes)
+        except DrillRefused:
+            found.add(kind)
+    return found
+
+
+@pytest.mark.parametrize(
+    ("changes", "kinds"),
+    [
+        ({}, ()),
+        ({"paused": True}, KINDS),
+        ({"problems": [{"message": "a disk is full"}]}, KINDS),
+        ({"members": [*MEMBERS[:2], {"name": "db3", "state": "silent"}]}, KINDS),
+        ({"endpoints": [{"name": "writer", "target": "db2"}]}, KINDS),
+        ({"sync": {"members": [], "k": 0, "in_place": True}}, KINDS),
+        ({"dry_run": DRY_RUN | {"possible": False}}, KINDS),
+        ({"dry_run": {"message": "No such option: --dry-run"}}, KINDS),
+        ({"fencing": Fencing("stop-instance", undo="person")}, FAILURES),
+        ({"fencing": Fencing("stop-instance", undo="automatic")}, ()),
+        ({"stack": "pacemaker"}, ("agent",)),
+        ({"mode": "strict"}, ()),
+        ({"mode": "strict", "members": MEMBERS[:2]}, FAILURES),
+        ({"way_out": {"kind": "nat-gateway", "zones": []}}, ("nat",)),
+        (
+            {"way_out": {"kind": "nat-instances", "zones": [z | {"leads_to": "nat1"} for z in ZONES]}},
+            ("nat",),
+        ),
+        ({"way_out": {"kind": "nat-instances", "zones": [ZONES[0], ZONES[1] | {"open": None}]}}, ("nat",)),
+    ],
+)
+def test_only_the_drills_that_the_cluster_might_not_survive_are_refused(
+    changes: dict[str, Any], kinds: tuple[str, ...]
+) -> None:
+    assert refused_kinds(**changes) == set(kinds)
+
+
+def test_the_observer_is_neither_the_victim_nor_the_successor_and_the_fault_outlasts_the_lease() -> None:
+    made = planned("cut-off")
+
+    assert (made.victim, made.successor, made.observer, made.hold_s) == ("db1", "db3", "db2", 60)
+    assert planned("nat").victim == "nat1"
+
+
+def test_only_a_failure_in_async_mode_warns_of_lost_commits() -> None:
+    def warned(**changes: Any) -> set[str]:
+        return {kind for kind in KINDS if any("LOST" in line for line in planned(kind, **changes).notices)}
+
+    assert (warned(), warned(mode="async", sync=None)) == (set(), set(FAILURES))
+
+
+@pytest.mark.parametrize(
+    ("kind", "mode", "measured", "passes"),
+    [
+        ("cut-off", "quorum", {}, True),
+        ("cut-off", "quorum", {"lost_rows": 1}, False),
+        ("cut-off", "async", {"lost_rows": 1}, True),
+        ("switchover", "async", {"lost_rows": 1}, False),
+        ("agent", "quorum", {"new_primary": "db1"}, False),
+        ("nat", "quorum", {"new_primary": "db1", "rerouted_after_s": 8.0}, True),
+        ("nat", "quorum", {"new_primary": "db1"}, False),
+        ("nat", "quorum", {"rerouted_after_s": 8.0}, False),
+    ],
+)
+def test_the_verdict(kind: str, mode: str, measured: dict[str, Any], passes: bool) -> None:
+    report = replace(Report("id", kind, "shop", "alice", 0.0, new_primary="db2", lost_rows=0), **measured)
+
+    assert (not list(broken_promises(planned(kind, mode=mode), report))) == passes
+
+
+def test_the_outage_is_the_longest_gap_since_the_start_even_if_writes_never_resume() -> None:
+    assert longest_gap_s([0, 9, 10, 12.5, 13], since=9.5, until=13.1) == 2.5
+    assert longest_gap_s([9, 10], since=9.5, until=70) == 60
+
+
+def test_a_report_without_measurements_can_be_shown() -> None:
+    report = Report("id", "nat", "shop", "{alice}", 0.0, reasons=["paused"])
+
+    assert text(asdict(report)).split() == [
+        "Drill",
+        "id:",
+        "refused",
+        "started",
+        "by",
+        "{alice}",
+        "reason",
+        "paused",
+    ]
+
+
+def test_the_command_offers_every_kind() -> None:
+    assert command.KINDS == KINDS
+
+
+def at(moment: str) -> float:
+    return datetime.fromisoformat(f"{moment}Z").timestamp()
+
+
+@pytest.mark.parametrize("typed", ["Sun 23:30-00:30", "sunday  23:30-00:30 "])
+def test_a_weekly_window_opens_on_its_day_and_may_span_midnight(typed: str) -> None:
+    window, opens = parse_weekly_window(typed), at("2026-12-27T23:30")
+
+    assert window.opened_at(opens) == window.opened_at(at("2026-12-28T00:29:59")) == opens
+    assert window.opened_at(at("2026-12-28T00:31"), late_s=180) == opens
+    assert [window.opened_at(opens + later_s) for later_s in (-1, 3600, 86400)] == [None] * 3
+
+
+@pytest.mark.parametrize("typed", ["Sun", "Son 03:00-04:00", "Sun 03:00-03:10", "Sat Sun 03:00-04:00", ""])
+def test_an_impossible_window_is_refused(typed: str) -> None:
+    with pytest.raises(ValueError, match=r"window|minutes"):
+        parse_weekly_window(typed)
