@@ -22,8 +22,8 @@ from manual.table import table
 PAGE = """\
 # Metrics
 
-The monitor's `/metrics` has all of these. [Monitoring](../how-to/monitoring.md) explains how to collect them, and
-[Alerts](alerts.md) lists the values of `primacy_alert`. A value that is unknown is absent.
+The monitor's `/metrics` has all of these. [Monitoring](../how-to/monitoring.md) explains how to collect them,
+and [Alerts](alerts.md) lists the values of `primacy_alert`. A value that is unknown is absent.
 """
 
 

@@ -26,7 +26,10 @@ LOCKS = {"at": 1, "longest_wait_s": 99, "waiting": 1, "sessions": []}
 def config(place: Path, **more: object) -> MonitorConfig:
     return MonitorConfig.model_validate(
         {
-            "cluster": "shop", "node": "db1", "state_dir": place, "run_dir": place,
+            "cluster": "shop",
+            "node": "db1",
+            "state_dir": place,
+            "run_dir": place,
             "members": [{"name": "db1", "address": "127.0.0.1", "az": "a"}],
             "store": {"region": "us-east-1", "table": "leases"},
             "postgres": {"version": 17, "socket_dir": place, "data_mount": place},

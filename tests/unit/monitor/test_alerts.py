@@ -25,7 +25,10 @@ STATUS = {
         MEMBER | {"name": "db2", "state": "streaming"},
         MEMBER | {"name": "db3", "state": "streaming"},
     ],
-    "sync": SYNC, "paused": False, "paused_since": "", "problems": [],
+    "sync": SYNC,
+    "paused": False,
+    "paused_since": "",
+    "problems": [],
 }
 HEALTHY = Seen(
     now=NOW,
@@ -34,17 +37,26 @@ HEALTHY = Seen(
     cluster=STATUS,
     agents={"db1": True, "db2": True, "db3": True},
     agent={
-        "primacy_fsync_waits_seconds": 0, "primacy_postgres_answers": 1,
-        "primacy_way_out_open": 1, "primacy_reaches_ec2": 1,
+        "primacy_fsync_waits_seconds": 0,
+        "primacy_postgres_answers": 1,
+        "primacy_way_out_open": 1,
+        "primacy_reaches_ec2": 1,
     },
     near_misses=0,
     pool={},
     postgres={
-        "standby": True, "replay_lag_s": 0, "replay_delay_s": 0, "slots": [],
-        "connections": 5, "max_connections": 103, "reserved_connections": 3,
-        "xid_age": 9, "multixact_age": 0, "oldest_database": "shop",
+        "standby": True,
+        "replay_lag_s": 0,
+        "replay_delay_s": 0,
+        "slots": [],
+        "connections": 5,
+        "max_connections": 103,
+        "reserved_connections": 3,
+        "xid_age": 9,
+        "multixact_age": 0,
+        "oldest_database": "shop",
     },
-    volumes={"data": {"free_bytes": 50, "size_bytes": 100}},
+    volumes={name: {"free_bytes": 50, "size_bytes": 100} for name in ("data", "root")},
     backups={"last": NOW, "looked_at": NOW, "earliest": NOW, "failures": 0, "gap": False, "checked": {}},
     locks={"at": NOW, "longest_wait_s": 0, "waiting": 0, "sessions": []},
     logins={"total": 0, "failures": []},
@@ -137,7 +149,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("pool-clients-waiting", *around("pool", "primacy_pool_clients_waiting", 0)),
     ("long-lock", *around("locks", "longest_wait_s", 60)),
     ("failed-logins", *around("logins", "total", 10)),
-]  # type: ignore[list-item]
+]
 EACH_CASE = pytest.mark.parametrize(("name", "trouble", "harmless"), CASES, ids=[case[0] for case in CASES])
 
 
@@ -189,6 +201,17 @@ def test_a_condition_must_hold_without_a_break_and_unknown_time_does_not_count()
     assert "no-primary" in raised(*[headless] * 4)
     assert raised(*[headless] * 3, HEALTHY, *[headless] * 3) == {}
     assert "no-primary" not in raised(headless, *[NOTHING_KNOWN] * 9, headless)
+
+
+def test_one_unknown_certificate_keeps_its_alert_while_another_is_checked() -> None:
+    agent = member("db2", certificates_expire_at={"agent": NOW})
+    both = but("pool", agent, **{POOLER_EXPIRY: NOW})
+
+    assert {a.subject: a.stale for a in after(both, replace(agent, pool=None))} == {
+        "agent": False,
+        "pooler": True,
+    }
+    assert [a.subject for a in after(replace(agent, pool=None))] == ["agent"]
 
 
 def test_an_override_replaces_the_threshold() -> None:

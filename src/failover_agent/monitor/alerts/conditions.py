@@ -43,7 +43,7 @@ class Seen:
 @dataclass(frozen=True, slots=True)
 class Finding:
     node: str  # empty for the whole cluster
-    detail: str
+    detail: str | None  # None: this one subject cannot be checked
     subject: str = ""  # tells apart several findings on one node, such as two slots
 
 
@@ -166,7 +166,7 @@ def disk_space_low(seen: Seen, volumes: Json, percent: float) -> Findings:
         for name, v in volumes.items()
         if 100 * v["free_bytes"] < percent * v["size_bytes"]
     ]
-    return found or ([] if "data" in volumes else None)
+    return found + [Finding(seen.me, None, name) for name in ("data", "root") if name not in volumes]
 
 
 @needs("cluster")
@@ -226,7 +226,7 @@ def certificate_expiring(seen: Seen, status: Json, days: float) -> Findings:
         for name, at in ends.items()
         if at - seen.now < days * DAY_S
     ]
-    return found or (None if seen.pool is None else [])
+    return [*found, Finding(seen.me, None, "pooler")] if seen.pool is None else found
 
 
 @needs("backups")

@@ -41,7 +41,10 @@ def advance(
         if findings is None:
             after += (replace(active, stale=True) for active in before if active.name == name)
         for found in findings or ():
-            if old := known.get((name, found.node, found.subject)):
+            old = known.get((name, found.node, found.subject))
+            if found.detail is None:
+                after += [replace(old, stale=True)] if old else []
+            elif old:
                 held_s = old.held_s + (0 if old.stale else elapsed_s)
                 after.append(replace(old, detail=found.detail, held_s=held_s, stale=False))
             else:
