@@ -12,16 +12,23 @@ from tests.sim.__main__ import main as sim
 from ec2_lab.cli import main as ec2_lab
 from failover_agent.cli.ctl import main as failoverctl
 from failover_agent.cli.daemon import main as failover_agent
+from primacy.cli.main import main as primacy
 from rehearsal.cli import main as run
 
 PROGRAMS = {
     "failoverctl": failoverctl,
     "failover-agent": failover_agent,
+    "primacy": primacy,
     "ec2-lab": ec2_lab,
     "./run": run,
     "./run sim": sim,
 }
-PASSED_ON = {("./run", "ctl"), ("./run", "play"), ("./run", "primacy")}  # their -h is another program's
+PASSED_ON = {
+    ("./run", "ctl"),
+    ("./run", "play"),
+    ("./run", "primacy"),
+    ("primacy", "psql"),
+}  # -h is passed on
 
 
 def commands(way: tuple[str, ...], command: click.Command) -> Iterator[tuple[tuple[str, ...], click.Command]]:
