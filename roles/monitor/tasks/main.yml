@@ -12,7 +12,7 @@
     create_home: false
     shell: /usr/sbin/nologin
 
-- name: Install the monitor's certificate and key
+- name: Install the monitor's certificate and key, and the targets of events
   file_set:
     entries:
       - {path: "{{ monitor__folder }}", state: directory}
@@ -22,6 +22,7 @@
         content: "{{ lookup('ansible.builtin.file', monitor__certificate ~ '.key') }}\n"
         owner: primacy_monitor
         mode: "0400"
+      - {path: "{{ monitor__folder }}/events.json", content: "{{ monitor__events | to_json }}\n", owner: primacy_monitor, mode: "0400"}
   no_log: true
   when: not ansible_check_mode or (monitor__certificate ~ '.crt') is file # check mode issues no certificates
 

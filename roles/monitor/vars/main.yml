@@ -18,3 +18,8 @@ monitor__config:
   port: "{{ primacy_monitor_port | int }}"
   max_bytes: "{{ monitor_max_mib | int * 1048576 }}"
   thresholds: "{{ monitor_thresholds }}"
+monitor__events:
+  sns_topic: "{{ primacy_sns_topic | default('', true) | trim }}"
+  sns_endpoint_url: "{{ primacy_endpoint_urls.sns | default('') }}"
+  webhook_url: "{{ primacy_webhook_url | default('', true) }}"
+  slack_url: "{{ primacy_slack_url | default('', true) }}"

@@ -129,6 +129,9 @@ argument_specs:
       primacy_monitor_port:
         type: int
         description: The port of the monitors, with mTLS. 8011, or 8012 if that is the check port. Restarts the monitors.
+      primacy_sns_topic: {type: str, description: "The ARN of an existing standard SNS topic that receives events. Restarts the monitors."}
+      primacy_webhook_url: {type: str, description: "A URL to which events are posted as JSON. Restarts the monitors."}
+      primacy_slack_url: {type: str, description: "The URL of a Slack incoming webhook that receives events. Restarts the monitors."}
       primacy_way_out:
         type: str
         choices: [nat-instances, nat-gateway, endpoints]
@@ -209,7 +212,7 @@ argument_specs:
         description: The directory on the controller that holds the cluster's passwords, keys and certificates.
       primacy_endpoint_urls:
         type: dict
-        description: "The API endpoints that the nodes use: `ec2`, `dynamodb`, `s3`. Empty: the AWS defaults."
+        description: "The API endpoints that the nodes use: `ec2`, `dynamodb`, `s3`, `sns`. Empty: the AWS defaults."
       primacy_s3_ca_file:
         type: str
         default: empty

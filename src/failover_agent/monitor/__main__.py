@@ -19,7 +19,13 @@ from failover_agent.monitor.client import SOCKET
 from failover_agent.monitor.context import Monitor
 
 # Modules of this package that have `start(monitor)`.
-PARTS: tuple[str, ...] = ("load", "scheduled", "history", "alerts")
+PARTS: tuple[str, ...] = (
+    "load",
+    "scheduled",
+    "history",
+    "alerts",
+    "events",
+)
 RESTART_JOURNALCTL_S = 5.0
 
 

@@ -1,4 +1,4 @@
-"""The monitor's configuration file. It contains no secrets."""
+"""The monitor's configuration file. It contains no secrets: those of events are in `events_file`."""
 
 from __future__ import annotations
 
@@ -39,6 +39,7 @@ class MonitorConfig(Part):
     port: Port = 8011
     max_bytes: Annotated[int, Field(ge=1)] = 1 << 30  # of the load samples
     thresholds: dict[str, float] = Field(default_factory=dict)  # by the alert's name
+    events_file: Path = Path("/etc/failover-monitor/events.json")
     state_dir: Path = Path("/var/lib/failover-monitor")
     run_dir: Path = Path("/run/failover-monitor")
 

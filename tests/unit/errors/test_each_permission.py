@@ -138,7 +138,10 @@ INSTEAD_OF = {
     "CutALostNodeOffInItsNamedSubnet": "CutALostNodeOff",
 }
 EACH = [
-    (right.sid, action) for right in STATEMENTS for action in right.actions if action != "kms:CreateGrant"
+    (right.sid, action)
+    for right in STATEMENTS
+    for action in right.actions
+    if action not in ("kms:CreateGrant", "sns:Publish")
 ]
 
 

@@ -25,6 +25,7 @@ primacy_secrets_dir: >-
 primacy_endpoint_urls:
   ec2: http://203.0.113.10
   dynamodb: http://203.0.113.20
+  sns: http://203.0.113.10
   s3: https://203.0.113.30
 primacy_s3_ca_file: /etc/ssl/certs/ec2-lab-s3.pem
 

@@ -5,6 +5,10 @@ primacy_client_cidrs: ["{{ primacy_vpc_cidr }}"]
 primacy_store_table: primacy
 primacy_check_port: 0
 primacy_monitor_port: "{{ 8012 if primacy_check_port | int == 8011 else 8011 }}"
+# Targets of events (docs/how-to/monitoring.md).
+primacy_sns_topic: ""
+primacy_webhook_url: ""
+primacy_slack_url: ""
 primacy_vip_reader: ""
 primacy_vip_pool: ""
 primacy_pool_port: 9999

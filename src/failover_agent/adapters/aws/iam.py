@@ -119,6 +119,13 @@ STATEMENTS = (
         f"{_EC2}:network-acl/*",
         when=f"{_METHOD} == 'isolate'",
     ),
+    # For the monitor, which has the same role.
+    Statement(
+        "PublishEvents",
+        ("sns:Publish",),
+        "{{ primacy_sns_topic | trim }}",
+        when="primacy_sns_topic | default('')",
+    ),
     Statement(
         "KeepTheLease",
         ("dynamodb:GetItem", "dynamodb:PutItem", "dynamodb:Query"),

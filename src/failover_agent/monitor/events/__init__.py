@@ -1,0 +1,60 @@
+"""Sends alerts and changes of the primary to SNS, a webhook and Slack, at least once.
+
+Every monitor queues every event. They take turns in the order of their names, and each first asks the others
+what they have delivered, so a duplicate needs a failure.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from functools import partial
+
+from prometheus_client.core import GaugeMetricFamily, Metric
+
+from failover_agent.monitor.context import Monitor
+from failover_agent.monitor.events.outbox import Outbox
+from failover_agent.monitor.events.targets import Events, Target, configured
+
+EVERY_S = 5.0
+TURN_S = 15.0  # longer than one monitor may learn of an alert before another
+DELIVERED = "/events/delivered"
+
+
+def start(monitor: Monitor) -> None:
+    config = monitor.config
+    if not config.events_file.exists():
+        return
+    targets = configured(Events.model_validate_json(config.events_file.read_text()))
+    if not targets:
+        return
+    ids = [target.id for target in targets]
+    outbox = Outbox(config.state_dir / "events.json", config.cluster, ids, time.time())
+    monitor.route(DELIVERED, lambda query: outbox.delivered(query.get("target", "")))
+    monitor.collectors.append(partial(_metrics, outbox, targets))
+    monitor.every(
+        "events", EVERY_S, lambda: outbox.notice(monitor.get("/alerts"), monitor.get("/history"), time.time())
+    )
+    for target in targets:
+        monitor.every(f"events to {target.name}", EVERY_S, partial(deliver, monitor, outbox, target))
+
+
+def deliver(monitor: Monitor, outbox: Outbox, target: Target, turn_s: float = TURN_S) -> None:
+    """Send the events whose turn has come, in order. Raises NotDelivered, and then keeps the event."""
+    nodes = sorted(member.name for member in monitor.config.members)
+    me = monitor.config.node
+    for event in outbox.waiting(target.id):
+        if 0 <= time.time() - event["at"] < nodes.index(me) * turn_s:
+            return
+        others = [monitor.ask(node, DELIVERED, target=target.id) or {} for node in nodes if node != me]
+        is_news = outbox.is_news(target.id, event, others)
+        if is_news:
+            target.send(event)
+        outbox.done(target.id, event, delivered=is_news)
+
+
+def _metrics(outbox: Outbox, targets: list[Target]) -> Iterator[Metric]:
+    waiting = GaugeMetricFamily("primacy_events_waiting", "Events that await delivery", labels=["target"])
+    for target in targets:
+        waiting.add_metric([target.name], len(outbox.waiting(target.id)))
+    yield waiting

@@ -1,0 +1,118 @@
+"""Turns changes of the alerts and of the history into events, and keeps them on disk until delivered."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import threading
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+Json = dict[str, Any]
+
+MOST = 500  # of waiting events and of remembered deliveries, per target; the oldest are dropped
+RESOLVED_AFTER_S = 30.0  # a restarted monitor needs this long to hear the others' alerts again
+_ALERT = ("name", "severity", "summary", "node", "subject", "since", "detail", "action", "runbook")
+_CHANGE = ("epoch", "old", "new", "kind", "cause", "by", "reason", "without_primary_s", "lost")
+
+
+class Outbox:
+    """One queue per target. An event's `key` names its subject, and its `state` what is said of it."""
+
+    def __init__(self, file: Path, cluster: str, targets: Iterable[str], now: float) -> None:
+        self._file, self._cluster = file, cluster
+        self._lock = threading.Lock()
+        self._absent_since: dict[str, float] = {}
+        self._saved = ""
+        self._state: Json = {"since": now, "epoch": 0, "firing": {}, "targets": {}}
+        with contextlib.suppress(OSError, ValueError, TypeError):
+            self._state |= json.loads(file.read_text())
+        known = self._state["targets"]
+        self._state["targets"] = {name: known.get(name) or self._new_queue(now) for name in targets}
+
+    def _new_queue(self, now: float) -> Json:
+        """Begin with a test event, which shows that the target works, and with the alerts that are firing."""
+        test = self._event(
+            "test", "test", now, now, {"summary": "Alerts and failovers will be reported here"}
+        )
+        firing = [self._event(key, "firing", a["since"], now, a) for key, a in self._state["firing"].items()]
+        return {"waiting": [test, *firing], "delivered": {}}
+
+    def _event(self, key: str, state: str, since: float, now: float, fields: Json) -> Json:
+        event_id = f"{self._cluster}/{key}/{state}/{int(since)}"
+        return {**fields, "id": event_id, "cluster": self._cluster, "key": key, "state": state, "at": now}
+
+    def notice(self, alerts: Json | None, history: Json | None, now: float) -> None:
+        """Queue what has changed in the answers of `/alerts` and `/history`."""
+        with self._lock:
+            events = [*self._of_history(history, now), *self._of_alerts(alerts, now)]
+            for queue in self._state["targets"].values():
+                queue["waiting"] = [*queue["waiting"], *events][-MOST:]
+            self._save()
+
+    def _of_alerts(self, answer: Json | None, now: float) -> Iterator[Json]:
+        if answer is None:
+            return
+        firing = self._state["firing"]
+        current = {f"alert/{a['name']}/{a['node']}/{a['subject']}": a for a in answer["alerts"]}
+        for key, alert in current.items():
+            self._absent_since.pop(key, None)
+            if key not in firing:
+                firing[key] = {name: alert[name] for name in _ALERT} | {"shared": alert.get("shared", False)}
+                yield self._event(key, "firing", alert["since"], now, firing[key])
+        for key in sorted(firing.keys() - current.keys()):
+            if not firing[key]["shared"] and firing[key]["node"] in answer["silent"]:
+                self._absent_since.pop(key, None)  # only that node can tell
+            elif abs(now - self._absent_since.setdefault(key, now)) >= RESOLVED_AFTER_S:
+                del self._absent_since[key]
+                alert = firing.pop(key)
+                yield self._event(key, "resolved", alert["since"], now, alert)
+
+    def _of_history(self, answer: Json | None, now: float) -> Iterator[Json]:
+        for change in reversed(answer["changes"] if answer else []):
+            is_recent = (change["at"] or 0) >= self._state["since"] and change["kind"] != "created"
+            if is_recent and change["epoch"] > self._state["epoch"]:
+                self._state["epoch"] = change["epoch"]
+                fields = {name: change[name] for name in _CHANGE}
+                yield self._event(f"epoch/{change['epoch']}", "primary-changed", change["at"], now, fields)
+
+    def waiting(self, target: str) -> list[Json]:
+        with self._lock:
+            return list(self._state["targets"][target]["waiting"])
+
+    def delivered(self, target: str) -> Json:
+        """Return, by key, the time and state of the last event that this monitor delivered."""
+        with self._lock:
+            return dict(self._state["targets"].get(target, {}).get("delivered", {}))
+
+    def is_news(self, target: str, event: Json, of_others: Iterable[Mapping[str, Any]]) -> bool:
+        """False if the last event that any monitor delivered on this subject says the same, or is later."""
+        records = (self.delivered(target), *of_others)
+        at, state = max((tuple(r[event["key"]]) for r in records if event["key"] in r), default=(0.0, ""))
+        return bool(state != event["state"] and at <= event["at"])
+
+    def done(self, target: str, event: Json, *, delivered: bool) -> None:
+        """Remove the event from the queue. After a crash just before this, it is sent again."""
+        with self._lock:
+            queue = self._state["targets"][target]
+            queue["waiting"] = [other for other in queue["waiting"] if other != event]
+            if delivered:
+                queue["delivered"].pop(event["key"], None)
+                queue["delivered"][event["key"]] = [event["at"], event["state"]]
+                queue["delivered"] = dict(list(queue["delivered"].items())[-MOST:])
+            self._save()
+
+    def _save(self) -> None:
+        text = json.dumps(self._state)
+        if text == self._saved:
+            return
+        with contextlib.suppress(OSError):  # a full disk must not hold back the event that reports it
+            half = self._file.with_suffix(".half")
+            with half.open("w") as file:
+                file.write(text)
+                file.flush()
+                os.fsync(file.fileno())
+            half.replace(self._file)
+            self._saved = text

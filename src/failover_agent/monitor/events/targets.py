@@ -1,0 +1,119 @@
+"""The targets of events, and each one's message format."""
+
+from __future__ import annotations
+
+import functools
+import hashlib
+import html
+import json
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+import urllib3
+from botocore.exceptions import BotoCoreError, ClientError
+
+from failover_agent.adapters.aws import client as aws
+from failover_agent.config import Part
+from failover_agent.monitor.events.outbox import Json
+
+TIMEOUT_S = 10.0
+MOST_SUBJECT = 99  # SNS takes fewer than 100 characters, without line breaks or control characters
+MOST_TEXT = 3000
+
+
+class Events(Part):
+    """Where events are sent; empty: not there."""
+
+    sns_topic: str = ""
+    sns_endpoint_url: str = ""
+    webhook_url: str = ""
+    slack_url: str = ""
+
+
+class NotDelivered(Exception):
+    """The target did not acknowledge the event. The message never contains a URL, which is a secret."""
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    name: str
+    id: str  # changes with the address, so that a new one starts with its own test event
+    send: Callable[[Json], None]
+
+
+def configured(events: Events) -> list[Target]:
+    sns = functools.cache(functools.partial(_sns, events))
+    ways: dict[str, tuple[str, Callable[[Json], None]]] = {
+        "sns": (events.sns_topic, lambda event: _publish(sns(), events.sns_topic, event)),
+        "webhook": (events.webhook_url, lambda event: _post(events.webhook_url, _with_text(event))),
+        "slack": (events.slack_url, lambda event: _post(events.slack_url, _for_slack(event))),
+    }
+    return [
+        Target(name, f"{name}-{hashlib.sha256(address.encode()).hexdigest()[:12]}", send)
+        for name, (address, send) in ways.items()
+        if address
+    ]
+
+
+def text(event: Json) -> str:
+    """Return the event for people: a title, then details."""
+    cluster, state = event["cluster"], event["state"]
+    if state == "test":
+        return f"[{cluster}] TEST: {event['summary']}"
+    if state == "primary-changed":
+        lines = [f"[{cluster}] {event['kind']}: {event['new']} is the primary", event["cause"]]
+        lines += [f"Ordered by {event['by']}: {event['reason'] or 'no reason given'}"] if event["by"] else []
+        return "\n".join([*lines, f"Lost: {event['lost']['text']}"])[:MOST_TEXT]
+    where = f" ({event['node']})" if event["node"] else ""
+    if state == "resolved":
+        return f"[{cluster}] RESOLVED: {event['summary']}{where}"
+    title = f"[{cluster}] {event['severity'].upper()}: {event['summary']}{where}"
+    return "\n".join([title, event["detail"], event["action"], event["runbook"]])[:MOST_TEXT]
+
+
+def _with_text(event: Json) -> Json:
+    return {**event, "text": text(event)}
+
+
+def _for_slack(event: Json) -> Json:
+    """Escape the three characters with which a name could mention a channel or make a link."""
+    return {"text": html.escape(text(event), quote=False), "mrkdwn": False}
+
+
+def _post(url: str, body: Json) -> None:
+    try:
+        with urllib3.PoolManager(retries=False, timeout=TIMEOUT_S) as pool:
+            response = pool.request(
+                "POST",
+                url,
+                body=json.dumps(body),
+                headers={"Content-Type": "application/json"},
+                preload_content=False,
+            )
+            response.close()
+    except urllib3.exceptions.HTTPError as error:
+        raise NotDelivered(f"{type(error).__name__}; check the URL and this node's egress") from None
+    if not 200 <= response.status < 300:
+        raise NotDelivered(f"HTTP status {response.status}; check the URL")
+
+
+def _sns(events: Events) -> Any:
+    return aws.client(
+        "sns",
+        region=events.sns_topic.split(":")[3],
+        endpoint_url=events.sns_endpoint_url,
+        timeout_s=TIMEOUT_S,
+        credentials=aws.CredentialsAhead(),
+    )
+
+
+def _publish(sns: Any, topic: str, event: Json) -> None:
+    """Publish text to subscribers by email and SMS, and JSON to all others."""
+    told = text(event)
+    subject = "".join(c if " " <= c <= "~" else "?" for c in told.splitlines()[0])[:MOST_SUBJECT]
+    message = {"default": json.dumps(_with_text(event)), "email": told, "sms": subject}
+    try:
+        sns.publish(TopicArn=topic, Subject=subject, Message=json.dumps(message), MessageStructure="json")
+    except (BotoCoreError, ClientError) as error:
+        raise NotDelivered(str(error)) from error

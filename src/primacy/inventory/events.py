@@ -1,0 +1,34 @@
+"""Validates the targets of events. The messages never show a URL, which is a secret."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Any
+
+from . import Refused
+
+_TOPIC = re.compile(r"arn:aws[a-z-]*:sns:[a-z0-9-]+:\d{12}:[\w-]{1,256}", re.ASCII)
+_URL = re.compile(r"https?://[^\s/@?#]+([/?]\S*)?", re.IGNORECASE)
+_URLS = ("primacy_webhook_url", "primacy_slack_url")
+
+
+def check(values: Mapping[str, Any]) -> None:
+    """Raise Refused for a target to which no event could be delivered."""
+    given = {name: str(values.get(name) or "").strip() for name in ("primacy_sns_topic", *_URLS)}
+    if (topic := given["primacy_sns_topic"]) and not _TOPIC.fullmatch(topic):
+        raise Refused(
+            "EventTargetRefused",
+            f"primacy_sns_topic is '{topic}'.",
+            "write the ARN of a standard (not FIFO) topic, such as arn:aws:sns:eu-central-1:123456789012:db.",
+        )
+    for name in _URLS:
+        if given[name] and not _URL.fullmatch(given[name]):
+            hint = "write https://HOST/PATH, without spaces, and with any token in the path or the query."
+            raise Refused("EventTargetRefused", f"{name} is not a URL, or has a user name in it.", hint)
+    if values.get("primacy_way_out") == "endpoints" and (name := next(filter(given.get, given), "")):
+        raise Refused(
+            "EventTargetRefused",
+            f"{name} is set, but with primacy_way_out: endpoints the nodes cannot reach it.",
+            "remove it, or use nat-instances or nat-gateway.",
+        )
