@@ -70,11 +70,12 @@ def top(since: str, by: str | None, node: str | None, once: bool, as_json: bool)
     shown without their literals.
     """
     start, monitor, console = parse_since(since), MonitorClient(), stdout_console()
+    ranked = by or ",".join(BY if as_json else BY[:2])
 
     def read() -> dict[str, Any]:
         return {
             "load": monitor.get("/load", since=start, node=node, by=by, points=POINTS),
-            "top": monitor.get("/top", since=start, node=node, by=by),
+            "top": monitor.get("/top", since=start, node=node, by=ranked),
             "locks": monitor.get("/locks", since=start, node=node),
         }
 
@@ -110,9 +111,7 @@ def view(seen: dict[str, Any], by: str | None) -> Group:
         peak = max((value for value in load["total"] if value is not None), default=0)
         bars = "".join(_bar(value, max(peak, 1)) for value in load["total"])
         parts += [
-            Text(
-                f"{ranking['average']:.2f} active sessions on average, peak {peak:.2f}, {ranking['cpus']} vCPUs"
-            ),
+            Text(f"mean {ranking['average']:.2f} active sessions, peak {peak:.2f}, {ranking['cpus']} vCPUs"),
             Text.assemble((bars, "cyan"), (f"  {load['step_s']} s each, {GAP} no sample", "dim")),
         ]
     else:

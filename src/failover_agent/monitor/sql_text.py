@@ -6,10 +6,12 @@ Identifiers, keywords and parameters such as `$1` stay. Only the standard librar
 
 from __future__ import annotations
 
+import functools
 import re
 
 REMOVED = "?"
 CUT = " ..."
+CACHED_CHARS = 2048
 
 _LETTER = r"A-Za-z_\x80-\U0010ffff"
 # No possessive quantifiers: those of Python before 3.11.5 match too much after a failed lookahead.
@@ -17,8 +19,8 @@ _TOKEN = re.compile(
     rf"""
       (?P<escaped> [eE]' (?:[^'\\]|\\.|'')* '(?!') )
     | (?P<string> (?:[bBxXnN]|[uU]&)?' (?:[^']|'')* '(?!') )
-    | (?P<kept> (?: (?!(?:[eEbBxXnN]|[uU]&)')[{_LETTER}][{_LETTER}0-9$]*
-                  | "[^"]*" | \$[0-9]+ | [^{_LETTER}0-9$'"./-]+ | -(?!-) | /(?!\*) | \.(?![0-9]) )+ )
+    | (?P<kept> (?: "[^"]*"[, ]* | (?!(?:[eEbBxXnN]|[uU]&)')[{_LETTER}][{_LETTER}0-9$]*[, ]*
+                  | \.(?![0-9]) | \$[0-9]+ | [^{_LETTER}0-9$'"./-]+ | -(?!-) | /(?!\*) )+ )
     | (?P<number> \.?[0-9] (?:[eE][+-][0-9]|[{_LETTER}0-9.])* (?!\$) )
     | (?P<dollar> \$ (?:[{_LETTER}][{_LETTER}0-9]*)? \$ )
     | (?P<line> --[^\n\r]* )
@@ -48,10 +50,19 @@ def without_literals(text: str) -> str:
     while position is not None and position < len(text):
         part, position = _next_part(text, position)
         parts.append(part)
-    line = " ".join("".join(parts).split())
+    line = "".join(parts)
+    return _tidy_cached(line) if len(line) <= CACHED_CHARS else _tidy(line)
+
+
+def _tidy(line: str) -> str:
+    line = " ".join(line.split())
     if "(" in line or "[" in line:
         line = _ROWS.sub(r"\1, ...", _LIST.sub(r"\1...", line))
     return _PASSWORD.sub(rf"\1 {REMOVED}", line)
+
+
+# Many sessions run the same statement with other literals, and the monitor reads them each second.
+_tidy_cached = functools.lru_cache(maxsize=256)(_tidy)
 
 
 def _next_part(text: str, position: int) -> tuple[str, int | None]:

@@ -37,7 +37,7 @@ SELECT pid, CASE WHEN wait_event_type = 'Lock' THEN pg_blocking_pids(pid) ELSE '
        extract(epoch FROM now() - xact_start)::float8, state, {_NAMES}
   FROM pg_stat_activity WHERE pid = ANY(%s)"""  # noqa: S608
 _KNOWN = "SELECT true, rolname FROM pg_roles UNION ALL SELECT false, datname FROM pg_database"
-_PREPARED = (0, [], None, b"prepared transaction", b"", b"", b"", b"", b"", b"")  # its pid is given as 0
+_PREPARED = (0, (), None, b"prepared transaction", b"", b"", b"", b"", b"", b"")  # its pid is given as 0
 
 
 class Activity:

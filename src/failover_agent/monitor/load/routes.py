@@ -32,7 +32,11 @@ class Routes:
         self._logins = logins
 
     def load(self, query: Query) -> Any:
-        period, by, points = self._period(query), _by(query) or "wait", _number(query, "points", POINTS)
+        period, by, points = (
+            self._period(query),
+            (_by(query) or ("wait",))[0],
+            _number(query, "points", POINTS),
+        )
         if points < 1:
             raise ValueError(f"points is {points}; use 1 to {POINTS_MAX}")
         return self._from(period.node, "/load", query) or {
@@ -43,7 +47,7 @@ class Routes:
     def top(self, query: Query) -> Any:
         period, by = self._period(query), _by(query)
         return self._from(period.node, "/top", query) or {
-            **reports.top(self._written(), period, (by,) if by else reports.BY),
+            **reports.top(self._written(), period, by or reports.BY),
             "cpus": os.cpu_count(),
         }
 
@@ -104,10 +108,11 @@ class Routes:
         return reports.Period(since, until, node or None)
 
 
-def _by(query: Query) -> str | None:
-    if (by := query.get("by")) and by not in reports.BY:
-        raise ValueError(f"by is {by!r}; use one of {', '.join(reports.BY)}")
-    return by
+def _by(query: Query) -> tuple[str, ...]:
+    names = tuple(query["by"].split(",")) if query.get("by") else ()
+    if not set(names) <= set(reports.BY):
+        raise ValueError(f"by is {query['by']!r}; use one of {', '.join(reports.BY)}")
+    return names
 
 
 def _number(query: Query, name: str, default: int) -> int:
