@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import subprocess
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -21,7 +22,7 @@ from failover_agent.monitor.load.activity import Activity
 from failover_agent.monitor.load.files import HourFiles
 from failover_agent.monitor.load.logins import FailedLogins
 from failover_agent.monitor.load.recorder import Recorder
-from tests.contract.failover.test_probes import Watch, one_node, postmaster, standing_still
+from tests.contract.failover.test_probes import Watch, fill, mount, one_node, postmaster, standing_still
 from tests.contract.postgres_nodes import Node, until
 from tests.unit.roles.programs import ROLES
 
@@ -178,6 +179,28 @@ def test_failed_logins_are_read_from_the_log_with_known_names_only(
         ("shop", "(unknown)", "local", "3D000", 1),
     ]
     assert SECRET.encode() not in b"".join(path.read_bytes() for path in tmp_path.iterdir())
+
+
+def test_on_a_full_volume_samples_stay_readable_and_recording_resumes(node: Node, tmp_path: Path) -> None:
+    (volume := tmp_path / "volume").mkdir()
+    mount(tmp_path / "disk.img", volume, 100)
+    with contextlib.ExitStack() as stack:
+        stack.callback(subprocess.run, ("umount", str(volume)), check=True)
+        files = stack.enter_context(contextlib.closing(HourFiles(volume / "load", 1 << 30)))
+        activity = stack.enter_context(contextlib.closing(Activity(lambda: connect(node, "primacy_monitor"))))
+        logins = FailedLogins(files)
+        recording = Recording(node, files, logins, Recorder("db1", activity, files, logins), stack)
+        recording.top()
+        files.close()
+
+        fill(volume / "filler")
+        with pytest.raises(OSError, match="nearly full"):
+            recording.top()
+        assert len(recording.recorder.recent) == 2, "standbys still get the samples"
+        assert reports.top(files, reports.Period(0, 1 << 40))["sampled_s"] == 1
+
+        (volume / "filler").unlink()
+        until(lambda: recording.top()["sampled_s"] > 1)
 
 
 @pytest.mark.slow

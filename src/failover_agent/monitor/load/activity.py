@@ -41,7 +41,7 @@ _PREPARED = (0, (), None, b"prepared transaction", b"", b"", b"", b"", b"", b"")
 
 
 class Activity:
-    """For one thread. Each method raises psycopg.Error, and then connects again at the next call."""
+    """For one thread. Each method raises psycopg.Error; a lost session is replaced at the next call."""
 
     def __init__(self, connect: Callable[[], psycopg.Connection[Any]]) -> None:
         self._connect = connect
@@ -89,24 +89,28 @@ class Activity:
             self._session.close()
         self._session = None
 
-    def _query(self, query: str, values: list[Any] | None = None) -> list[Any]:
+    def _open(self) -> psycopg.Connection[Any]:
+        session = self._connect()
         try:
-            if self._session is None:
-                self._session = self._connect()
-                self._version = self._session.info.server_version
-                # Texts come in the encoding of their own database. This has them sent as bytes, unchecked.
-                self._session.execute("SET client_encoding = SQL_ASCII")
-                self._session.commit()
-            rows = self._session.execute(query, values, prepare=False).fetchall()
-            self._session.rollback()  # a commit could be taken for a client's progress (N4)
-        except psycopg.errors.QueryCanceled:  # keep the session: a server in trouble may grant no new one
-            assert self._session is not None, "only a query is cancelled"
-            self._session.rollback()
-            raise
+            # Texts come in the encoding of their own database. This has them sent as bytes, unchecked.
+            session.execute("SET client_encoding = SQL_ASCII")
+            session.commit()
         except psycopg.Error:
-            self.close()
+            session.close()
             raise
-        return rows
+        self._version = session.info.server_version
+        return session
+
+    def _query(self, query: str, values: list[Any] | None = None) -> list[Any]:
+        session = self._session = self._session or self._open()
+        try:
+            return session.execute(query, values, prepare=False).fetchall()
+        finally:
+            # A session that still works is kept after an error: a server in trouble may grant no new one.
+            try:
+                session.rollback()  # a commit could be taken for a client's progress (N4)
+            except psycopg.Error:
+                self.close()
 
 
 def _text(raw: bytes | None) -> str:
