@@ -9,6 +9,8 @@
         state: "{{ 'file' if primacy_drill_window else 'absent' }}"
         content: |
           # Installed by Primacy's role monitor, for primacy_drill_window.
+          [Unit]
+          ConditionPathExists=|/
           [Service]
           ExecStart=-/opt/failover-agent/current/venv/bin/python -I -m failover_agent.drill scheduled \
               --window "{{ (primacy_drill_window or '').split() | join(' ') }}"

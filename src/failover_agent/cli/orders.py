@@ -1,4 +1,4 @@
-"""Who orders a change of primary, and why: both go to the journal of the agent that carries it out."""
+"""The operator's name and reason, which the agent logs when it carries out a change of primary."""
 
 from __future__ import annotations
 

@@ -55,8 +55,8 @@ def switchover(
 
     Client sessions are terminated. The command first lists any logical replication slots that would be lost.
 
-    A scheduled switchover starts within a minute after TIME, on whichever node is the primary then. While
-    failover is paused or no standby can take over, it waits; after 5 minutes it is given up.
+    A scheduled switchover starts within about a minute after TIME, on the node that is the primary then.
+    While failover is paused or no standby can take over, it waits; after 5 minutes it is given up.
     """
     if cancel and (target or dry_run or at is not None):
         raise click.UsageError("--cancel cannot be combined with --to, --dry-run or --at.")

@@ -1,7 +1,4 @@
-"""Starts the scheduled switchover when it is due. failover-schedule.timer runs it every minute on each node.
-
-Usually nothing is due, which the monitor can tell; only otherwise are the configuration and botocore loaded.
-"""
+"""Starts the scheduled switchover when it is due. failover-schedule.service runs this on each node."""
 
 from __future__ import annotations
 
@@ -10,13 +7,13 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from failover_agent import schedule
-from failover_agent.errors import AgentError, NoMonitor
-from failover_agent.monitor.client import MonitorClient
+from failover_agent import config, schedule
+from failover_agent.adapters.http.control_client import ControlClient
+from failover_agent.cli.control import control_client, lease_store
+from failover_agent.errors import AgentError
 from failover_agent.runtime import logfmt
 
 if TYPE_CHECKING:
-    from failover_agent.adapters.http.control_client import ControlClient
     from failover_agent.ports import LeaseStore
 
 
@@ -66,24 +63,7 @@ def _record(store: LeaseStore, note: schedule.Note, state: str, outcome: str) ->
     return changed
 
 
-def _may_be_due() -> bool:
-    try:
-        answer = MonitorClient().get("/scheduled")
-    except NoMonitor:
-        return True
-    found = answer["switchover"]
-    if answer["stale"] or found is None:
-        return bool(answer["stale"])
-    # A missed switchover is recorded in the journal too, unless the cluster was down for long.
-    return found["state"] in ("scheduled", "missed") and 0 <= time.time() - found["at"] < 2 * schedule.GRACE_S
-
-
 def main() -> None:
-    if not _may_be_due():
-        return
-    from failover_agent import config
-    from failover_agent.cli.control import control_client, lease_store
-
     try:
         control = control_client(config.DEFAULT_PATH)
         if control.cluster()["holder"] == config.load(config.DEFAULT_PATH).node:

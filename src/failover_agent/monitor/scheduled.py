@@ -1,9 +1,14 @@
-"""Serves `/scheduled`: the last switchover that was scheduled, read from DynamoDB on request."""
+"""Serves `/scheduled`: the last switchover that was scheduled, read from DynamoDB on request.
+
+While nothing is due, the file IDLE keeps failover-schedule.service from starting. It disappears with the
+monitor's runtime directory, so a scheduled switchover also runs without a monitor.
+"""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from failover_agent import schedule
@@ -13,13 +18,15 @@ if TYPE_CHECKING:
     from failover_agent.monitor.context import Monitor
     from failover_agent.ports import LeaseStore
 
-RETRY_S = 15.0
+IDLE = "nothing-due"
+POLL_S = 20.0
 
 
 class Scheduled:
     """After a failed read, requests get the last known note at once, so that `status` stays quick."""
 
-    def __init__(self, store: Callable[[], LeaseStore]) -> None:
+    def __init__(self, store: Callable[[], LeaseStore], idle: Path) -> None:
+        self._idle = idle
         self._store = store
         self._note: schedule.Note | None = None
         self._stale = False
@@ -30,9 +37,13 @@ class Scheduled:
         note = self._note
         return {"switchover": schedule.as_of(note, time.time()) if note else None, "stale": self._stale}
 
-    def retry(self) -> None:
-        if self._stale:
-            self._read()
+    def poll(self) -> None:
+        self._read()
+        note = self._note
+        if note and note["state"] == "scheduled" and int(note["at"]) < time.time() + 2 * POLL_S:
+            self._idle.unlink(missing_ok=True)
+        else:
+            self._idle.touch()
 
     def _read(self) -> None:
         try:
@@ -42,6 +53,6 @@ class Scheduled:
 
 
 def start(monitor: Monitor) -> None:
-    scheduled = Scheduled(monitor.notes)
+    scheduled = Scheduled(monitor.notes, monitor.config.run_dir / IDLE)
     monitor.route("/scheduled", scheduled.answer)
-    monitor.every("scheduled", RETRY_S, scheduled.retry)
+    monitor.every("scheduled", POLL_S, scheduled.poll)

@@ -66,3 +66,12 @@ def test_a_scheduled_switchover_runs_once_although_the_primary_has_changed(clust
     assert (status["holder"], status["epoch"]) == (first, epoch + 1)
     order = f'event=order kind=switchover by=alice reason="go back" to={first} epoch={epoch} '
     assert cluster.journal(second, since).count(order) == 1
+
+
+def test_the_service_does_not_start_while_nothing_is_due(cluster: Cluster) -> None:
+    def is_skipped() -> bool:
+        cluster.lab.execute("db1", "systemctl", "start", "failover-schedule.service")
+        shown = cluster.lab.execute("db1", "systemctl", "show", "-P", "ConditionResult", "failover-schedule")
+        return shown.strip() == "no"
+
+    wait_for("its condition fails", is_skipped, 90)

@@ -6,6 +6,7 @@ import json
 import time
 from collections.abc import Mapping
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -196,13 +197,29 @@ def test_a_dry_run_never_makes_an_older_agent_switch_over(cluster: Cluster) -> N
     assert (cluster.agent.hears("switchover", "--dry-run", "--yes").exit_code, cluster.orders()) == (1, [])
 
 
-def test_the_monitor_keeps_the_last_note_while_dynamodb_is_silent(cluster: Cluster) -> None:
-    scheduled = Scheduled(lambda: cluster.store)
+def test_the_monitor_keeps_the_last_note_while_dynamodb_is_silent(cluster: Cluster, tmp_path: Path) -> None:
+    scheduled = Scheduled(lambda: cluster.store, tmp_path / "idle")
     fresh = scheduled.answer({})
 
     cluster.store.silence("timed out")
     assert scheduled.answer({}) == fresh | {"stale": True}
     cluster.store.answer()
-    scheduled.retry()
+    scheduled.poll()
 
     assert scheduled.answer({}) == fresh
+
+
+def test_the_monitor_lets_the_service_start_only_while_a_switchover_is_due(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    scheduled = Scheduled(lambda: cluster.store, tmp_path / "idle")
+
+    def is_idle_after(*words: str) -> bool:
+        assert cluster.agent.hears("switchover", *words, "--yes").exit_code == 0
+        scheduled.poll()
+        return (tmp_path / "idle").exists()
+
+    assert is_idle_after("--dry-run")  # it is scheduled for tomorrow
+    assert is_idle_after("--cancel")
+    assert not is_idle_after("--at", "in 10 s")
+    assert is_idle_after("--cancel")
