@@ -235,7 +235,7 @@ class SimPostgres(Cutting):
     def mend_roles(self) -> tuple[str, ...]:
         return ()
 
-    def prove_upstream(self, upstream: str) -> None: ...
+    def prove_upstream(self, upstream: str, *, to_clone: bool = False) -> None: ...
 
     def follow(self, upstream: str, slot: str = "") -> None:
         self.refuse_if_cut(upstream)

@@ -61,6 +61,7 @@ class MemoryPostgres(MemorySlots):
     refuse_start: bool = False
     refuse_promotion: bool = False
     refuse_rewind: bool = False
+    refuse_clone: bool = False
     rewinds_to_refuse: int = 0  # before anything is changed
     rewinds_lack: int = 0  # of the source's last WAL; a copy needs all of it
     replays_for_s: float = 0.0  # of its own WAL, at each start in recovery
@@ -243,7 +244,7 @@ class MemoryPostgres(MemorySlots):
     def clone(self, upstream: str, progress: Progress) -> None:
         source = self.world.postgres(upstream)
         self.starts.append(f"clone {upstream}")
-        if source.state is not ServerState.PRIMARY:
+        if self.refuse_clone or source.state is not ServerState.PRIMARY:
             raise PostgresFailed(f"{upstream} is no primary", hint="It is a test.")
         self.disk = replace(source.disk)
         self.has_slots.clear()
@@ -267,7 +268,7 @@ class MemoryPostgres(MemorySlots):
         lacked, self.roles_lack = self.roles_lack, ()
         return lacked
 
-    def prove_upstream(self, upstream: str) -> None:
+    def prove_upstream(self, upstream: str, *, to_clone: bool = False) -> None:
         if self.refuses_to_follow is not None:
             raise self.refuses_to_follow
 

@@ -28,6 +28,7 @@ from failover_agent.cli.output import (
     report_errors,
     stdout_console,
 )
+from failover_agent.cli.reinit import reinit
 from failover_agent.cli.restore import restore
 from failover_agent.cli.status import status
 from failover_agent.cli.switchover import switchover
@@ -276,6 +277,7 @@ main.add_command(switchover)
 main.add_command(failover)
 main.add_command(backup)
 main.add_command(history)
+main.add_command(reinit)
 main.add_command(restore)
 main.add_command(top)
 main.add_command(wait)

@@ -105,6 +105,8 @@ class Snapshot:
     archiving: Archiving | None = None  # of this node's primary, where it archives
     restoring: Restoring | None = None  # the last in-place restore request
     unasked_s: float = 0.0  # since the primary last asked this delayed standby to restore
+    reinit_epoch: int = 0  # in which an operator asked to rebuild this standby; 0: no open request
+    reinit_single_copy: bool = False  # even if the primary then has the only current copy
 
     def but(self, **changes: object) -> Snapshot:
         """Return a copy with these fields changed."""
@@ -261,6 +263,7 @@ class Rewind:
 class Clone:
     upstream: str
     over_existing: bool
+    requested: bool = False  # by an operator: always from the primary, and not repeated after a failure
 
 
 Action = (

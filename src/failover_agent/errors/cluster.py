@@ -72,6 +72,20 @@ class StackRefused(AgentError):
     remedy = "Fix the cause that the message names, then run the command again."
 
 
+class ReinitRefused(AgentError):
+    """A standby was not rebuilt: the cluster cannot spare it at present, or the new copy would not fit."""
+
+    remedy = "Fix the cause that the message names, then run the command again. Nothing was changed."
+
+
+class ReinitFailed(AgentError):
+    """The rebuild of a standby failed, or had not finished when `failoverctl reinit` stopped waiting."""
+
+    remedy = (
+        "`failoverctl status` shows whether it is still cloning. If the copy failed, it has its old data."
+    )
+
+
 class PacemakerSilent(AgentError):
     """Pacemaker is not running on this node, or rejects the agent's commands."""
 

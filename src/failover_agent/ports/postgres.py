@@ -186,10 +186,11 @@ class Postgres(Protocol):
         Raises PostgresFailed.
         """
 
-    def prove_upstream(self, upstream: str) -> None:
+    def prove_upstream(self, upstream: str, *, to_clone: bool = False) -> None:
         """Check that a standby on this node could follow the running server `upstream`.
 
-        Raises LoginRefused, TablespaceFolderMissing.
+        `to_clone`: also that a copy of it fits beside the data here. Raises LoginRefused,
+        TablespaceFolderMissing, ReinitRefused.
         """
 
     def on_death(self, died: Callable[[], None]) -> None:

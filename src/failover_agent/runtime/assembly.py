@@ -29,6 +29,7 @@ from failover_agent.runtime.quorum.collect_seals import SealCollector
 from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
 from failover_agent.runtime.quorum.sync_set import SyncSetManager
+from failover_agent.runtime.reinit import Reinit
 from failover_agent.runtime.restores import Restores
 from failover_agent.runtime.role_maintenance import RoleMaintenance
 from failover_agent.runtime.slots import SlotKeeper
@@ -93,6 +94,7 @@ def build_context(
         slots=SlotKeeper(ports.postgres, ports.clock, workers, journal),
         role_maintenance=RoleMaintenance(ports.postgres, ports.clock, workers, journal),
         restores=Restores(ports.state_notes, keeper, ports.clock, journal),
+        reinit=Reinit(ports.state_notes, journal),
         connection_reset=ConnectionReset(ports.clients, settings.vips(), journal),
         relay=relay,
         way_out=_egress(ports, settings, journal),

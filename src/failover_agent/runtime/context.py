@@ -52,6 +52,7 @@ from failover_agent.runtime.quorum.collect_seals import SealCollector
 from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
 from failover_agent.runtime.quorum.sync_set import SyncSetManager
+from failover_agent.runtime.reinit import Reinit
 from failover_agent.runtime.restores import NoInPlaceRestore, Restores
 from failover_agent.runtime.role_maintenance import RoleMaintenance
 from failover_agent.runtime.slots import SlotKeeper
@@ -148,6 +149,7 @@ class AgentContext:
     slots: SlotKeeper
     role_maintenance: RoleMaintenance
     restores: Restores
+    reinit: Reinit
     connection_reset: ConnectionReset
     relay: Relay
     way_out: EgressWatch

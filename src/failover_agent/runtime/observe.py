@@ -104,11 +104,13 @@ class Observer:
         return self._with_its_upstream(seen)
 
     def _with_its_upstream(self, seen: Snapshot) -> Snapshot:
-        """Add this standby's relation to its primary: wrong upstream, apply delay, restore polling."""
+        """Add this standby's relation to its primary: wrong upstream, apply delay, operator requests."""
         return seen.but(
             waiting_for_wrong_primary_s=self._time_wrong_primary(seen),
             replay_delay_min=self._context.settings.replay_delay_min,
             unasked_s=self._context.restores.unheard_s(),
+            reinit_epoch=self._context.reinit.open_epoch(),
+            reinit_single_copy=self._context.reinit.request.single_copy,
         )
 
     def _time_wrong_primary(self, seen: Snapshot) -> float:

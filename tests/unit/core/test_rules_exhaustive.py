@@ -122,6 +122,8 @@ REST: tuple[dict[str, object], ...] = (
     {"unanswered": True},
     {"promised": ActivePromise(Promise("c", ITEM.epoch, Holder("db1", "i-db1", "n"), 0, 6.0), NOW + 1)},
     {"half_rewound": True},
+    {"reinit_epoch": ITEM.epoch, "reinit_single_copy": True},
+    {"reinit_epoch": ITEM.epoch, "reinit_single_copy": True, "job": "start"},
     {"restoring": RESTORING},
     {"restoring": RESTORING.but(step="ready", epoch=ITEM.epoch)},
     {"restoring": RESTORING, "resting": True},

@@ -11,7 +11,7 @@ from failover_agent.adapters.postgres.access.own_roles import OwnRoles
 from failover_agent.adapters.postgres.access.sql import LocalSql
 from failover_agent.adapters.postgres.data_dir import abandoned_data, on_disk, tablespaces
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
-from failover_agent.adapters.postgres.rebuild import initdb_and_clone, rewind
+from failover_agent.adapters.postgres.rebuild import initdb_and_clone, rewind, space
 from failover_agent.adapters.postgres.rebuild.backup_copy import BackupCopies
 from failover_agent.adapters.postgres.rebuild.in_place_restore import LocalRestore
 from failover_agent.adapters.postgres.replication.sealing import Sealing
@@ -165,11 +165,13 @@ class LocalPostgres:
     def mend_roles(self) -> tuple[str, ...]:
         return self._roles.mend()
 
-    def prove_upstream(self, upstream: str) -> None:
+    def prove_upstream(self, upstream: str, *, to_clone: bool = False) -> None:
         passwords.catch_up(self._plan, self._ask_passwords, [upstream])
         for role in (REPLICATOR, REWINDER):
             prove_login(self._plan, upstream, role)
         tablespaces.refuse_missing(self._plan, tablespaces.of_member(self._plan, upstream))
+        if to_clone:
+            space.refuse_too_little(self._plan.node, space.sizes_on(self._plan, upstream))
 
     def on_death(self, died: Callable[[], None]) -> None:
         process.watch_death(self._unit, self._plan.program("postgres"), died)

@@ -8,9 +8,11 @@ from __future__ import annotations
 from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
 from failover_agent.core.failover import pausing as u
+from failover_agent.core.replication import reinit
 from failover_agent.core.rules import details as p
 from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.snapshot import (
+    Clone,
     LeaveHungStorage,
     ResetState,
     StopPostgres,
@@ -55,12 +57,27 @@ SAFETY = (
         then=do(StopPostgres()),
         because="PostgreSQL is waiting for WAL from the wrong node: restarting it to follow the primary",
     ),
+    # Above `busy`: a damaged standby may never finish starting.
+    Rule(
+        "reinit-stops",
+        when=(reinit.may_begin, lambda s: s.job == "start"),
+        then=do(StopPostgres()),
+        because="an operator asked to rebuild this standby: ending the start that is in progress",
+    ),
     Rule(
         "busy",
         when=(f.a_job_runs,),
         because="a long-running job is in progress",
         detail=lambda s: s.job,
         do="Wait. `failoverctl status` shows its progress.",
+    ),
+    # Above `blind`: an unreadable control file is a reason to rebuild.
+    Rule(
+        "reinit",
+        when=(reinit.may_begin, f.i_do_not_rest),
+        then=lambda s: (Clone(p.holder(s), over_existing=True, requested=True),),
+        because="an operator asked to rebuild this standby: cloning the primary and keeping the old data"
+        " directory",
     ),
     Rule(
         "blind",

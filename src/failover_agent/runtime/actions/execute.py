@@ -270,15 +270,24 @@ class Executor:
             order = context.restores.order
             half_restored = order is not None and order.is_half_made and not order.by
             context.ports.in_place_restore.discard_abandoned(action.upstream, half_restored=half_restored)
-            self._copy(action.upstream, progress)
+            (self._copy_as_requested if action.requested else self._copy)(action.upstream, progress)
             crash_point("cloned-before-notes")
             context.promotions.forget()
             context.ports.state_notes.forget(HALF_REWOUND)
             context.restores.replaced()
+            context.reinit.end()
             crash_point("cloned-before-start")
             postgres.start_standby(action.upstream)
 
         context.jobs.start("clone", clone)
+
+    def _copy_as_requested(self, upstream: str, progress: Progress) -> None:
+        """Clone the primary. A failure ends the request, so that the node returns with its old data."""
+        try:
+            self._context.ports.postgres.clone(upstream, progress)
+        except AgentError as error:
+            self._context.reinit.end(failed_because=error.args[0])
+            raise
 
     def _copy(self, upstream: str, progress: Progress) -> None:
         """Clone from the latest backup if that is faster; otherwise, or if that fails, from the primary."""

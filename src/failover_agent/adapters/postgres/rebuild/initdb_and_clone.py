@@ -130,6 +130,9 @@ def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
         done = programs.run(argv, timeout_s=CLONE_TIMEOUT_S, user=plan.user, on_line=tell)
     except programs.TookTooLong as error:
         raise PostgresFailed(f"clone of {upstream}: {error}", hint="Check the network throughput.") from error
+    if not done.ok:  # the unfinished copy may have filled a volume that the old data still needs
+        for copy in (place, *(tablespaces.place_for_copy(at, moment_of(place)) for at in locations)):
+            shutil.rmtree(copy, ignore_errors=True)
     if is_wrong_password(done.err):
         raise refused(REPLICATOR, upstream, plan.replication_secret, done.err)
     if not done.ok:

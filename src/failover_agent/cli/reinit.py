@@ -1,0 +1,117 @@
+"""`failoverctl reinit`: rebuilds a standby from the primary, and follows its progress."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Any
+
+import click
+
+from failover_agent.adapters.linux.systemd import looks
+from failover_agent.cli.control import control_client
+from failover_agent.cli.output import confirm, json_option, print_json, report_errors
+from failover_agent.errors import AgentError, ReinitFailed
+
+SILENT_S = 120.0  # enough for an agent's restart or a reboot
+WAITS = {"requested": "waiting for the primary's permit", "copied": "copied; waiting until it streams"}
+Answer = dict[str, Any]
+
+
+@click.command()
+@click.argument("node")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@click.option("--no-wait", is_flag=True, help="Return once NODE has accepted the request.")
+@click.option(
+    "--accept-single-copy",
+    is_flag=True,
+    help="Proceed although no other standby could take over meanwhile. Not possible in strict mode.",
+)
+@click.option(
+    "--timeout",
+    type=click.FloatRange(0),
+    metavar="SECONDS",
+    help="Stop waiting after this long, with exit status 1; the rebuild continues. Default: no limit.",
+)
+@json_option
+@click.pass_obj
+@report_errors
+def reinit(
+    path: Path,
+    node: str,
+    yes: bool,
+    no_wait: bool,
+    accept_single_copy: bool,
+    timeout: float | None,
+    as_json: bool,
+) -> None:
+    """Rebuild the standby NODE from a new copy of the primary, and wait until it streams again.
+
+    Run it on any node. NODE's sessions end, and its old data directory is kept beside the new one as
+    `main.kept-TIME`, so the volume must hold both. If the copy fails, NODE keeps its old data.
+
+    The rebuild continues after Ctrl-C or a restart of the agent. While NODE is still copying, running the
+    command again shows the progress.
+    """
+    control = control_client(path)
+
+    def ask(step: str) -> Answer:
+        return control.order("reinit", name=node, step=step, accept_single_copy=accept_single_copy)
+
+    answer = ask("check")
+    warnings = answer["warnings"]
+    for warning in warnings:
+        click.echo(warning, err=True)
+    if answer["step"] == "checked":
+        if not yes:
+            question = f"Stop PostgreSQL on {node} and replace its data with a copy of {answer['source']}?"
+            confirm(question, f"rebuilding {node}")
+        answer = ask("begin")
+    if not no_wait:
+        answer = follow(node, lambda: ask("look"), looks(math.inf if timeout is None else timeout, 1.0))
+    done = answer["step"] == "streaming"
+    if as_json:
+        print_json({"ok": True, "node": node, "source": answer["source"], "done": done, "warnings": warnings})
+    elif done:
+        click.echo(f"{node} is rebuilt and follows {answer['source']}")
+        click.echo("Its old data directory is kept as *.kept-TIME. Delete it when you no longer need it.")
+    else:
+        click.echo(
+            f"{node} is being rebuilt from {answer['source']}; `failoverctl status` shows the progress"
+        )
+
+
+def follow(
+    node: str, look: Callable[[], Answer], turns: Iterable[object], now: Callable[[], float] = time.monotonic
+) -> Answer:
+    """Print the progress at each of `turns`, and return once `node` streams. Raises ReinitFailed."""
+    shown, heard_at = "", now()
+    for _turn in turns:
+        try:
+            answer, heard_at = look(), now()
+        except AgentError:
+            if now() - heard_at >= SILENT_S:
+                break
+            text = "no answer from the agent; still waiting"
+        else:
+            if answer["step"] == "streaming":
+                return answer
+            if answer["step"] not in WAITS:
+                raise ReinitFailed.about(
+                    f"rebuild of {node}",
+                    value=answer["failure"] or "its agent has no record of the request",
+                    expected="a complete copy",
+                    hint=f"{node} continues with the data it had. Fix the cause, then run the command again.",
+                )
+            text = answer["doing"] or WAITS[answer["step"]]
+        if text != shown:
+            click.echo(f"{node}: {text}", err=True)
+            shown = text
+    raise ReinitFailed.about(
+        f"rebuild of {node}",
+        value=f"not finished when the command stopped waiting ({shown})",
+        expected="a streaming standby",
+        hint=f"The rebuild continues. See `failoverctl status`, and `failoverctl explain` on {node}.",
+    )

@@ -1,0 +1,116 @@
+"""Decide whether a standby may be rebuilt at an operator's request (N5).
+
+The conditions are checked when the command arrives, and again before every attempt to begin. A request is
+valid for one epoch only: the operator agreed to copy that primary, not its successor.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from failover_agent.core.facts import node as f
+from failover_agent.core.facts import peers as o
+from failover_agent.core.failover.pacemaker import it_has_me_stopped
+from failover_agent.core.model import LeaseItem, NodeReport, Server
+from failover_agent.core.snapshot import Snapshot
+
+_AGAIN = "then run the command again."
+
+
+@dataclass(frozen=True, slots=True)
+class Obstacle:
+    why: str
+    hint: str
+
+
+def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
+    """Return what keeps this node from being rebuilt now, or None."""
+    me, item, holder = s.me.name, s.item(), o.serving_holder(s)
+    if s.mine is not None or s.claiming or f.i_might_be_writing(s) or (item and item.last_holder == me):
+        return Obstacle(
+            f"{me} is the primary, or the last node that held the lease",
+            f"Make another node the primary (`failoverctl switchover`), {_AGAIN}",
+        )
+    if item is None or holder is None or not holder.serving:
+        return Obstacle(
+            f"{me} sees no serving primary to copy from",
+            f"Wait until `failoverctl status` on {me} shows a node `running`, {_AGAIN}",
+        )
+    return _on_this_node(s) or _on_the_others(s, item, accepts_single_copy)
+
+
+def _on_this_node(s: Snapshot) -> Obstacle | None:
+    me = s.me.name
+    if f.my_storage_hangs(s):
+        return Obstacle(f"the storage of {me} is hung", "See `failoverctl explain storage-hung`.")
+    if f.my_data_is_foreign(s):
+        return Obstacle(
+            f"the data directory of {me} belongs to another cluster",
+            "See `failoverctl explain ForeignDataDirectory`.",
+        )
+    if it_has_me_stopped(s):
+        return Obstacle(
+            f"Pacemaker keeps PostgreSQL stopped on {me}",
+            f"Bring the node and the resource online (`crm_mon -1` shows both), {_AGAIN}",
+        )
+    if s.restoring is not None and not s.restoring.is_over:
+        return Obstacle(f"{me} takes part in a restore", f"Wait until the restore has ended, {_AGAIN}")
+    return None
+
+
+def _on_the_others(s: Snapshot, item: LeaseItem, accepts_single_copy: bool) -> Obstacle | None:
+    if busy := [r.name for r in s.fresh() if r.rejoins]:
+        return Obstacle(
+            f"{busy[0]} is being rewound or cloned, and nodes rejoin one at a time",
+            f"Wait until {busy[0]} is streaming, {_AGAIN}",
+        )
+    if _another_standby_protects(s, item):
+        return None
+    alone = "no other standby that could take over is streaming and caught up"
+    if item.mode == "strict":
+        return Obstacle(
+            f"{alone}, so in strict mode every commit would wait for the rebuild",
+            f"Repair another standby first, or run `failoverctl config --mode quorum`, {_AGAIN}",
+        )
+    if accepts_single_copy:
+        return None
+    return Obstacle(
+        f"{alone}, so {item.last_holder} would have the only current copy of the data",
+        "Repair another standby first, or accept that risk with --accept-single-copy.",
+    )
+
+
+def _another_standby_protects(s: Snapshot, item: LeaseItem) -> bool:
+    def protects(r: NodeReport) -> bool:
+        if not isinstance(r.server, Server) or r.nofailover or r.health.hung or r.sealed != (0, 0):
+            return False
+        streams = r.server.streaming and r.server.upstream == item.last_holder
+        return streams and item.lsn - r.server.received_lsn <= s.lag_limit_bytes
+
+    return any(protects(r) for r in s.fresh())
+
+
+def consequences(s: Snapshot) -> list[str]:
+    """Return what the operator must know before a rebuild that has no obstacle."""
+    item, me = s.item(), s.me.name
+    assert item is not None, "a rebuild without a lease has an obstacle"
+    found = []
+    if not _another_standby_protects(s, item):
+        found.append(
+            f"until {me} streams again, {item.last_holder} may acknowledge commits that no other node has,"
+            " and no standby may be able to take over"
+        )
+    elif me in item.sync.members:
+        found.append(f"{me} leaves the synchronous standbys until it streams again")
+    if s.replay_delay_min:
+        found.append(f"{me} is a delayed standby: it can no longer restore to a time before the new copy")
+    if item.paused:
+        found.append(f"failover has been paused since {item.paused}: someone may be working on the cluster")
+    return found
+
+
+def may_begin(s: Snapshot) -> bool:
+    """True if an operator asked for a rebuild in this epoch, and nothing is in its way."""
+    if not s.reinit_epoch or (item := s.item()) is None or item.epoch != s.reinit_epoch:
+        return False
+    return obstacle(s, s.reinit_single_copy) is None

@@ -1,0 +1,101 @@
+"""`failoverctl reinit` on hosts: a damaged standby is rebuilt, also through a crash of its agent (N5)."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+
+from rehearsal.cluster import Cluster
+from rehearsal.waiting import wait_for
+from tests.lab.conftest import SPEC
+
+pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
+
+DATA = "/srv/postgresql/*/main"
+PATIENCE_S = 180.0
+
+
+def reinit(cluster: Cluster, on: str, *words: str) -> dict[str, Any]:
+    told = cluster.lab.execute(
+        on, "failoverctl", "reinit", *words, "--json", timeout_s=PATIENCE_S, check=False
+    )
+    answer: dict[str, Any] = json.loads(told)
+    return answer
+
+
+def shell(cluster: Cluster, node: str, script: str) -> str:
+    return cluster.lab.execute(node, "sh", "-c", script).strip()
+
+
+def beside(cluster: Cluster, node: str, kind: str) -> list[str]:
+    return shell(cluster, node, f"ls -d {DATA}.{kind}-* 2>/dev/null || true").split()
+
+
+def roles(cluster: Cluster) -> tuple[str, str, str]:
+    primary = str(cluster.wait_until_healthy(SPEC.nodes)["holder"])
+    other, standby = sorted(set(cluster.nodes()) - {primary})
+    return primary, other, standby
+
+
+def test_the_primary_an_unconfirmed_request_and_a_copy_that_does_not_fit_are_refused(
+    cluster: Cluster,
+) -> None:
+    primary, other, standby = roles(cluster)
+    started = cluster.ask(standby, "SELECT pg_postmaster_start_time()")
+
+    assert reinit(cluster, other, primary, "--yes")["error"] == "ReinitRefused"
+    assert reinit(cluster, other, standby)["error"] == "NotConfirmed"
+    shell(cluster, primary, f"cd {DATA}/base/1 && truncate -s 2T sparse")  # it takes no space there
+    try:
+        too_large = reinit(cluster, other, standby, "--yes")
+    finally:
+        shell(cluster, primary, f"rm {DATA}/base/1/sparse")
+
+    assert (too_large["error"], too_large["object"].startswith("free space")) == ("ReinitRefused", True)
+    assert cluster.ask(standby, "SELECT pg_postmaster_start_time()") == started
+
+
+def test_a_standby_that_lost_a_table_file_is_rebuilt_and_its_old_data_is_kept(cluster: Cluster) -> None:
+    primary, other, standby = roles(cluster)
+    cluster.change("CREATE TABLE rebuilt AS SELECT generate_series(1, 1000) AS n")
+    file = cluster.ask(primary, "SELECT pg_relation_filepath('rebuilt')")
+    wait_for("the table", lambda: cluster.ask(standby, "SELECT to_regclass('rebuilt')"), PATIENCE_S)
+    shell(cluster, standby, f"rm {DATA}/{file}")
+    kept = beside(cluster, standby, "kept")
+
+    answer = reinit(cluster, other, standby, "--yes")
+
+    assert (answer["done"], answer["source"]) == (True, primary)
+    assert cluster.ask(standby, "SELECT status FROM pg_stat_wal_receiver") == "streaming"
+    assert cluster.ask(standby, "SELECT count(*) FROM rebuilt") == "1000"
+    assert len(beside(cluster, standby, "kept")) == len(kept) + 1
+    wait_for("the sync set", lambda: standby in (cluster.status() or {})["sync"]["members"], PATIENCE_S)
+
+
+def test_a_standby_with_a_damaged_control_file_is_rebuilt(cluster: Cluster) -> None:
+    primary, _, standby = roles(cluster)
+    damage = "systemctl kill -s KILL primacy-postgresql; echo damaged > global/pg_control"
+    shell(
+        cluster,
+        standby,
+        f"cd {DATA}; systemctl stop failover-agent; {damage}; systemctl start failover-agent",
+    )
+    wait_for("a check", lambda: reinit(cluster, primary, standby)["error"] == "NotConfirmed", PATIENCE_S)
+
+    assert reinit(cluster, primary, standby, "--yes")["done"]
+
+
+@pytest.mark.parametrize("point", ["copied-before-place", "aside-before-place"])
+def test_the_rebuild_is_finished_after_the_agent_is_killed_at(cluster: Cluster, point: str) -> None:
+    primary, _, standby = roles(cluster)
+    kept = beside(cluster, standby, "kept")
+    armed = f"systemctl set-environment FAILOVER_AGENT_DIE_AT={point}; systemctl restart failover-agent"
+    shell(cluster, standby, f"{armed}; systemctl unset-environment FAILOVER_AGENT_DIE_AT")
+    wait_for("a check", lambda: reinit(cluster, primary, standby)["error"] == "NotConfirmed", PATIENCE_S)
+
+    assert reinit(cluster, primary, standby, "--yes")["done"]
+
+    assert shell(cluster, standby, "systemctl show -P NRestarts failover-agent") == "1"
+    assert (len(beside(cluster, standby, "kept")), beside(cluster, standby, "clone")) == (len(kept) + 1, [])
