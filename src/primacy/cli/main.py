@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from primacy.cli.completion import completion
+from primacy.cli.bundle import bundle
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import ctl, psql
 from primacy.cli.logs import logs
@@ -37,3 +38,4 @@ main.add_command(psql)
 main.add_command(logs)
 main.add_command(completion)
 main.add_command(drill)
+main.add_command(bundle)

@@ -76,12 +76,8 @@ def test_a_standby_that_lost_a_table_file_is_rebuilt_and_its_old_data_is_kept(cl
 
 def test_a_standby_with_a_damaged_control_file_is_rebuilt(cluster: Cluster) -> None:
     primary, _, standby = roles(cluster)
-    damage = "systemctl kill -s KILL primacy-postgresql; echo damaged > global/pg_control"
-    shell(
-        cluster,
-        standby,
-        f"cd {DATA}; systemctl stop failover-agent; {damage}; systemctl start failover-agent",
-    )
+    damage = "echo damaged > global/pg_control && systemctl kill -s KILL primacy-postgresql"
+    shell(cluster, standby, f"cd {DATA} && {damage}")
     wait_for("a check", lambda: reinit(cluster, primary, standby)["error"] == "NotConfirmed", PATIENCE_S)
 
     assert reinit(cluster, primary, standby, "--yes")["done"]

@@ -26,7 +26,7 @@ class Obstacle:
 def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
     """Return what keeps this node from being rebuilt now, or None."""
     me, item, holder = s.me.name, s.item(), o.serving_holder(s)
-    if s.mine is not None or s.claiming or f.i_might_be_writing(s) or (item and item.last_holder == me):
+    if s.mine is not None or s.claiming or f.i_am_primary(s) or (item and item.last_holder == me):
         return Obstacle(
             f"{me} is the primary, or the last node that held the lease",
             f"Make another node the primary (`failoverctl switchover`), {_AGAIN}",
@@ -47,6 +47,12 @@ def _on_this_node(s: Snapshot) -> Obstacle | None:
         return Obstacle(
             f"the data directory of {me} belongs to another cluster",
             "See `failoverctl explain ForeignDataDirectory`.",
+        )
+    if f.i_might_be_writing(s):  # the rule `fence` comes first, for as long as this lasts
+        return Obstacle(
+            f"the agent of {me} cannot read its data directory, so it cannot rule out a primary there",
+            f"Run `failoverctl doctor` on {me}. If the control file is damaged, rename the data directory;"
+            " the agent then clones the primary by itself.",
         )
     if it_has_me_stopped(s):
         return Obstacle(

@@ -193,6 +193,7 @@ def test_a_server_that_cannot_be_read_or_never_finishes_starting_is_rebuilt_too(
     asked = seen_by_db3(world).but(reinit_epoch=world.lease().epoch)
 
     assert decide(asked.but(server=Unknown("pg_control is damaged"))).rule == "reinit"
+    assert obstacle(asked.but(server=Unknown("damaged"), server_before=None, blind_s=60.0), True)
     assert decide(asked.but(job="start")).rule == "reinit-stops"
     assert decide(asked.but(job="rewind")).rule == "busy"
     assert decide(asked.but(reinit_epoch=world.lease().epoch + 1)).rule == "following"
