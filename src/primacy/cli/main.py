@@ -6,8 +6,8 @@ from pathlib import Path
 
 import click
 
-from primacy.cli.completion import completion
 from primacy.cli.bundle import bundle
+from primacy.cli.completion import completion
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import ctl, psql
 from primacy.cli.logs import logs

@@ -15,7 +15,7 @@ from tests.lab.operator.command import environment, primacy
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 STATEMENTS = (
-    "CREATE TEMP TABLE bundled (mail text PRIMARY KEY); INSERT INTO bundled VALUES ('PLANTED1'), ('PLANTED1')",
+    "CREATE TEMP TABLE bundled (mail text UNIQUE); INSERT INTO bundled VALUES ('PLANTED1'), ('PLANTED1')",
     "SELECT 'first line\nPLANTED2\nLOG:  statement: PLANTED3'::int",
     "DO $$ BEGIN RAISE EXCEPTION 'no credit for %', 'PLANTED4'; END $$",
     "ALTER ROLE nobody_here PASSWORD 'PLANTED5'",
