@@ -26,6 +26,7 @@ ALIASES = {"agent": "failover-agent", "monitor": "failover-monitor", "backup": "
 ALIASES |= {name: f"primacy-{name}" for name in ("postgresql", "pgpool", "pgbouncer")}
 ALIASES |= {"postgres": "primacy-postgresql"}
 FIELDS = "MESSAGE,PRIORITY,UNIT,_SYSTEMD_UNIT,SYSLOG_IDENTIFIER"
+FOLLOW = ("--follow", "--no-tail", "--merge")  # without --merge, following skips earlier boots
 STALLED_S = 30.0  # journalctl may hang on a node whose disk does
 SORT_S = 0.5  # when following, lines are held back this long and sorted
 RETRY_S = 5.0
@@ -97,7 +98,7 @@ class Journal:
     def _entries(self, follow: bool) -> Iterator[Entry]:
         argv = ["journalctl", "--quiet", "--all", "--output=json", f"--output-fields={FIELDS}", self._start]
         link = self._cluster.link(self.name)
-        channel = link.start([*argv, *self._units, *(["--follow", "--no-tail"] if follow else [])])
+        channel = link.start([*argv, *self._units, *(FOLLOW if follow else ())])
         channel.settimeout(None if follow else STALLED_S)
         try:
             for line in channel.makefile("rb"):

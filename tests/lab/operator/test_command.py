@@ -153,7 +153,7 @@ def test_logs_are_merged_by_time_with_control_characters_escaped(cluster: Cluste
 def test_when_the_primary_dies_nothing_is_sent_again_and_the_others_answer(cluster: Cluster) -> None:
     victim = cluster.primary()
     with (
-        start(cluster, "logs", "-f", "--since", "1s", "--unit", "primacy-test") as logs,
+        start(cluster, "logs", "-f", "--since", f"@{time.time():.3f}", "--unit", "primacy-test") as logs,
         start(cluster, "psql", "-c", "select pg_sleep(600)") as query,
         on_terminal(cluster, "ctl", "status", "--watch") as (watch, screen),
     ):

@@ -1,0 +1,222 @@
+"""`primacy` against SSH servers on loopback: host keys, deadlines, and the choice of a node."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from http.server import BaseHTTPRequestHandler
+from pathlib import Path
+from socketserver import UnixStreamServer
+
+import paramiko
+import pytest
+
+from primacy.cli import connection, inventory
+from primacy.cli.choose import choose
+from primacy.cli.connection import Cluster
+from primacy.cli.errors import Failure, HostKeyRejected, Interrupted, NoMonitor, Unreachable
+from rehearsal.cluster import ROOT
+from rehearsal.waiting import wait_for
+
+from .ssh_server import TUNNEL, Server
+
+PRIMACY = str(Path(sys.executable).with_name("primacy"))
+
+
+@dataclass
+class Site:
+    folder: Path
+    db1: Server
+    db2: Server
+    variables: dict[str, dict[str, object]]
+    cluster: Cluster
+
+    def failoverctl(self, primary: str, otherwise: str) -> None:
+        for server in (self.db1, self.db2):
+            status = json.dumps({"holder": primary})
+            server.install("failoverctl", f"[ \"$1\" = status ] && echo '{status}' && exit\n{otherwise}")
+
+    def start(self, *words: str) -> subprocess.Popen[str]:
+        (self.folder / "hosts.json").write_text(json.dumps({"db": {"hosts": self.variables}}))
+        command, pipe = [PRIMACY, "-i", str(self.folder / "hosts.json"), *words], subprocess.PIPE
+        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe, text=True)
+
+
+@pytest.fixture
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+    monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    db1, db2 = Server("db1", tmp_path), Server("db2", tmp_path)
+    paramiko.ECDSAKey.generate().write_private_key_file(str(tmp_path / "key"))
+    (tmp_path / "tunnel.py").write_text(TUNNEL)
+    (tmp_path / "known_hosts").write_text(db1.known_hosts_line() + db2.known_hosts_line())
+    variables = {server.name: server.variables(tmp_path) for server in (db1, db2)}
+    monkeypatch.setattr(inventory, "read", lambda _: inventory.parse(variables))  # Ansible takes seconds
+    cluster = Cluster()
+    yield Site(tmp_path, db1, db2, variables, cluster)
+    cluster.close()
+    db1.stop()
+    db2.stop()
+
+
+def test_a_known_host_runs_commands_over_one_connection_with_arguments_as_text(site: Site) -> None:
+    text = "größe '$HOME' `id`;\n*"
+
+    echoed = site.cluster.run("db1", ["printf", "%s", text])
+    failed = site.cluster.run("db1", ["sh", "-c", "cat; echo why >&2; exit 7"], stdin=b"input")
+
+    assert (echoed.ok, echoed.stdout) == (True, text)
+    assert (failed.status, failed.stdout, failed.stderr) == (7, "input", "why\n")
+    assert site.db1.logins == 1
+
+
+@pytest.mark.parametrize(
+    "known_hosts",
+    [
+        pytest.param(lambda site: site.db2.known_hosts_line(), id="unknown"),
+        pytest.param(lambda site: f"i-db1 {site.db2.known_hosts_line().split(' ', 1)[1]}", id="changed"),
+        pytest.param(lambda site: f"@revoked {site.db1.known_hosts_line() * 2}", id="revoked"),
+    ],
+)
+def test_a_host_with_the_wrong_key_is_rejected_before_the_login(
+    site: Site, known_hosts: Callable[[Site], str]
+) -> None:
+    (site.folder / "known_hosts").write_text(recorded := known_hosts(site))
+
+    with pytest.raises(HostKeyRejected):
+        site.cluster.run("db1", ["true"])
+
+    assert (site.db1.logins, (site.folder / "known_hosts").read_text()) == (0, recorded)
+
+
+def test_any_key_is_accepted_if_the_inventory_checks_none(site: Site) -> None:
+    (site.folder / "known_hosts").unlink()
+    site.variables["db1"]["ansible_host_key_checking"] = False
+
+    assert site.cluster.run("db1", ["true"]).ok
+    with pytest.raises(HostKeyRejected):
+        site.cluster.run("db2", ["true"])
+
+
+def test_without_tunnel_or_alias_the_key_is_known_by_address_and_port(site: Site) -> None:
+    options = f"-F none -i {site.folder}/key -o UserKnownHostsFile={site.folder}/known_hosts"
+    site.variables["db1"]["ansible_ssh_common_args"] = options
+    with pytest.raises(HostKeyRejected):
+        site.cluster.run("db1", ["true"])
+
+    key = site.db1.known_hosts_line().split(" ", 1)[1]
+    (site.folder / "known_hosts").write_text(f"[127.0.0.1]:{site.db1.port} {key}")
+
+    assert site.cluster.run("db1", ["true"]).ok
+
+
+def test_a_tunnel_that_fails_is_quoted_and_nothing_counts_as_started(site: Site) -> None:
+    site.db1.stop()
+
+    with pytest.raises(Unreachable) as raised:
+        site.cluster.run("db1", ["true"])
+
+    assert (type(raised.value), "tunnel refused" in raised.value.why) == (Unreachable, True)
+
+
+def test_the_deadline_ends_a_command_that_hangs(site: Site) -> None:
+    site.cluster.link("db1")
+
+    with pytest.raises(Interrupted):
+        site.cluster.run("db1", ["sleep", "3600"], timeout_s=0.5)
+
+    assert site.cluster.run("db1", ["true"]).ok
+
+
+def test_a_host_that_never_answers_is_not_waited_for(site: Site) -> None:
+    site.failoverctl("db1", "")
+    with socket.create_server(("127.0.0.1", 0)) as mute:
+        site.variables["db1"] |= {"ansible_port": mute.getsockname()[1], "ansible_ssh_timeout": 3600}
+        with pytest.raises(Unreachable):
+            site.cluster.run("db1", ["true"], timeout_s=0.3)
+
+        assert site.cluster.on_any_node(["true"], timeout_s=3600).host == "db2"
+        choice = choose(site.cluster, patience_s=0.1)
+
+    assert (choice.node.name, choice.primary) == ("db2", "db1")
+
+
+@pytest.mark.parametrize("primary", ["db1", "db2"])
+def test_the_primary_is_chosen(site: Site, primary: str) -> None:
+    site.failoverctl(primary, "")
+
+    assert choose(site.cluster, patience_s=60).node.name == primary
+
+
+def test_without_a_primary_a_node_whose_agent_answers_is_chosen(site: Site) -> None:
+    site.failoverctl("", "")
+    site.db1.install("failoverctl", "exit 1")
+
+    assert choose(site.cluster, patience_s=60).node.name == "db2"
+
+
+def test_the_monitor_is_asked_through_one_channel_and_may_come_later(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    class Echo(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            status = 404 if self.path == "/none" else 200
+            self.wfile.write(f"HTTP/1.0 {status} -\r\n\r\n{json.dumps([self.path, 'x' * 100_000])}".encode())
+
+    monkeypatch.setattr(connection, "MONITOR_SOCKET", "monitor.sock")
+    site.db1.install("sudo", 'echo >> starts; shift 2; exec "$@"')
+    with pytest.raises(NoMonitor):
+        site.cluster.monitor("db1", "/load", timeout_s=60)
+
+    monkeypatch.chdir(site.db1.programs)
+    with UnixStreamServer("monitor.sock", Echo) as monitor:
+        threading.Thread(target=monitor.serve_forever, args=(0.01,), daemon=True).start()
+        answer = site.cluster.monitor("db1", "/load", node="a b\n", since=None)
+        with pytest.raises(Failure) as raised:
+            site.cluster.monitor("db1", "/none")
+        monitor.shutdown()
+
+    assert answer == ["/load?node=a+b%0A", "x" * 100_000]
+    assert (type(raised.value), Path("starts").read_text()) == (Failure, "\n")
+
+
+@pytest.mark.slow
+def test_a_command_whose_connection_is_lost_is_not_sent_again(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PRIMACY_OPERATOR", "ana maria")
+    site.failoverctl("db1", 'echo "$PRIMACY_OPERATOR: $*" >> orders; sleep 60')
+    orders = site.db1.programs / "orders"
+    with site.start("ctl", "switchover", "--yes") as process:
+        wait_for("the order to arrive", lambda: orders.exists() and orders.read_text() != "", 90)
+        site.db1.stop()
+        process.communicate(timeout=30)
+
+    assert (process.returncode, orders.read_text()) == (255, "ana maria: switchover --yes\n")
+    assert not (site.db2.programs / "orders").exists()
+
+
+@pytest.mark.slow
+def test_ansible_renders_the_example_inventory_again_when_it_changes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.delenv("PRIMACY_SECRETS_DIR", raising=False)
+    monkeypatch.chdir(tmp_path)  # as with the installed package: no ansible.cfg
+    folder = shutil.copytree(ROOT / "inventory/example", tmp_path / "mine")
+    (folder / "aws_ec2.yml").unlink()
+
+    for instance in ("i-old", "i-new"):
+        (folder / "hosts.yml").write_text(f"db: {{hosts: {{db1: {{primacy_instance: {{id: {instance}}}}}}}}}")
+        read = inventory.read(["mine"])
+
+        assert (read.name, read.secrets_dir) == ("primacy", folder / ".secrets")
+        assert [(host.name, host.instance_id) for host in read.hosts] == [("db1", instance)]
+        assert f"HostKeyAlias={instance}" in read.hosts[0].ssh_arguments
+        assert inventory.cached(["mine"]) == read

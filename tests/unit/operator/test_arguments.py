@@ -1,0 +1,87 @@
+"""How `primacy` reads its arguments, completes them, and prints a journal's entries."""
+
+from __future__ import annotations
+
+import json
+import time
+
+import click
+import pytest
+from click.shell_completion import ShellComplete
+
+from primacy.cli import inventory
+from primacy.cli.ctl import take_node
+from primacy.cli.logs import Entry, logs
+from primacy.cli.main import main
+
+
+@pytest.mark.parametrize(
+    ("typed", "node", "rest"),
+    [
+        ("doctor --node db2 --json", "db2", "doctor --json"),
+        ("backup list --node=db2", "db2", "backup list"),
+        ("wait --node db2", None, "wait --node db2"),
+        ("restore --to-name --node --yes", None, "restore --to-name --node --yes"),
+    ],
+)
+def test_node_may_follow_the_command_unless_it_is_failoverctls(
+    typed: str, node: str | None, rest: str
+) -> None:
+    assert take_node(typed.split()) == (node, rest.split())
+
+
+@pytest.mark.parametrize(
+    ("typed", "offered"),
+    [
+        ("ct", ["ctl"]),
+        ("ctl swi", ["switchover"]),
+        ("ctl --n", ["--node"]),
+        ("ctl --node ", ["db1", "db2"]),
+        ("ctl --node db1 backup li", ["list"]),
+        ("ctl switchover --y", ["--yes"]),
+        ("ctl switchover --to ", ["db1", "db2"]),
+        ("ctl unfence d", ["db1", "db2"]),
+        ("ctl config --mode q", ["quorum"]),
+        ("logs --unit ag", ["agent"]),
+    ],
+)
+def test_the_shell_is_offered_the_next_word(
+    typed: str, offered: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    groups = {"db1": "db", "db2": "db", "app1": "app"}
+    known = inventory.parse({name: {"group_names": [group]} for name, group in groups.items()})
+    monkeypatch.setattr(inventory, "cached", lambda _: known)
+    *words, incomplete = typed.split(" ")
+
+    found = ShellComplete(main, {}, "primacy", "").get_completions(words, incomplete)
+
+    assert [item.value for item in found] == offered
+
+
+@pytest.mark.parametrize("typed", ["2h", "-2h", "2 hours ago", "120 min", "7200s"])
+def test_since_takes_a_duration(typed: str) -> None:
+    before = time.time()
+    since_us = logs.make_context("logs", ["--since", typed]).params["since_us"]
+
+    assert before - 0.001 <= since_us / 1e6 + 7200 <= time.time() + 0.001
+
+
+@pytest.mark.parametrize("typed", ["2020-01-02", "2020-01-02 00:00", "2020-01-02T01:00:00+01:00"])
+def test_since_takes_a_time(typed: str) -> None:
+    assert logs.make_context("logs", ["--since", typed]).params["since_us"] == 1577923200_000000
+
+
+@pytest.mark.parametrize("typed", ["soon", "", "5", "25:00", "2999-01-01"])
+def test_since_refuses_what_is_no_past_time(typed: str) -> None:
+    with pytest.raises(click.BadParameter):
+        logs.make_context("logs", ["--since", typed])
+
+
+def test_an_entry_is_one_line_that_cannot_control_the_terminal() -> None:
+    message = "größe\x1b[2J\r\nforged\x9b\u202e"
+    fields = {"__REALTIME_TIMESTAMP": "1500000", "_SYSTEMD_UNIT": "a.service", "MESSAGE": [*message.encode()]}
+    entry = Entry.parse("db1", fields)
+
+    assert entry.line(False) == r"1970-01-01T00:00:01.500Z db1 a: größe\x1b[2J\r\nforged\x9b\u202e"
+    assert entry.line(True).isascii()
+    assert json.loads(entry.line(True))["message"] == message
