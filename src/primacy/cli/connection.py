@@ -18,7 +18,6 @@ from urllib.parse import urlencode
 from primacy.cli import inventory as inventories
 from primacy.cli.errors import Failure, Interrupted, NoMonitor, Unreachable
 from primacy.cli.inventory import Host, Inventory
-from primacy.cli.text import note
 
 if TYPE_CHECKING:
     from paramiko import Channel
@@ -239,14 +238,7 @@ class Cluster:
         if importlib.util.find_spec("fabric") is None:
             hint = f"Run: {sys.executable} -m pip install 'fabric>=3.2'"
             raise Failure("the Python package fabric is not installed", hint=hint)
-        try:
-            return inventories.read(self.inventory)
-        except Failure:
-            # EC2's API may be down just when an operator needs the nodes.
-            if (old := inventories.cached(self.inventory)) is None:
-                raise
-            note("could not read the inventory; using the hosts last read")
-            return old
+        return inventories.read(self.inventory)
 
     def _refresh(self) -> None:
         """Read the inventory again in the background, because a lost host may have been replaced."""

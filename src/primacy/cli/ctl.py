@@ -11,11 +11,10 @@ from click.shell_completion import CompletionItem
 from primacy.cli.choose import STATUS_TIMEOUT_S, choose
 from primacy.cli.completion import failoverctl_command, failoverctl_words, node_names
 from primacy.cli.connection import Cluster, Host
-from primacy.cli.errors import Failure, Interrupted
+from primacy.cli.errors import Failure, SessionLost
 from primacy.cli.terminal import attach, operator
 from primacy.cli.text import note
 
-LOST_STATUS = 255  # as ssh's
 WATCH_OPTIONS = ("--watch", "-w", "--interval")
 AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--reset-env")
 
@@ -55,9 +54,8 @@ def ctl(cluster: Cluster, node: str | None, words: Sequence[str]) -> None:
         host = cluster.node(node) if node is not None else _any_node(cluster)
         try:
             sys.exit(attach(cluster.link(host), argv, prompts=True))
-        except Interrupted as lost:
+        except SessionLost:
             if not only_watches:
-                lost.exit_code = LOST_STATUS
                 raise
             note(f"lost the connection to {host.name}")
 
@@ -102,8 +100,7 @@ def psql(cluster: Cluster, node: str | None, words: Sequence[str]) -> None:
     settings = ("LC_ALL=C.UTF-8", "PGHOST=/run/postgresql", f"PGPORT={host.postgres_port}")
     try:
         sys.exit(attach(cluster.link(host), [*AS_POSTGRES, "env", "--chdir=/", *settings, "psql", *words]))
-    except Interrupted as lost:
-        lost.exit_code = LOST_STATUS
+    except SessionLost as lost:
         lost.hint = "The last statement may or may not have been committed. Check before you repeat it."
         raise
 

@@ -18,6 +18,10 @@ class Failure(click.ClickException):
         return "\n".join(map(printable, f"{self.message}\nHINT: {self.hint}".split("\n")))
 
 
+class InventoryUnreadable(Failure):
+    """Ansible failed to read the inventory, for example because EC2's API does not answer."""
+
+
 class Unreachable(Failure):
     """A host did not answer. Unless this is an `Interrupted`, nothing was started on it."""
 
@@ -35,6 +39,12 @@ class HostKeyRejected(Unreachable):
 
 class Interrupted(Unreachable):
     """A command was sent but did not report its end, so it may have run or may still be running."""
+
+
+class SessionLost(Interrupted):
+    """The connection was lost under a program that had our input and output."""
+
+    exit_code = 255  # as ssh's, and distinct from the program's own failures
 
 
 class NoMonitor(Unreachable):

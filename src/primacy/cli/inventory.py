@@ -23,11 +23,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from primacy.cli.errors import Failure
+from primacy.cli.errors import Failure, InventoryUnreadable
+from primacy.cli.text import note
 
 FRESH_S = 60.0
 KEEP_S = 30 * 86400
-RENDER_TIMEOUT_S = 60.0
+RENDER_TIMEOUT_S = 120.0
+RENDER_AGAIN_TIMEOUT_S = 20.0  # shorter, because the last result can stand in
 VARIABLES = (
     *("primacy_cluster", "primacy_region", "primacy_secrets_dir", "primacy_role", "primacy_az"),
     *("primacy_instance", "ec2_state", "group_names", "ansible_host", "ansible_port", "ansible_user"),
@@ -73,10 +75,17 @@ class Inventory:
 
 def read(sources: Sequence[str]) -> Inventory:
     """Return the inventory, from the cache if that is fresh. Without `sources`, Ansible's default applies."""
+    known = cached(sources)
     with contextlib.suppress(OSError):
-        if 0 <= time.time() - _cache(sources).stat().st_mtime < FRESH_S and (known := cached(sources)):
+        if known and 0 <= time.time() - _cache(sources).stat().st_mtime < FRESH_S:
             return known
-    variables = _render(sources)
+    try:
+        variables = _render(sources, RENDER_AGAIN_TIMEOUT_S if known else RENDER_TIMEOUT_S)
+    except InventoryUnreadable:
+        if known is None:
+            raise
+        note("could not read the inventory; using the hosts last read")
+        return known  # EC2's API may be down just when an operator needs the nodes
     inventory = parse(variables)
     with contextlib.suppress(OSError):  # a read-only home only makes the next command slower
         file = _cache(sources)
@@ -133,7 +142,7 @@ def _host(name: str, values: Mapping[str, Any]) -> Host:
     )
 
 
-def _render(sources: Sequence[str]) -> dict[str, dict[str, Any]]:
+def _render(sources: Sequence[str], timeout_s: float) -> dict[str, dict[str, Any]]:
     beside_us = str(Path(sys.executable).parent)
     ansible = shutil.which("ansible", path=beside_us) or shutil.which("ansible")
     if not ansible:
@@ -150,15 +159,17 @@ def _render(sources: Sequence[str]) -> dict[str, dict[str, Any]]:
             capture_output=True,
             text=True,
             errors="replace",
-            timeout=RENDER_TIMEOUT_S,
+            timeout=timeout_s,
         )
     except subprocess.TimeoutExpired:
-        raise Failure(f"Ansible did not read the inventory in {RENDER_TIMEOUT_S:g} s", hint=NAME_IT) from None
+        raise InventoryUnreadable(
+            f"Ansible did not read the inventory in {timeout_s:g} s", hint=NAME_IT
+        ) from None
     found = re.search(r"HOSTS<([A-Za-z0-9+/=]+)>", done.stdout)
     variables: dict[str, dict[str, Any]] = json.loads(base64.b64decode(found[1])) if found else {}
     if not found or (not variables and done.stderr.strip()):
         said = (done.stderr.strip() or done.stdout.strip())[:1500]
-        raise Failure(f"Ansible could not read the inventory:\n{said}", hint=NAME_IT)
+        raise InventoryUnreadable(f"Ansible could not read the inventory:\n{said}", hint=NAME_IT)
     return variables
 
 

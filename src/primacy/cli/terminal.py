@@ -15,7 +15,7 @@ import tty
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from primacy.cli.errors import Interrupted
+from primacy.cli.errors import Interrupted, SessionLost
 
 if TYPE_CHECKING:
     from paramiko import Channel
@@ -59,13 +59,16 @@ def operator() -> str:
 
 
 def attach(link: Link, argv: Sequence[str], prompts: bool = False) -> int:
-    """Run `argv` as root, once, and return its exit status. Raises Interrupted if the connection is lost."""
+    """Run `argv` as root, once, and return its exit status. Raises SessionLost if the connection is lost."""
     on_terminal = os.isatty(0) and os.isatty(1)
-    if on_terminal:
-        channel = link.start(argv, (os.environ.get("TERM", "dumb"), *shutil.get_terminal_size()))
-    else:
-        mode = "prompt" if prompts and os.isatty(0) else "plain"
-        channel = link.start(["python3", "-Ic", SUPERVISOR, mode, *argv])
+    try:
+        if on_terminal:
+            channel = link.start(argv, (os.environ.get("TERM", "dumb"), *shutil.get_terminal_size()))
+        else:
+            mode = "prompt" if prompts and os.isatty(0) else "plain"
+            channel = link.start(["python3", "-Ic", SUPERVISOR, mode, *argv])
+    except Interrupted:
+        raise _lost(link) from None
     done, finish = os.pipe()
     typist = threading.Thread(target=_forward_input, args=(channel, done), daemon=True)
     errors = threading.Thread(target=_copy, args=(channel.recv_stderr, 2), daemon=True)
@@ -86,7 +89,11 @@ def attach(link: Link, argv: Sequence[str], prompts: bool = False) -> int:
         os.write(1, RESET_SCREEN)
     if link.is_open:  # sshd reports a signal instead of a status; on a terminal, that is Ctrl-C
         return 128 + signal.SIGINT
-    raise Interrupted(
+    raise _lost(link)
+
+
+def _lost(link: Link) -> SessionLost:
+    return SessionLost(
         link.host.name,
         "the connection was lost after the command was sent",
         hint="The command may have taken effect and was not sent again. Check with `primacy ctl status`.",

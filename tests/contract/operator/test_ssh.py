@@ -17,7 +17,7 @@ from socketserver import UnixStreamServer
 import paramiko
 import pytest
 
-from primacy.cli import connection, inventory
+from primacy.cli import connection, inventory, ssh
 from primacy.cli.choose import choose
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure, HostKeyRejected, Interrupted, NoMonitor, Unreachable
@@ -134,6 +134,22 @@ def test_the_deadline_ends_a_command_that_hangs(site: Site) -> None:
     assert site.cluster.run("db1", ["true"]).ok
 
 
+def test_a_connection_that_falls_silent_ends_its_command_and_is_replaced(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(ssh, "ALIVE_EVERY_S", 0.05)
+    monkeypatch.setattr(ssh, "SILENT_S", 2)
+    pid_file = site.folder / "tunnel.pid"
+    (site.folder / "tunnel.py").write_text(
+        f"import os; open('{pid_file}', 'w').write(str(os.getpid())){TUNNEL}"
+    )
+
+    with pytest.raises(Interrupted):
+        site.cluster.run("db1", ["sh", "-c", f"kill -STOP $(cat {pid_file}); sleep 3600"], timeout_s=3600)
+
+    assert (site.cluster.run("db1", ["true"]).ok, site.db1.logins) == (True, 2)
+
+
 def test_a_host_that_never_answers_is_not_waited_for(site: Site) -> None:
     site.failoverctl("db1", "")
     with socket.create_server(("127.0.0.1", 0)) as mute:
@@ -220,3 +236,25 @@ def test_ansible_renders_the_example_inventory_again_when_it_changes(
         assert [(host.name, host.instance_id) for host in read.hosts] == [("db1", instance)]
         assert f"HostKeyAlias={instance}" in read.hosts[0].ssh_arguments
         assert inventory.cached(["mine"]) == read
+
+
+@pytest.mark.slow
+def test_the_last_hosts_stand_in_for_an_unreadable_inventory_but_not_for_an_empty_one(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setattr(inventory, "FRESH_S", 0)
+    monkeypatch.setattr(inventory, "RENDER_AGAIN_TIMEOUT_S", 120)
+    monkeypatch.chdir(tmp_path)
+    script, answer = tmp_path / "ec2.sh", tmp_path / "answer"
+    script.write_text(f"#!/bin/sh\ncat {answer}\n")
+    script.chmod(0o755)
+    answer.write_text(json.dumps({"db": ["db1"], "_meta": {"hostvars": {}}}))
+    first = inventory.read([str(script)])
+
+    answer.unlink()
+    assert inventory.read([str(script)]) == first
+
+    answer.write_text(json.dumps({"app": ["app1"], "_meta": {"hostvars": {}}}))
+    with pytest.raises(Failure):
+        inventory.read([str(script)])

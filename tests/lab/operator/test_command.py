@@ -9,11 +9,12 @@ import signal
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 
 import pytest
 
+from primacy.cli import connection
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
@@ -148,6 +149,16 @@ def test_logs_are_merged_by_time_with_control_characters_escaped(cluster: Cluste
     assert [entry["node"] for entry in entries if entry["message"] == "mark \x1b[2J"] == order
     assert "\x1b" not in text
     assert "db3 primacy-test: mark \\x1b[2J\n" in text
+
+
+def test_every_nodes_monitor_answers_over_ssh(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name, value in environment(cluster).items():
+        monkeypatch.setenv(name, value)
+
+    with closing(connection.Cluster()) as hosts:
+        answers = {node.name: hosts.monitor(node, "/status", timeout_s=60)["node"] for node in hosts.nodes}
+
+    assert answers == {node: node for node in cluster.nodes()}
 
 
 def test_when_the_primary_dies_nothing_is_sent_again_and_the_others_answer(cluster: Cluster) -> None:
