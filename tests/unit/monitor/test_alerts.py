@@ -130,7 +130,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
         *(but("postgres", slots=[SLOT | {"retained_bytes": 0, "lost": x}]) for x in (True, False)),
     ),
     ("disk-space-low", *(but("volumes", root={"free_bytes": free, "size_bytes": 100}) for free in (9, 10))),
-    ("disk-slow", *around("agent", "primacy_fsync_waits_seconds", 1)),
+    ("disk-slow", *around("agent", "primacy_fsync_waits_seconds", 2)),
     ("nat-instance-dead", problem("NatInstanceDead"), problem("StoreUnreachable")),
     ("no-egress", but("agent", primacy_way_out_open=0), HEALTHY),
     ("ec2-unreachable", but("agent", primacy_reaches_ec2=0), HEALTHY),
@@ -176,7 +176,7 @@ def test_a_trouble_raises_its_alert_within_seven_checks(name: str, trouble: Seen
 
 @EACH_CASE
 def test_the_nearest_harmless_state_clears_it(name: str, trouble: Seen, harmless: Seen) -> None:
-    assert name not in raised(*[trouble] * 7, harmless)
+    assert name not in raised(*[trouble] * 7, *[harmless] * (1 + int(ALERTS[name].keep_s // 10)))
     assert name not in raised(*[harmless] * 7)
 
 
@@ -212,6 +212,12 @@ def test_one_unknown_certificate_keeps_its_alert_while_another_is_checked() -> N
         "pooler": True,
     }
     assert [a.subject for a in after(replace(agent, pool=None))] == ["agent"]
+
+
+def test_a_dead_nat_instance_that_the_agents_try_again_stays_one_alert() -> None:
+    dead = problem("NatInstanceDead")
+
+    assert raised(dead, dead, *[HEALTHY] * 5, dead, *[HEALTHY] * 5)["nat-instance-dead"].since == NOW
 
 
 def test_an_override_replaces_the_threshold() -> None:

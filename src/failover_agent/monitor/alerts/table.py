@@ -21,6 +21,7 @@ class Alert:
     anchor: str  # in the runbook
     condition: conditions.Condition
     for_s: float = 0  # how long the condition must hold: longer than a switchover or an agent restart takes
+    keep_s: float = 0  # how long it must be false before the alert clears
     threshold: float | None = None
     unit: Unit = ""
     shared: bool = False  # every monitor evaluates it for the whole cluster; otherwise each for its node
@@ -224,8 +225,8 @@ _TABLE = (
         "Check the volume's status and throughput limits in EC2.",
         "alarms",
         conditions.disk_slow,
-        for_s=30,
-        threshold=1,
+        for_s=60,
+        threshold=2,
         unit="s",
     ),
     Alert(
@@ -236,6 +237,7 @@ _TABLE = (
         "a-nat-instance-is-dead",
         conditions.nat_instance_dead,
         for_s=10,
+        keep_s=60,  # while EC2 shows it healthy, the agents try it again from time to time
         shared=True,
     ),
     Alert(

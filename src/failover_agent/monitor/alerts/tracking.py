@@ -25,6 +25,7 @@ class Active:
     since: float
     held_s: float = 0.0  # between consecutive checks that found it
     stale: bool = False
+    false_s: float = 0.0  # since the condition last held
 
     @property
     def raised(self) -> bool:
@@ -35,20 +36,23 @@ def advance(
     before: Sequence[Active], checked: Mapping[str, Findings], now: float, elapsed_s: float
 ) -> list[Active]:
     """Apply each alert's findings, `elapsed_s` after those that gave `before`."""
-    known = {(active.name, active.node, active.subject): active for active in before}
     after: list[Active] = []
     for name, findings in checked.items():
+        known = {(active.node, active.subject): active for active in before if active.name == name}
         if findings is None:
-            after += (replace(active, stale=True) for active in before if active.name == name)
-        for found in findings or ():
-            old = known.get((name, found.node, found.subject))
+            after += (replace(active, stale=True) for active in known.values())
+            continue
+        for found in findings:
+            old = known.pop((found.node, found.subject), None)
             if found.detail is None:
                 after += [replace(old, stale=True)] if old else []
             elif old:
                 held_s = old.held_s + (0 if old.stale else elapsed_s)
-                after.append(replace(old, detail=found.detail, held_s=held_s, stale=False))
+                after.append(replace(old, detail=found.detail, held_s=held_s, stale=False, false_s=0))
             else:
                 after.append(Active(name, found.node, found.subject, found.detail, now))
+        gone = (replace(old, stale=False, false_s=old.false_s + elapsed_s) for old in known.values())
+        after += (old for old in gone if old.raised and old.false_s < ALERTS[name].keep_s)
     return after
 
 
