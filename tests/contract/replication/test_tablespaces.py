@@ -175,3 +175,4 @@ def test_a_copy_that_fails_says_why(pair: Pair) -> None:
         pair.copy()
 
     assert "error: " in str(failed.value)
+    assert list(pair.db2.plan.data_dir.parent.glob("main.clone-*")) == [], "the unfinished copy is removed"

@@ -187,7 +187,7 @@ def filtered(
     outputs: list[tuple[str, Item, str | Failure]], known: set[str]
 ) -> tuple[dict[str, str], dict[str, str], Secrets]:
     """Return the files, the reason for each missing one, and all secrets that are known by then."""
-    files, missing, known = {}, {}, set(known)
+    files, missing, known = dict[str, str](), dict[str, str](), set(known)
     secrets = Secrets(known)
     # Settings first: a secret in one node's settings may appear in another's log.
     for of_settings in (True, False):

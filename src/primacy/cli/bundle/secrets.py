@@ -10,6 +10,7 @@ from urllib.parse import quote, unquote
 
 REMOVED = "[removed]"
 WORD_BELOW = 8  # a shorter secret is removed only as a whole word, or `app` would damage `application`
+SHORTEST = 4  # of a value in a setting that is searched for elsewhere, so that `sort_key=1` spares every 1
 KEY_LINE = 24  # the shortest line of a key file that is searched for
 
 _FORMS = re.compile(
@@ -79,7 +80,7 @@ def named_in(text: str) -> set[str]:
         for match in pattern.finditer(text):
             value = match["value"]
             value = re.sub(r"\\(.)", r"\1", value[1:-1]) if value[0] in "'\"" else value
-            if not value.startswith(("/", "%", "$")):  # a path, a placeholder or a variable
+            if len(value) >= SHORTEST and not value.startswith(("/", "%", "$")):  # not a path or a variable
                 found |= {value, unquote(value)}
     return found
 

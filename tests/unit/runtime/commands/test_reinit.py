@@ -205,7 +205,7 @@ def test_pacemaker_and_hung_storage_are_obstacles_and_a_delay_or_a_pause_is_anno
     assert item is not None
 
     def leased(**changes: object) -> Snapshot:
-        return seen.but(lease=replace(seen.lease, item=item.but(**changes)))  # type: ignore[arg-type,type-var]
+        return seen.but(lease=replace(seen.lease, item=item.but(**changes)))  # type: ignore[type-var]
 
     assert (obstacle(seen, False), consequences(seen)) == (None, [])
     assert obstacle(leased(stack="pacemaker").but(told=PacemakerRequest("standby", seen.now)), True) is None
