@@ -29,6 +29,7 @@ _TOKEN = re.compile(
     re.VERBOSE | re.DOTALL,
 )
 _COMMENT_EDGE = re.compile(r"/\*|\*/")
+_SIGN = re.compile(r"((?:[-+*/%=<>,(\[]|\b(?:SELECT|AND|OR|BETWEEN|WHEN|THEN|ELSE)) ?)-(?=\?)", re.IGNORECASE)
 _VALUE = r"(?:[+-]?\?|\$[0-9]+|NULL|TRUE|FALSE|DEFAULT)(?:::\w+)?"
 _VALUES = rf" ?{_VALUE}(?: ?, ?{_VALUE})* ?"
 _LIST = re.compile(rf"\b(IN ?\(|ARRAY ?\[){_VALUES}(?=[)\]]|,? ?(?:\.\.\.)?$)", re.IGNORECASE)
@@ -56,6 +57,8 @@ def without_literals(text: str) -> str:
 
 def _tidy(line: str) -> str:
     line = " ".join(line.split())
+    if "-?" in line:
+        line = _SIGN.sub(r"\1", line)
     if "(" in line or "[" in line:
         line = _ROWS.sub(r"\1, ...", _LIST.sub(r"\1...", line))
     return _PASSWORD.sub(rf"\1 {REMOVED}", line)

@@ -205,15 +205,21 @@ def test_on_a_full_volume_samples_stay_readable_and_recording_resumes(node: Node
 
 @pytest.mark.slow
 def test_sampling_does_not_hide_a_stopped_postmaster(recording: Recording) -> None:
-    """It samples far more often than the monitor does, so that commits would pass for a busy client's."""
+    counts = "SELECT xact_commit, xact_rollback FROM pg_stat_database WHERE datname = 'postgres'"
     recording.recorder.sample()
+    with connect(recording.node, "postgres", "template1", autocommit=True) as observer:
 
-    def is_stuck_while_sampled() -> bool:
-        for _ in range(20):
-            recording.recorder.sample()
-        return watch.is_stuck()
+        def is_stuck_while_sampled() -> bool:
+            for _ in range(20):
+                recording.recorder.sample()
+            return watch.is_stuck()
 
-    with Watch(recording.node) as watch:
-        until(lambda: watch.health.no_commit_s > 0)
-        with standing_still(postmaster(recording.node)):
-            until(is_stuck_while_sampled, 60)
+        before = observer.execute(counts).fetchall()[0]
+        with Watch(recording.node) as watch:
+            until(lambda: watch.health.no_commit_s > 0)
+            with standing_still(postmaster(recording.node)):
+                until(is_stuck_while_sampled, 60)
+                after = observer.execute(counts).fetchall()[0]
+
+    commits, rollbacks = after[0] - before[0], after[1] - before[1]
+    assert commits < rollbacks / 5, "samples are rolled back; the few commits are those of new sessions"
