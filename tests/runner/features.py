@@ -99,7 +99,11 @@ FEATURES = {
         Feature("upgrade", "upgrades of the agent, also from both releases", "released", also=UPGRADES),
         Feature("doctor", "failoverctl doctor, and the errors that it reports", "errors"),
         Feature("monitoring", "the monitor: load, history, alerts and metrics", "monitor", "monitor"),
-        Feature("operator", "the command primacy: ctl, logs, bundle, page and drills", "operator"),
+        Feature(
+            "operator",
+            "the command primacy: ctl, logs, bundle, page and drills",
+            "operator drill cli/test_bundle.py",
+        ),
         Feature("ec2_lab", "the simulated region itself", "ec2_lab rehearsal"),
     )
 }

@@ -29,5 +29,10 @@
       - {path: /usr/local/bin/failover-archive, link: "{{ failover_agent__home }}/current/bin/failover-archive"}
       - {path: /usr/local/bin/failover-restore, link: "{{ failover_agent__home }}/current/bin/failover-restore"}
       - {path: /usr/local/bin/failover-backup, link: "{{ failover_agent__home }}/current/bin/failover-backup"}
+      - {path: /usr/local/share/bash-completion, state: directory}
+      - {path: /usr/local/share/bash-completion/completions, state: directory}
+      - path: /usr/local/share/bash-completion/completions/failoverctl
+        content: |
+          eval "$(_FAILOVERCTL_COMPLETE=bash_source failoverctl)"
       - {path: "{{ failover_agent__release_dir }}/packed.tar.gz", state: absent}
   register: failover_agent__links

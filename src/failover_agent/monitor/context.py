@@ -1,4 +1,4 @@
-"""What the monitor's parts share: periodic tasks, routes, and the ways to the agent, PostgreSQL and peers."""
+"""The context of the monitor's parts: tasks, routes, and access to the agent, PostgreSQL and peers."""
 
 from __future__ import annotations
 

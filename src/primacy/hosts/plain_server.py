@@ -31,6 +31,7 @@ OURS = (
     Path("/usr/local/bin/failover-backup"),
     Path("/usr/local/bin/failover-restore"),
     Path("/usr/local/bin/failoverctl"),
+    Path("/usr/local/share/bash-completion/completions/failoverctl"),
     Path("/opt/failover-agent"),
     Path("/etc/failover-agent"),
     Path("/etc/primacy/secrets"),

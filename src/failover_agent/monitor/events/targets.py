@@ -23,7 +23,7 @@ MOST_TEXT = 3000
 
 
 class Events(Part):
-    """Where events are sent; empty: not there."""
+    """The addresses of the targets. An empty one is switched off."""
 
     sns_topic: str = ""
     sns_endpoint_url: str = ""
