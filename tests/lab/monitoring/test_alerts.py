@@ -135,11 +135,12 @@ def test_a_lost_standby_and_a_missing_primary_raise_alerts_and_in_the_end_none_i
 
     with troubles.standby_gone(cluster, gone) as down, troubles.no_primary(cluster, primary) as headless:
         expected = [down, headless, ("agent-down", primary), ("failover-paused", "")]
-        wait_until_raised(cluster, left, expected)
+        for node in (left, primary):
+            wait_until_raised(cluster, node, expected)
         assert ask(cluster, left, "/alerts")["silent"] == [gone]
         assert [alerts(cluster, primary).count(alert) for alert in expected] == [1, 1, 1, 1]
         scraped = metrics(cluster, primary)
-        assert (scraped["primacy_agent_up",], scraped["primacy_alert", "no-primary"]) == (0, 1)
+        assert (scraped["primacy_agent_up",], scraped["primacy_alert", "agent-down"]) == (0, 1)
 
     cluster.wait_until_healthy(3)
     wait_until_cleared(cluster, left, ALERTS)

@@ -94,13 +94,24 @@ def lag(cluster: Cluster, standby: str) -> Iterator[Expected]:
 
 @contextmanager
 def replay_delay(cluster: Cluster, standby: str) -> Iterator[None]:
-    """Make a standby a delayed one, which is no trouble."""
-    _sql(cluster, standby, "alter system set recovery_min_apply_delay = '1h'", "select pg_reload_conf()")
-    cluster.change("create table delayed (); drop table delayed")
+    """Make a standby a delayed one, with the lines that postgresql_replay_delay_min adds."""
+    lines = {
+        "/etc/primacy/postgresql/postgresql.conf": "recovery_min_apply_delay = '60min'",
+        "/etc/failover-agent/agent.yml": "replay_delay_min: 60",
+    }
+
+    def edit(script: str) -> None:
+        for path, line in lines.items():
+            cluster.lab.execute(standby, "sed", "-i", script.format(line), path)
+        cluster.lab.execute(standby, "systemctl", "restart", "failover-agent", timeout_s=120)
+        _sql(cluster, standby, "select pg_reload_conf()")
+
+    edit("$a {}")
     try:
+        cluster.change("create table delayed (); drop table delayed")
         yield
     finally:
-        _sql(cluster, standby, "alter system reset recovery_min_apply_delay", "select pg_reload_conf()")
+        edit("/^{}$/d")
 
 
 @contextmanager

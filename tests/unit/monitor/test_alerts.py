@@ -29,6 +29,7 @@ STATUS = {
     "paused": False,
     "paused_since": "",
     "problems": [],
+    "way_out": {"kind": "nat-instances", "zones": [{"az": "a"}]},
 }
 HEALTHY = Seen(
     now=NOW,
@@ -218,6 +219,12 @@ def test_a_dead_nat_instance_that_the_agents_try_again_stays_one_alert() -> None
     dead = problem("NatInstanceDead")
 
     assert raised(dead, dead, *[HEALTHY] * 5, dead, *[HEALTHY] * 5)["nat-instance-dead"].since == NOW
+
+
+def test_an_agent_that_has_not_asked_ec2_yet_does_not_clear_a_dead_nat_instance() -> None:
+    restarted = but("status", way_out={"kind": "nat-instances", "zones": []})
+
+    assert raised(*[problem("NatInstanceDead")] * 2, *[restarted] * 9)["nat-instance-dead"].stale
 
 
 def test_an_override_replaces_the_threshold() -> None:

@@ -171,7 +171,9 @@ def disk_space_low(seen: Seen, volumes: Json, percent: float) -> Findings:
 
 @needs("cluster")
 def nat_instance_dead(_seen: Seen, cluster: Json, _: float) -> Findings:
-    dead = _problems(cluster, "NatInstanceDead")
+    dead, egress = _problems(cluster, "NatInstanceDead"), cluster["way_out"]
+    if not dead and egress["kind"] == "nat-instances" and not egress["zones"]:
+        return None  # the agent has just started, and has not asked EC2 yet
     return [Finding("", f"{p['object']} is {p['value']}", p["object"].split()[-1]) for p in dead]
 
 
