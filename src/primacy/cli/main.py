@@ -10,6 +10,7 @@ from primacy.cli.bundle import bundle
 from primacy.cli.completion import completion
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import ctl, psql
+from primacy.cli.history import history
 from primacy.cli.logs import logs
 from primacy.drill.command import drill
 from primacy.page.command import page
@@ -39,3 +40,4 @@ main.add_command(logs)
 main.add_command(completion)
 main.add_command(drill)
 main.add_command(bundle)
+main.add_command(history)

@@ -1,4 +1,4 @@
-"""The history on real hosts: a switchover and a power loss, with their snapshots."""
+"""The history on real hosts: a switchover, a power loss, an async loss, and their snapshots."""
 
 from __future__ import annotations
 
@@ -7,15 +7,22 @@ from typing import Any
 
 import pytest
 
+from ec2_lab.daemon import Endpoint
+from ec2_lab.model import LabPaths
 from rehearsal.cluster import Cluster
 from rehearsal.scenarios.steps import give_power_back
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
+from tests.lab.operator.command import primacy
 
 pytestmark = pytest.mark.lab
 
 PATIENCE_S = 90.0
 MONITOR = "/run/failover-monitor/monitor.sock"
+NO_REPLICATION = (
+    "add table inet history_test; add chain inet history_test out { type filter hook output priority 0; };"
+    " add rule inet history_test out tcp sport 5433 drop"
+)
 
 
 def ctl(cluster: Cluster, node: str, *words: str) -> Any:
@@ -93,3 +100,41 @@ def test_a_power_loss_is_recorded_and_can_be_read_without_agent_or_monitor(clust
     finally:
         cluster.lab.execute(other, "systemctl", "start", "failover-monitor", "failover-agent", timeout_s=120)
     cluster.wait_until_healthy(SPEC.nodes)
+
+
+def test_the_controller_reads_the_same_history_with_and_without_the_inventory(cluster: Cluster) -> None:
+    node = cluster.primary()
+    name = ctl(cluster, node, "status")["cluster"]
+    named = ("--cluster", name, "--region", Endpoint.read(LabPaths(cluster.lab.name)).region)
+    on_the_node = [(change["epoch"], change["cause"]) for change in ctl(cluster, node, "history")["changes"]]
+
+    for words in ((), named):
+        changes = json.loads(primacy(cluster, "history", "--json", *words).stdout)["changes"]
+        assert [(change["epoch"], change["cause"]) for change in changes] == on_the_node
+    refused = primacy(cluster, "history", *named, "--table", "missing", check=False)
+    assert (refused.returncode, "HINT" in refused.stderr) == (1, True)
+
+
+@pytest.mark.changes_cluster
+def test_the_loss_of_an_async_failover_is_unknown_until_the_old_primary_is_rewound(cluster: Cluster) -> None:
+    cluster.wait_until_healthy(SPEC.nodes)
+    cluster.switch_mode("async")
+    old = cluster.primary()
+    cluster.change("CREATE TABLE lost_in_history (n int)")  # returns once no standby is waited for
+    cluster.lab.execute(old, "nft", NO_REPLICATION)  # until the power is cut
+    cluster.as_superuser(
+        old, "psql", "-h", "/run/postgresql", "-Xqc", "INSERT INTO lost_in_history VALUES (1)"
+    )
+    cluster.lab.fault("crash", old)
+    try:
+        new = wait_for("another primary", lambda: successor_of(cluster, old), PATIENCE_S)
+        assert newest_change(cluster, new, old, {"claim"})["lost"]["state"] == "unknown"
+    finally:
+        give_power_back(cluster.lab, old)
+
+    def lost_bytes() -> int | None:
+        size: int | None = ctl(cluster, new, "history")["changes"][0]["lost"]["bytes"]
+        return size
+
+    assert wait_for("the bytes that the rewind counted", lost_bytes, 2 * PATIENCE_S) > 0
+    print(cluster.lab.execute(new, "failoverctl", "history"))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
@@ -23,10 +24,10 @@ class FailingStore(MemoryLeaseStore):
     away = False
     queries = 0
 
-    def note(self, key, value):  # type: ignore[no-untyped-def]
+    def note(self, key: str, value: Mapping[str, str]) -> Unknown | None:
         return Unknown("timed out") if self.away else super().note(key, value)
 
-    def notes(self, prefix):  # type: ignore[no-untyped-def]
+    def notes(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
         self.queries += 1
         return Unknown("timed out") if self.away else super().notes(prefix)
 
