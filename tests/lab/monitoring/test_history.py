@@ -21,7 +21,7 @@ PATIENCE_S = 90.0
 MONITOR = "/run/failover-monitor/monitor.sock"
 NO_REPLICATION = (
     "add table inet history_test; add chain inet history_test out { type filter hook output priority 0; };"
-    " add rule inet history_test out tcp sport 5433 drop"
+    " add rule inet history_test out tcp sport { 5432, 5433 } drop"
 )
 
 
@@ -42,7 +42,7 @@ def newest_change(cluster: Cluster, node: str, old: str, rules: set[str]) -> dic
     try:
         return wait_for(f"the change from {old} in the history", complete, PATIENCE_S)
     finally:
-        print(cluster.lab.execute(node, "failoverctl", "history"))
+        print(cluster.lab.execute(node, "failoverctl", "history", "--limit", "1"))
 
 
 def successor_of(cluster: Cluster, old: str) -> str | None:
@@ -120,15 +120,16 @@ def test_the_loss_of_an_async_failover_is_unknown_until_the_old_primary_is_rewou
     cluster.wait_until_healthy(SPEC.nodes)
     cluster.switch_mode("async")
     old = cluster.primary()
-    cluster.change("CREATE TABLE lost_in_history (n int)")  # returns once no standby is waited for
+    cluster.change("CREATE TABLE IF NOT EXISTS lost_in_history (n int)")
     cluster.lab.execute(old, "nft", NO_REPLICATION)  # until the power is cut
     cluster.as_superuser(
-        old, "psql", "-h", "/run/postgresql", "-Xqc", "INSERT INTO lost_in_history VALUES (1)"
+        old, "psql", "-h", "/run/postgresql", "-Xqc", "INSERT INTO lost_in_history VALUES (2)"
     )
     cluster.lab.fault("crash", old)
     try:
         new = wait_for("another primary", lambda: successor_of(cluster, old), PATIENCE_S)
         assert newest_change(cluster, new, old, {"claim"})["lost"]["state"] == "unknown"
+        assert cluster.ask(new, "SELECT n FROM lost_in_history WHERE n = 2") == ""
     finally:
         give_power_back(cluster.lab, old)
 
@@ -136,5 +137,5 @@ def test_the_loss_of_an_async_failover_is_unknown_until_the_old_primary_is_rewou
         size: int | None = ctl(cluster, new, "history")["changes"][0]["lost"]["bytes"]
         return size
 
-    assert wait_for("the bytes that the rewind counted", lost_bytes, 2 * PATIENCE_S) > 0
-    print(cluster.lab.execute(new, "failoverctl", "history"))
+    assert wait_for("the bytes that the rewind counted", lost_bytes, PATIENCE_S) > 0
+    print(cluster.lab.execute(new, "failoverctl", "history", "--limit", "1"))
