@@ -39,8 +39,10 @@ def opened(browser: Browser, address: str, tolerated: str = "", **options: Any) 
     assert [text for text in wrong if not (tolerated and tolerated in text)] == []
 
 
-def screenshot(page: Page, path: str) -> None:
-    """Save the entire page, by enlarging the window: `full_page` can hang in this Chromium."""
-    height = page.evaluate("document.documentElement.scrollHeight")
+def screenshot(page: Page, path: str, down_to: str = "body") -> None:
+    """Save the page down to an element, by enlarging the window: `full_page` can hang in this Chromium."""
+    page.evaluate("scrollTo(0, 0)")
+    box = page.locator(down_to).bounding_box()
+    height = round(box["y"] + box["height"]) + 12
     page.set_viewport_size({"width": page.viewport_size["width"], "height": height})
     page.screenshot(path=path)

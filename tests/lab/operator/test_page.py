@@ -59,7 +59,7 @@ def lose_the_primary(cluster: Cluster, page: Page) -> None:
     expect(page.locator(f"[data-node={old}].primary")).to_be_visible()
     expect(page.locator("#top")).to_contain_text("pgbench_")
     expect(page.locator("#backups")).to_contain_text(re.compile("Restorable from|not read"))
-    let_the_plot_fill(60)
+    let_the_plot_fill(90)
 
     cluster.lab.fault("crash", old)
 
@@ -94,7 +94,7 @@ def test_the_page_stays_live_through_a_power_loss(cluster: Cluster, tmp_path: Pa
             primacy(cluster, "page", "--html", str(tmp_path / "page.html"))
             if SCREENSHOT:
                 page.mouse.move(0, 0)
-                screenshot(page, SCREENSHOT)
+                screenshot(page, SCREENSHOT, down_to="#history")
         with opened(browser, (tmp_path / "page.html").as_uri()) as saved:
             expect(saved.locator("#locks")).to_contain_text("month-end <report>")
             expect(saved.locator(".plot .layer").first).to_be_attached()
