@@ -76,6 +76,17 @@ def test_a_gap_is_drawn_as_a_gap_and_the_range_can_be_chosen(browser: Browser) -
 
 
 @pytest.mark.slow
+def test_a_change_of_primary_that_the_reader_folds_stays_folded(browser: Browser) -> None:
+    nodes = Nodes()
+    with showing(browser, nodes) as page:
+        expect(page.locator(".phases")).to_be_visible()
+        page.locator("#history summary").click()
+        nodes.text = " again"
+        expect(page.locator("#history")).to_contain_text("a test again")
+        expect(page.locator(".phases")).to_be_hidden()
+
+
+@pytest.mark.slow
 def test_the_page_follows_a_failover_while_the_old_primary_hangs(browser: Browser) -> None:
     nodes = Nodes()
     with ExitStack() as stack:

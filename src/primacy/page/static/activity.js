@@ -22,8 +22,8 @@ function topSql(top) {
 function session(one) {
   const waits = one.waiting_s != null;
   const who = `${one.user ?? "?"}@${one.database ?? "?"} from ${one.host || "?"}${one.application ? `, ${one.application}` : ""}`;
-  const open = one.transaction_s != null ? `, open for ${age(one.transaction_s)}` : "";
-  const state = waits ? badge("warning", `waits ${duration(one.waiting_s)}`) : badge("critical", "blocks");
+  const open = one.transaction_s >= 1 ? `, open for ${age(one.transaction_s)}` : "";
+  const state = waits ? badge("warning", one.waiting_s ? `waits ${duration(one.waiting_s)}` : "waits") : badge("critical", "blocks");
   return el(
     ".session",
     el(".line", el("strong", `pid ${one.pid}`), state, muted(who), el("span.end.muted", waits ? one.wait : `${one.state}${open}`)),

@@ -95,25 +95,26 @@ function phases(all) {
   return el(".phases", rows.map((lane) => [el(".lane"), lane]));
 }
 
-function changeOfPrimary(change) {
+const unfolded = new Map(); // the reader's choice, by epoch; otherwise only the newest change is open
+
+function changeOfPrimary(change, position) {
   const tone = change.kind.includes("failover") ? "warning" : change.kind === "switchover" ? "accent" : "plain";
   const ordered = `${change.by ? `, by ${change.by}` : ""}${change.reason ? `: ${change.reason}` : ""}`;
-  const replaced = change.old && change.old !== change.new;
-  return el(
-    ".change-of-primary",
-    el(
-      ".line",
-      el("strong", replaced ? `${change.old} → ${change.new}` : change.new),
-      badge(tone, change.kind.replace("-", " ")),
-      change.without_primary_s != null && el("span", `${duration(change.without_primary_s)} without a primary`),
-      el("span.end.muted", `epoch ${change.epoch}${change.at ? `, ${moment(change.at)}` : ""}`),
-    ),
-    change.kind !== "created" && [
-      el("p.muted", `${change.cause}${ordered}`),
-      change.phases.length > 0 && phases(change.phases),
-      el(`p.toned.${{ nothing: "good", bytes: "critical" }[change.lost.state] ?? "warning"}`, `${change.lost.state === "unknown" ? "Loss" : "Lost"} ${change.lost.text}`),
-    ],
+  const { state, text } = change.lost;
+  const lost = el(`p.toned.${{ nothing: "good", bytes: "critical" }[state] ?? "warning"}`, `${state === "unknown" ? "Loss" : "Lost"} ${text}`);
+  const summary = el(
+    "summary.line",
+    el("strong", change.old && change.old !== change.new ? `${change.old} → ${change.new}` : change.new),
+    badge(tone, change.kind === "unknown" ? "cause unknown" : change.kind.replace("-", " ")),
+    state === "bytes" && badge("critical", "data lost"),
+    change.without_primary_s != null && el("span", `${duration(change.without_primary_s)} without a primary`),
+    el("span.end.muted", `epoch ${change.epoch}${change.at ? `, ${moment(change.at)}` : ""}`),
   );
+  const story = [el("p.muted", `${change.cause}${ordered}`), change.phases.length > 0 && phases(change.phases), change.kind !== "created" && lost];
+  const made = el("details.change-of-primary", summary, el(".story", story));
+  made.open = unfolded.get(change.epoch) ?? position === 0;
+  summary.addEventListener("click", () => unfolded.set(change.epoch, !made.open));
+  return made;
 }
 
 function changesOfPrimary({ changes, error, read_at }) {

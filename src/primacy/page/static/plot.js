@@ -6,7 +6,7 @@ const PALETTE = ["#3b82e0", "#f08c2e", "#2aa876", "#d6569b", "#8b6be0", "#d9b72c
 const OTHER = "#8d96a8";
 const TICKS_S = [30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200, 86400, 172800];
 const MARGIN = { left: 34, right: 6, top: 20, bottom: 22 };
-const PLOT_HEIGHT = 236;
+const PLOT_HEIGHT = 264;
 
 // The events of one wait type share a hue, and differ in lightness.
 const waitsSeen = new Map();
