@@ -54,12 +54,12 @@ def let_the_plot_fill(seconds: float) -> None:
         wait_until(time.time() + seconds)
 
 
-def lose_the_primary(cluster: Cluster, page: Page) -> None:
+def lose_the_primary(cluster: Cluster, page: Page) -> str:
     old = cluster.primary()
     expect(page.locator(f"[data-node={old}].primary")).to_be_visible()
     expect(page.locator("#top")).to_contain_text("pgbench_")
     expect(page.locator("#backups")).to_contain_text(re.compile("Restorable from|not read"))
-    let_the_plot_fill(90)
+    let_the_plot_fill(75)
 
     cluster.lab.fault("crash", old)
 
@@ -71,9 +71,7 @@ def lose_the_primary(cluster: Cluster, page: Page) -> None:
     expect(page.locator(".change-of-primary").first).to_contain_text(f"{old} → {new}failover")
     expect(page.locator(".plot .change").last).to_have_text(f"{old} → {new}")
     expect(page.locator("[data-alert=node-down]")).to_contain_text(old, timeout=180_000)
-
-    give_power_back(cluster.lab, old)
-    expect(page.locator(f"[data-node={old}] .good.end")).to_have_text("streaming", timeout=240_000)
+    return old
 
 
 def test_the_page_stays_live_through_a_power_loss(cluster: Cluster, tmp_path: Path) -> None:
@@ -86,15 +84,17 @@ def test_the_page_stays_live_through_a_power_loss(cluster: Cluster, tmp_path: Pa
         opened(browser, address_of(process)) as page,
     ):
         page.get_by_role("button", name="5 min", exact=True).click()
-        lose_the_primary(cluster, page)
+        old = lose_the_primary(cluster, page)
 
         with on_the_app_host(cluster, "page-lock", LOCK):
+            give_power_back(cluster.lab, old)
+            expect(page.locator(f"[data-node={old}] .good.end")).to_have_text("streaming", timeout=240_000)
             expect(page.locator(".chains > li > .session").first).to_contain_text("month-end <report>")
             expect(page.locator("[data-alert=long-lock]")).to_be_visible(timeout=180_000)
-            primacy(cluster, "page", "--html", str(tmp_path / "page.html"))
             if SCREENSHOT:
                 page.mouse.move(0, 0)
                 screenshot(page, SCREENSHOT, down_to="#history")
+            primacy(cluster, "page", "--html", str(tmp_path / "page.html"))
         with opened(browser, (tmp_path / "page.html").as_uri()) as saved:
             expect(saved.locator("#locks")).to_contain_text("month-end <report>")
             expect(saved.locator(".plot .layer").first).to_be_attached()
