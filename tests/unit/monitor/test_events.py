@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from failover_agent.monitor.alerts.tracking import Active, described
-from failover_agent.monitor.events import deliver
+from failover_agent.monitor.events import deliver, notice_changes
 from failover_agent.monitor.events.outbox import MOST, RESOLVED_AFTER_S, Outbox
 from failover_agent.monitor.events.targets import Events, NotDelivered, configured
 
@@ -29,16 +29,17 @@ CHANGE = {
 class Receiver(BaseHTTPRequestHandler):
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        if self.server.status == 200:
+        status = 400 if body.get("state") == self.server.rejects else self.server.status
+        if status == 200:
             self.server.received.append(body)
-        self.send_response(self.server.status)
+        self.send_response(status)
         self.end_headers()
 
 
 @pytest.fixture
 def receiver():
     with HTTPServer(("127.0.0.1", 0), Receiver) as server:
-        server.status, server.received = 200, []
+        server.status, server.received, server.rejects = 200, [], ""
         server.url = f"http://127.0.0.1:{server.server_port}/hidden"
         server.states = lambda: [event["state"] for event in server.received]
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
@@ -162,3 +163,69 @@ def test_a_name_cannot_mention_a_slack_channel(tmp_path, receiver):
     monitors.deliver()
 
     assert "&lt;!channel&gt;" in receiver.received[1]["text"]
+
+
+def test_an_alert_that_returns_is_sent_although_the_monitor_that_resolved_it_is_dead(monitors, receiver):
+    monitors.deliver()
+    monitors.notice(10, SLOT)
+    db1 = monitors.running.pop("db1")
+    monitors.deliver()
+    monitors.running = {"db1": db1, **monitors.running}
+    for at in (20, 20 + RESOLVED_AFTER_S):
+        monitors.notice(at)
+    monitors.deliver()
+
+    del monitors.running["db1"]
+    monitors.notice(1000, SLOT)
+    monitors.deliver()
+
+    assert receiver.states() == ["test", "firing", "resolved", "firing"]
+
+
+def test_an_event_whose_content_is_rejected_is_kept_and_holds_back_no_other(monitors, receiver):
+    receiver.rejects = "test"
+    monitors.notice(10, SLOT)
+    with pytest.raises(NotDelivered):
+        monitors.deliver()
+    assert receiver.states() == ["firing"]
+
+    receiver.rejects = ""
+    monitors.deliver()
+    assert receiver.states() == ["firing", "test"]
+
+
+def test_an_alert_that_was_rejected_is_still_resolved_after_it_has_fired(monitors, receiver):
+    receiver.rejects = "firing"
+    for at, alerts in [(10, [SLOT]), (20, []), (20 + RESOLVED_AFTER_S, [])]:
+        monitors.notice(at, *alerts)
+    with pytest.raises(NotDelivered):
+        monitors.deliver()
+
+    receiver.rejects = ""
+    monitors.deliver()
+    assert receiver.states() == ["test", "firing", "resolved"]
+
+
+def test_a_change_that_no_monitor_recorded_is_sent_but_not_those_before_the_first_start(monitors, receiver):
+    old, new = ({**CHANGE, "epoch": epoch, "at": None} for epoch in (2, 3))
+    monitors.notice(10, changes=[old])
+    monitors.notice(20, changes=[new, old])
+    monitors.deliver()
+    assert receiver.states() == ["test"]
+
+    monitors.notice(1000, changes=[new, old])
+    monitors.deliver()
+    assert [event.get("epoch") for event in receiver.received] == [None, 3]
+
+
+def test_dynamodb_is_read_only_while_an_epoch_is_unreported(monitors):
+    outbox, status, reads = monitors.running["db1"], {"epoch": 2}, []
+
+    def get(path):
+        reads.append(status["epoch"])
+        return {"changes": [{**CHANGE, "epoch": status["epoch"], "at": T0 - 5}]}
+
+    for status["epoch"] in (2, 2, 3, 3):
+        notice_changes(SimpleNamespace(status=lambda: status, get=get), outbox)
+
+    assert reads == [2, 3]

@@ -14,7 +14,7 @@ from prometheus_client.core import GaugeMetricFamily, Metric
 
 from failover_agent.monitor.context import Monitor
 from failover_agent.monitor.events.outbox import Outbox
-from failover_agent.monitor.events.targets import Events, Target, configured
+from failover_agent.monitor.events.targets import Events, Rejected, Target, configured
 
 EVERY_S = 5.0
 TURN_S = 15.0  # longer than one monitor may learn of an alert before another
@@ -32,25 +32,44 @@ def start(monitor: Monitor) -> None:
     outbox = Outbox(config.state_dir / "events.json", config.cluster, ids, time.time())
     monitor.route(DELIVERED, lambda query: outbox.delivered(query.get("target", "")))
     monitor.collectors.append(partial(_metrics, outbox, targets))
-    monitor.every(
-        "events", EVERY_S, lambda: outbox.notice(monitor.get("/alerts"), monitor.get("/history"), time.time())
-    )
+    monitor.every("events", EVERY_S, lambda: outbox.notice(monitor.get("/alerts"), None, time.time()))
+    monitor.every("events of the history", EVERY_S, partial(notice_changes, monitor, outbox))
     for target in targets:
         monitor.every(f"events to {target.name}", EVERY_S, partial(deliver, monitor, outbox, target))
 
 
+def notice_changes(monitor: Monitor, outbox: Outbox) -> None:
+    """Queue changes of the primary. The history shares the lease's partition, so it is not read in vain."""
+    status = monitor.status()
+    if status is None or status["epoch"] > outbox.epoch:
+        outbox.notice(None, monitor.get("/history"), time.time())
+
+
 def deliver(monitor: Monitor, outbox: Outbox, target: Target, turn_s: float = TURN_S) -> None:
-    """Send the events whose turn has come, in order. Raises NotDelivered, and then keeps the event."""
+    """Send the events whose turn has come, in order. Raises NotDelivered, and then keeps the event.
+
+    An event whose content the target rejects holds back only later ones on its subject.
+    """
     nodes = sorted(member.name for member in monitor.config.members)
     me = monitor.config.node
+    rejected: dict[str, Rejected] = {}
     for event in outbox.waiting(target.id):
         if 0 <= time.time() - event["at"] < nodes.index(me) * turn_s:
-            return
+            break
+        if event["key"] in rejected:
+            continue
         others = [monitor.ask(node, DELIVERED, target=target.id) or {} for node in nodes if node != me]
-        is_news = outbox.is_news(target.id, event, others)
-        if is_news:
-            target.send(event)
-        outbox.done(target.id, event, delivered=is_news)
+        at, state = outbox.last_delivered(target.id, event["key"], others)
+        if state != event["state"] and at <= event["at"]:
+            try:
+                target.send(event)
+            except Rejected as error:
+                rejected[event["key"]] = error
+                continue
+            at, state = event["at"], event["state"]
+        outbox.done(target.id, event, (at, state))
+    if rejected:
+        raise next(iter(rejected.values()))
 
 
 def _metrics(outbox: Outbox, targets: list[Target]) -> Iterator[Metric]:

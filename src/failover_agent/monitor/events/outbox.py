@@ -14,6 +14,7 @@ Json = dict[str, Any]
 
 MOST = 500  # of waiting events and of remembered deliveries, per target; the oldest are dropped
 RESOLVED_AFTER_S = 30.0  # a restarted monitor needs this long to hear the others' alerts again
+RECORDED_WITHIN_S = 30.0  # after this, a change that no monitor has recorded is sent without its details
 _ALERT = ("name", "severity", "summary", "node", "subject", "since", "detail", "action", "runbook")
 _CHANGE = ("epoch", "old", "new", "kind", "cause", "by", "reason", "without_primary_s", "lost")
 
@@ -71,37 +72,53 @@ class Outbox:
                 yield self._event(key, "resolved", alert["since"], now, alert)
 
     def _of_history(self, answer: Json | None, now: float) -> Iterator[Json]:
+        is_first = not self.epoch
         for change in reversed(answer["changes"] if answer else []):
-            is_recent = (change["at"] or 0) >= self._state["since"] and change["kind"] != "created"
-            if is_recent and change["epoch"] > self._state["epoch"]:
-                self._state["epoch"] = change["epoch"]
-                fields = {name: change[name] for name in _CHANGE}
-                yield self._event(f"epoch/{change['epoch']}", "primary-changed", change["at"], now, fields)
+            if change["epoch"] <= self.epoch:
+                continue
+            key, at = f"epoch/{change['epoch']}", change["at"]
+            if at is None and not is_first:
+                if abs(now - self._absent_since.setdefault(key, now)) < RECORDED_WITHIN_S:
+                    return
+                at = now
+            self._absent_since.pop(key, None)
+            self._state["epoch"] = change["epoch"]
+            if (at or 0) >= self._state["since"] and change["kind"] != "created":
+                yield self._event(key, "primary-changed", at, now, {name: change[name] for name in _CHANGE})
+
+    @property
+    def epoch(self) -> int:
+        """The last epoch whose change is queued or needs no event."""
+        return int(self._state["epoch"])
 
     def waiting(self, target: str) -> list[Json]:
         with self._lock:
             return list(self._state["targets"][target]["waiting"])
 
     def delivered(self, target: str) -> Json:
-        """Return, by key, the time and state of the last event that this monitor delivered."""
+        """Return, by key, the time and state of the last event that this monitor knows to be delivered."""
         with self._lock:
             return dict(self._state["targets"].get(target, {}).get("delivered", {}))
 
-    def is_news(self, target: str, event: Json, of_others: Iterable[Mapping[str, Any]]) -> bool:
-        """False if the last event that any monitor delivered on this subject says the same, or is later."""
+    def last_delivered(
+        self, target: str, key: str, of_others: Iterable[Mapping[str, Any]]
+    ) -> tuple[float, str]:
+        """Return the time and state of the last event that any monitor delivered on this subject."""
         records = (self.delivered(target), *of_others)
-        at, state = max((tuple(r[event["key"]]) for r in records if event["key"] in r), default=(0.0, ""))
-        return bool(state != event["state"] and at <= event["at"])
+        return max(((r[key][0], r[key][1]) for r in records if key in r), default=(0.0, ""))
 
-    def done(self, target: str, event: Json, *, delivered: bool) -> None:
-        """Remove the event from the queue. After a crash just before this, it is sent again."""
+    def done(self, target: str, event: Json, delivered: tuple[float, str]) -> None:
+        """Remove the event from the queue. After a crash just before this, it is sent again.
+
+        Another monitor's delivery is recorded too: without that monitor, an older `firing` would look like
+        the last word, and suppress the next.
+        """
         with self._lock:
             queue = self._state["targets"][target]
             queue["waiting"] = [other for other in queue["waiting"] if other != event]
-            if delivered:
-                queue["delivered"].pop(event["key"], None)
-                queue["delivered"][event["key"]] = [event["at"], event["state"]]
-                queue["delivered"] = dict(list(queue["delivered"].items())[-MOST:])
+            queue["delivered"].pop(event["key"], None)
+            queue["delivered"][event["key"]] = list(delivered)
+            queue["delivered"] = dict(list(queue["delivered"].items())[-MOST:])
             self._save()
 
     def _save(self) -> None:

@@ -20,6 +20,7 @@ from failover_agent.monitor.events.outbox import Json
 TIMEOUT_S = 10.0
 MOST_SUBJECT = 99  # SNS takes fewer than 100 characters, without line breaks or control characters
 MOST_TEXT = 3000
+BAD_CONTENT = (400, 413, 422)  # HTTP statuses
 
 
 class Events(Part):
@@ -33,6 +34,10 @@ class Events(Part):
 
 class NotDelivered(Exception):
     """The target did not acknowledge the event. The message never contains a URL, which is a secret."""
+
+
+class Rejected(NotDelivered):
+    """The target refused this event's content, and may accept other events."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,6 +99,8 @@ def _post(url: str, body: Json) -> None:
             response.close()
     except urllib3.exceptions.HTTPError as error:
         raise NotDelivered(f"{type(error).__name__}; check the URL and this node's egress") from None
+    if response.status in BAD_CONTENT:
+        raise Rejected(f"HTTP status {response.status}; check that the receiver accepts this JSON")
     if not 200 <= response.status < 300:
         raise NotDelivered(f"HTTP status {response.status}; check the URL")
 
