@@ -41,7 +41,8 @@ class Follower:
             *("journalctl", "--follow", "--no-tail", "--all", "--quiet", "--output=json"),
             "--output-fields=MESSAGE,_PID,_SYSTEMD_UNIT",
             "--merge",  # otherwise --follow shows only the current boot
-            f"--after-cursor={self._cursor}" if self._cursor else FIRST_START,
+            # --after-cursor can skip an entry too many (systemd's issues 30288 and 38912).
+            f"--cursor={self._cursor}" if self._cursor else FIRST_START,
             *(f"_SYSTEMD_UNIT={unit}" for unit in self._readers),
         ]
         with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as journalctl:
@@ -59,6 +60,8 @@ class Follower:
 
     def _pass_on(self, line: bytes) -> None:
         fields = json.loads(line)
+        if fields["__CURSOR"] == self._cursor:
+            return
         self._cursor = fields["__CURSOR"]
         message = fields.get("MESSAGE") or ""
         if not isinstance(message, str):  # journalctl gives an array of bytes unless it is printable UTF-8
