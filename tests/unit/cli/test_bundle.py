@@ -69,6 +69,16 @@ def test_lines_that_explain_a_failure_are_kept(line: str) -> None:
     assert allowed_part(line) == line
 
 
+def test_the_session_in_the_installed_log_line_prefix_is_kept_without_its_application() -> None:
+    template = Path(__file__).parents[3] / "roles/postgresql/templates/postgresql.conf.j2"
+    prefix = template.read_text().partition("log_line_prefix = '%q")[2].partition("'")[0]
+    for letter, value in zip("pehuda", ("71", "40P01", "10.0.0.9", "app", "shop", "PLANTED"), strict=True):
+        prefix = prefix.replace(f"%{letter}", value)
+    line = f"{prefix}ERROR:  deadlock detected"
+
+    assert allowed_part(line) == line.replace("PLANTED ", "")
+
+
 def test_later_lines_of_a_statement_and_pieces_of_a_long_line_are_removed() -> None:
     log = journal("STATEMENT:  PLANTED") + journal(None, _LINE_BREAK="line-max")
     log += journal("STATEMENT:  UPDATE t SET a = 'x", "\tSTATEMENT:  PLANTED", list(b"\xffPLANTED"))

@@ -20,7 +20,9 @@ _LINE = re.compile(
     r"|QUERY|CONTEXT|STATEMENT):  (?P<state>[0-9A-Z]{5}: )?(?P<text>.*)",
     re.DOTALL,
 )
-_SESSION = re.compile(r"\[\d+\] (?:[\w.\[\]-]*@[\w.\[\]-]* [\w.:\[\]-]* )?")  # not the application's name
+# Our log_line_prefix, or that of earlier releases, without the application's name.
+_WHO, _HOST = r"[\w.\[\]-]*@[\w.\[\]-]*", r"[\w.:\[\]-]*"
+_SESSION = re.compile(rf"\[\d+\] (?:[0-9A-Z]{{5}} {_HOST} {_WHO} |{_WHO} {_HOST} )?")
 _SQL = re.compile(
     r"(?:duration: [\d.]+ ms  )?(?:statement|(?:execute|parse|bind) [\w<>/]+): |Failed process was running: "
 )
