@@ -145,4 +145,5 @@ class Monitor:
         # One retry, because the peer may just have closed an idle connection.
         retries = urllib3.Retry(total=1, connect=0, redirect=0)
         context = client_context(tls.ca, tls.cert, tls.key)
-        return urllib3.PoolManager(ssl_context=context, timeout=TIMEOUT_S, retries=retries, maxsize=2)
+        pools = len(self.config.members)  # with fewer, each request would evict a peer's connection
+        return urllib3.PoolManager(pools, ssl_context=context, timeout=TIMEOUT_S, retries=retries, maxsize=2)
