@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib
 import signal
 import sys
+import threading
 import time
 from pathlib import Path
 
@@ -27,6 +28,8 @@ PARTS: tuple[str, ...] = (
     "events",
 )
 RESTART_JOURNALCTL_S = 5.0
+LOOK_EVERY_S = 5.0
+ROLLED_BACK = 3  # an exit status after which systemd does not restart the monitor
 
 
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})
@@ -52,8 +55,23 @@ def main(path: Path, check: bool) -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: monitor.stopping.set())
     NotifySupervisor().ready("running")
-    monitor.stopping.wait()
+    status = run_until_stopped(monitor.stopping, Path(sys.argv[0]))
     listeners.close()
+    sys.exit(status)
+
+
+def run_until_stopped(stopping: threading.Event, program: Path) -> int:
+    """Wait for a signal, or for a rollback to a release without a monitor. Returns the exit status.
+
+    The agent of such a release never answers the monitor, which would report that there is no primary.
+    """
+    missed = 0
+    while not stopping.wait(LOOK_EVERY_S):
+        missed = 0 if program.exists() else missed + 1
+        if missed > 1:
+            click.echo(f"{program} is no longer installed; stopping", err=True)
+            return ROLLED_BACK
+    return 0
 
 
 def start(monitor: Monitor) -> HttpServers:

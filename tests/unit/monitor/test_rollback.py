@@ -1,0 +1,27 @@
+"""A monitor ends after a rollback: the earlier agent has no socket for it, and would be reported as down."""
+
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from failover_agent.monitor.__main__ import ROLLED_BACK, run_until_stopped
+
+UNIT = Path(__file__).parents[3] / "roles/monitor/templates/failover-monitor.service.j2"
+
+
+@pytest.mark.parametrize(
+    ("installed", "status"), [([True, False, False, True], ROLLED_BACK), ([False, True, False, True], 0)]
+)
+def test_it_ends_when_its_program_stays_away(installed, status):
+    looks = list(installed)
+    stopping, program = (
+        SimpleNamespace(wait=lambda _: not looks),
+        SimpleNamespace(exists=lambda: looks.pop(0)),
+    )
+
+    assert run_until_stopped(stopping, program) == status
+
+
+def test_systemd_does_not_restart_it_then():
+    assert f"\nRestartPreventExitStatus={ROLLED_BACK}\n" in UNIT.read_text()
