@@ -12,7 +12,7 @@ from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 
-pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
+pytestmark = pytest.mark.lab
 
 SECRET = "planted-9f3a"
 WAITER = "SELECT pg_advisory_lock(?), pg_sleep(?), ?"
@@ -26,6 +26,20 @@ def stored_secrets(cluster: Cluster, node: str) -> str:
     return cluster.lab.execute(
         node, "sh", "-c", f"grep -rl {SECRET} /var/lib/failover-monitor; test $? -lt 2"
     )
+
+
+@pytest.mark.smoke
+def test_a_standby_shows_the_primarys_statement_without_its_literal(cluster: Cluster) -> None:
+    primary = cluster.wait_until_healthy(SPEC.nodes)["holder"]
+    standby = min(set(cluster.nodes()) - {primary})
+
+    def statements() -> list[str] | None:
+        cluster.ask(primary, f"SELECT pg_sleep(2), '{SECRET}'")
+        top = json.loads(cluster.lab.execute(standby, "failoverctl", "top", "--json", "--since", "1m"))["top"]
+        return [row["name"] for row in top["statement"] if row["name"].startswith("SELECT pg_sleep")] or None
+
+    assert "SELECT pg_sleep(?), ?" in wait_for("the statement on a standby", statements, 60)
+    assert stored_secrets(cluster, standby) == ""
 
 
 def test_failed_logins_are_counted_and_a_user_name_forges_none(cluster: Cluster) -> None:
@@ -78,3 +92,4 @@ def test_the_load_of_a_lost_primary_is_shown_by_its_successor(cluster: Cluster) 
             assert None in get(cluster, node, f"/load?since={since}&points=1000")["total"]
     finally:
         cluster.lab.fault("start", old)
+    cluster.wait_until_healthy(SPEC.nodes)
