@@ -108,8 +108,10 @@ class Journal:
                     self.failure = None
                     note(f"{self.name} answers again")
                 fields = json.loads(line)
-                self._start = f"--after-cursor={fields['__CURSOR']}"
-                yield Entry.parse(self.name, fields)
+                # Not --after-cursor, which skips an entry if the cursor's own was lost in a crash.
+                if (start := f"--cursor={fields['__CURSOR']}") != self._start:
+                    self._start = start
+                    yield Entry.parse(self.name, fields)
             if (status := channel.recv_exit_status()) < 0:
                 raise Unreachable(self.name, "the connection was lost")
             if status:

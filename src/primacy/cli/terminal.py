@@ -26,26 +26,37 @@ CHUNK_BYTES = 32768
 RESET_SCREEN = b"\x1b[0m\x1b[?25h\r\n"  # default colours and a visible cursor
 # Without a terminal, sshd leaves a program running when its client is gone. This sends it SIGINT.
 # With `prompt` its input is a terminal, so that it can ask a question while its output goes to a pipe.
+# The input comes in pieces, each after a line with its size, and size 0 ends it. So a lost connection is not
+# taken for the end of the input, at which psql would run half a statement.
 SUPERVISOR = """
 import os, select, signal, subprocess, sys, termios, threading
 def forward():
-    while data := os.read(0, 1024):
-        os.write(master, data)
-    os.write(master, b"\\4")
-stdin = None
-if sys.argv[1] == "prompt":
-    master, stdin = os.openpty()
+    while (size := sys.stdin.buffer.readline()) != b"0\\n":
+        if not size.endswith(b"\\n"):
+            return
+        data = sys.stdin.buffer.read(int(size))
+        try:
+            while data:
+                data = data[os.write(ours, data):]
+        except OSError:
+            return
+    os.write(ours, b"\\4") if prompt else os.close(ours)
+if prompt := sys.argv[1] == "prompt":
+    ours, stdin = os.openpty()
     modes = termios.tcgetattr(stdin)
     modes[3] &= ~termios.ECHO
     termios.tcsetattr(stdin, termios.TCSANOW, modes)
-    threading.Thread(target=forward, daemon=True).start()
+else:
+    stdin, ours = os.pipe()
 child = subprocess.Popen(sys.argv[2:], stdin=stdin, start_new_session=True)
+threading.Thread(target=forward, daemon=True).start()
 events = select.poll()
 events.register(1, 0)
 events.register(os.pidfd_open(child.pid), select.POLLIN)
 events.poll()
 if child.poll() is None:
     os.killpg(child.pid, signal.SIGINT)
+    threading.Timer(10, child.kill).start()
 status = child.wait()
 os._exit(status if status >= 0 else 128 - status)
 """
@@ -70,7 +81,7 @@ def attach(link: Link, argv: Sequence[str], prompts: bool = False) -> int:
     except Interrupted:
         raise _lost(link) from None
     done, finish = os.pipe()
-    typist = threading.Thread(target=_forward_input, args=(channel, done), daemon=True)
+    typist = threading.Thread(target=_forward_input, args=(channel, done, not on_terminal), daemon=True)
     errors = threading.Thread(target=_copy, args=(channel.recv_stderr, 2), daemon=True)
     try:
         with _raw_terminal(channel) if on_terminal else contextlib.nullcontext():
@@ -107,13 +118,13 @@ def _copy(receive: Callable[[int], bytes], fd: int) -> None:
         stream.flush()
 
 
-def _forward_input(channel: Channel, done: int) -> None:
+def _forward_input(channel: Channel, done: int, with_sizes: bool) -> None:
     with contextlib.suppress(OSError, EOFError):  # the program need not read its input
         while done not in select.select([0, done], [], [])[0]:
-            if not (data := os.read(0, CHUNK_BYTES)):
-                channel.shutdown_write()
+            data = os.read(0, CHUNK_BYTES)
+            channel.sendall(b"%d\n%b" % (len(data), data) if with_sizes else data)
+            if not data:
                 break
-            channel.sendall(data)
     os.close(done)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import shutil
 import socket
@@ -21,6 +22,7 @@ from primacy.cli import connection, inventory, ssh
 from primacy.cli.choose import choose
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure, HostKeyRejected, Interrupted, NoMonitor, Unreachable
+from primacy.cli.terminal import SUPERVISOR
 from rehearsal.cluster import ROOT
 from rehearsal.waiting import wait_for
 
@@ -148,6 +150,26 @@ def test_a_connection_that_falls_silent_ends_its_command_and_is_replaced(
         site.cluster.run("db1", ["sh", "-c", f"kill -STOP $(cat {pid_file}); sleep 3600"], timeout_s=3600)
 
     assert (site.cluster.run("db1", ["true"]).ok, site.db1.logins) == (True, 2)
+
+
+@pytest.mark.parametrize(
+    ("sent", "sees_the_end"), [(b"3\nabc0\n", True), (b"3\nabc", False), (b"9\nabc", False)]
+)
+def test_a_lost_connection_is_not_the_end_of_the_input(
+    tmp_path: Path, sent: bytes, sees_the_end: bool
+) -> None:
+    command = [sys.executable, "-Ic", SUPERVISOR, "plain", "sh", "-c", "cat; touch ended"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=tmp_path) as process:
+        assert process.stdin is not None
+        assert process.stdout is not None
+        process.stdin.write(sent)
+        process.stdin.close()
+        assert process.stdout.read(3) == b"abc"
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            process.wait(60 if sees_the_end else 0.5)
+        process.stdout.close()
+
+        assert (process.wait(60), (tmp_path / "ended").exists()) == (0 if sees_the_end else 130, sees_the_end)
 
 
 def test_a_host_that_never_answers_is_not_waited_for(site: Site) -> None:
