@@ -23,6 +23,7 @@ BY = ("wait", "statement", "user", "host", "database", "application")
 UNITS_S = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
 REFRESH_S = 2.0
 POINTS = 60
+BRIEF_ROWS = 5  # of each ranking without --by, so that blocking chains fit on the screen
 BARS = "▁▂▃▄▅▆▇█"
 GAP = "·"
 _DURATION = re.compile(
@@ -112,13 +113,13 @@ def view(seen: dict[str, Any], by: str | None) -> Group:
         bars = "".join(_bar(value, max(peak, 1)) for value in load["total"])
         parts += [
             Text(f"mean {ranking['average']:.2f} active sessions, peak {peak:.2f}, {ranking['cpus']} vCPUs"),
-            Text.assemble((bars, "cyan"), (f"  {load['step_s']} s each, {GAP} no sample", "dim")),
+            Text.assemble((bars, "cyan"), (f" {load['step_s']} s each, {GAP} gap", "dim")),
         ]
     else:
         parts.append(Text("no samples: PostgreSQL or the monitor was not running"))
     for dimension in (by,) if by else BY[:2]:
         if ranking[dimension]:
-            parts += [Text(), _ranking(dimension, ranking[dimension])]
+            parts += [Text(), _ranking(dimension, ranking[dimension][: None if by else BRIEF_ROWS])]
     return Group(*parts, Text(), *_locks(seen["locks"]))
 
 
