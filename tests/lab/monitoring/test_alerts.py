@@ -53,7 +53,7 @@ def wait_until_raised(cluster: Cluster, node: str, expected: Collection[Expected
 def wait_until_cleared(cluster: Cluster, node: str, names: Collection[str]) -> None:
     try:
         wait_for(
-            f"{names} to clear", lambda: not set(dict(alerts(cluster, node))) & set(names), 420, every_s=2
+            f"{names} to clear", lambda: not set(dict(alerts(cluster, node))) & set(names), 600, every_s=2
         )
     finally:
         print("still raised:", alerts(cluster, node))

@@ -85,15 +85,15 @@ def test_a_failing_collector_and_a_repeated_name_leave_the_exposition_valid(tmp_
 
 def test_an_alert_outlives_a_restart_and_a_broken_source_until_it_is_found_false(tmp_path: Path) -> None:
     monitor = Monitor(config(tmp_path))
-    monitor.route("/locks", lambda _: LOCKS)
+    monitor.route("/locks/now", lambda _: LOCKS)
     watcher(tmp_path, monitor).evaluate()
 
-    monitor.route("/locks", lambda _: {"another": "format"})
+    monitor.route("/locks/now", lambda _: {"another": "format"})
     restarted = watcher(tmp_path, monitor)
     restarted.evaluate()
     assert ("long-lock", True) in names(restarted)
 
-    monitor.route("/locks", lambda _: LOCKS | {"longest_wait_s": 0})
+    monitor.route("/locks/now", lambda _: LOCKS | {"longest_wait_s": 0})
     restarted.evaluate()
     assert "long-lock" not in dict(names(restarted))
 
@@ -101,7 +101,7 @@ def test_an_alert_outlives_a_restart_and_a_broken_source_until_it_is_found_false
 def test_an_alert_is_raised_although_it_cannot_be_saved(tmp_path: Path) -> None:
     (tmp_path / "alerts.half").symlink_to("/dev/full")
     monitor = Monitor(config(tmp_path))
-    monitor.route("/locks", lambda _: LOCKS)
+    monitor.route("/locks/now", lambda _: LOCKS)
     watching = watcher(tmp_path, monitor)
 
     with pytest.raises(OSError, match="No space"):

@@ -90,6 +90,7 @@ def around(source: str, key: str, limit: float, base: Seen = HEALTHY) -> tuple[S
 
 
 PRIMARY = but("postgres", standby=False)
+RUNNING = but("agent", primacy_postgres_standby=1)
 POOLER_EXPIRY = "primacy_pool_certificate_expiry_timestamp_seconds"
 # The alert, what raises it, and the nearest thing that does not.
 CASES: list[tuple[str, Seen, Seen]] = [
@@ -112,6 +113,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("node-down", member("db3", state="silent"), member("db3", state="stopped")),
     ("agent-down", replace(HEALTHY, status=None), but("agents", db3=False)),
     ("monitor-down", but("agents", db3=None), member("db3", but("agents", db3=None), state="silent")),
+    ("monitor-cannot-query", replace(RUNNING, postgres=None), RUNNING),
     ("standby-not-streaming", member("db2", state="not streaming"), member("db2", state="delayed")),
     ("replay-lag", *around("postgres", "replay_lag_s", 30)),
     ("replay-lag", *around("postgres", "replay_lag_s", 3630, but("postgres", replay_delay_s=3600))),

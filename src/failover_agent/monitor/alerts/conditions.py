@@ -115,6 +115,13 @@ def monitor_down(seen: Seen, cluster: Json, _: float) -> Findings:
     ]
 
 
+@needs("agent")
+def monitor_cannot_query(seen: Seen, agent: Json, _: float) -> Findings:
+    if not agent.get("primacy_postgres_primary") and not agent.get("primacy_postgres_standby"):
+        return [] if seen.postgres else None
+    return _here(seen, seen.postgres is None, "PostgreSQL answers the agent, but not the monitor")
+
+
 @needs("status")
 def standby_not_streaming(seen: Seen, status: Json, _: float) -> Findings:
     state = _mine(seen, status)["state"]

@@ -166,6 +166,15 @@ _TABLE = (
         shared=True,
     ),
     Alert(
+        "monitor-cannot-query",
+        "warning",
+        "The monitor cannot query PostgreSQL, so alerts about the database cannot be raised",
+        "Read `journalctl -u failover-monitor` on the node. If its login is refused, run site.yml.",
+        "an-agent-or-a-monitor-is-down",
+        conditions.monitor_cannot_query,
+        for_s=60,
+    ),
+    Alert(
         "standby-not-streaming",
         "warning",
         "A standby is not streaming",

@@ -159,7 +159,7 @@ class Watcher:
             volumes=facts["volumes"],
             backups=self._own_backups(agent),
             backups_unseen_s=time.monotonic() - self._backups_seen_at,
-            locks=self._guarded("reading locks", lambda: monitor.get("/locks", node=self._me)),
+            locks=self._guarded("reading locks", lambda: monitor.get("/locks/now")),
             logins=self._guarded(
                 "reading logins", lambda: monitor.get("/logins", since=now - LOGINS_WINDOW_S)
             ),
