@@ -2,8 +2,10 @@
 - name: Write the timer for scheduled switchovers
   file_set:
     entries:
-      - {path: /etc/systemd/system/failover-schedule.service, content: "{{ lookup('ansible.builtin.file', 'failover-schedule.service') }}\n"}
-      - {path: /etc/systemd/system/failover-schedule.timer, content: "{{ lookup('ansible.builtin.file', 'failover-schedule.timer') }}\n"}
+      - path: /etc/systemd/system/failover-schedule.service
+        content: "{{ lookup('ansible.builtin.file', 'failover-schedule.service') }}\n"
+      - path: /etc/systemd/system/failover-schedule.timer
+        content: "{{ lookup('ansible.builtin.file', 'failover-schedule.timer') }}\n"
       - {path: /etc/systemd/system/failover-schedule.service.d, state: directory}
       - path: /etc/systemd/system/failover-schedule.service.d/drill.conf
         state: "{{ 'file' if primacy_drill_window else 'absent' }}"
