@@ -14,8 +14,8 @@
           [Unit]
           ConditionPathExists=|/
           [Service]
-          ExecStart=-/opt/failover-agent/current/venv/bin/python -I -m failover_agent.drill scheduled \
-              --window "{{ (primacy_drill_window or '').split() | join(' ') }}"
+          ExecStart=-/opt/failover-agent/current/venv/bin/python -I -m failover_agent.drill.timer \
+              "{{ (primacy_drill_window or '').split() | join(' ') }}"
   register: monitor__schedule_units
 
 - name: Start the timer for scheduled switchovers

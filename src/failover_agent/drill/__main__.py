@@ -159,13 +159,12 @@ def list_reports(node: Node) -> dict[str, Any]:
 @click.option("--window", required=True, help="Such as 'Sun 03:00-04:00', in UTC.")
 @report_errors
 def scheduled(window: str) -> None:
-    """Begin or join this window's switchover drill. Every node runs this each minute."""
-    now, times = time.time(), parse_weekly_window(window)
-    opened_at = times.opened_at(now, late_s=LOCK_S)  # a drill may begin in the window's last minute
-    if opened_at is None:
-        return
+    """Begin or join this window's switchover drill. `timer` runs this on every node."""
+    now = time.time()
     node = _node()
-    if times.next_in(now) == now and node.notes.claim_window(opened_at):
+    if (opened_at := parse_weekly_window(window).opened_at(now)) is not None and node.notes.claim_window(
+        opened_at
+    ):
         try:
             _lock(node, _new(node, "switchover", SCHEDULE))
         except AgentError as error:

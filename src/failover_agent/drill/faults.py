@@ -1,6 +1,6 @@
 """The faults, as shell scripts for the victim. Each arms its own undoing before it does any harm.
 
-The kernel expires the elements of an nftables set, and systemd runs a transient timer, even if the script is
+The kernel expires the elements of an nftables set, and systemd runs a transient unit, even if the script is
 killed. No fault outlasts a reboot. Power loss is not StopInstances, because a stopped instance cannot start
 itself.
 """
@@ -23,9 +23,9 @@ END
 _CHAIN = "    chain {0} {{ type filter hook {0} priority raw; {1} meta nfproto @cut drop; }}"
 _FORWARDED = (("forward", ""),)
 _ALL = (("prerouting", 'iifname != "lo"'), ("postrouting", 'oifname != "lo"'))
+# Not a timer: --on-active counts from the start again after each `systemctl daemon-reload`.
 _AGENT = """\
-systemd-run --quiet --collect --on-active={hold_s} --timer-property=AccuracySec=1s \\
-    systemctl start failover-agent.service
+systemd-run --quiet --collect sh -c 'sleep {hold_s}; systemctl start failover-agent.service'
 systemctl stop failover-agent.service
 """
 

@@ -69,7 +69,7 @@ def text(report: Mapping[str, Any]) -> str:
         ("outage", "{outage_s:.2f} s without an acknowledged write, measured on {observer}", "outage_s"),
         ("lost", "{lost_rows} of {acknowledged_rows} acknowledged rows", "lost_rows"),
         ("rerouted", "after {rerouted_after_s:.0f} s", "rerouted_after_s"),
-        ("healthy", "after {healthy_after_s:.0f} s", "healthy_after_s"),
+        ("healthy", "{healthy_after_s:.0f} s after the fault began", "healthy_after_s"),
     ]
     shown = [(label, form.format_map(report)) for label, form, key in rows if report[key] is not None]
     shown += [("phase", f"{p['after_s']:5.2f} s on {p['node']}: {p['text']}") for p in report["phases"]]
