@@ -76,9 +76,8 @@ class Observer:
         try:
             self._wait(lambda: self._fault_lasts(fault_at), plan.hold_s + SWITCHOVER_S)
             self._advance("waiting for the cluster to be healthy")
-            self._wait(self._not_recovered, RECOVERY_S)
+            self._wait(lambda: self._not_recovered() or self._node.doctor(), RECOVERY_S)
             report.healthy_after_s = round(time.monotonic() - fault_at, 1)
-            self._wait(self._node.doctor, SWITCHOVER_S)
             self._wait(self._count_lost_rows, STEP_S)
         finally:
             times = [at for _, at in self._writer.acknowledged.copy()]
