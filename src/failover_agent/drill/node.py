@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from typing import Any
@@ -16,18 +16,29 @@ from psycopg import sql
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
 from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.adapters.linux import programs
+from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.access import session
 from failover_agent.config import Config
 from failover_agent.doctor.cloud import client
 from failover_agent.drill.notes import Drill, Notes
-from failover_agent.drill.plan import Plan, plan, refused
+from failover_agent.drill.plan import Plan, plan, refused, unhealthy
 from failover_agent.drill.writer import LOGIN, TABLE
 from failover_agent.errors import DrillFailed, NoAgent
 from failover_agent.wiring import postgres_plan
 
 COMMAND_S = 60.0
 REQUEST_S = 5.0
+SETTLE_S = 5.0
 LONGEST_S = 3600  # systemd ends a drill's processes after this time, and its login expires
+
+
+def settled(read: Callable[[], dict[str, Any]], within_s: float = SETTLE_S) -> dict[str, Any]:
+    """Return the first healthy status, or the last one: during a lease renewal, no sync set is in place."""
+    for _left in looks(within_s, every_s=0.3):
+        status = read()
+        if not any(unhealthy(status)):
+            break
+    return status
 
 
 class Node:
@@ -70,7 +81,8 @@ class Node:
         """Plan a drill without changing anything. Raises AgentError."""
         self.notes.check_free(kind)
         dry_run, config = self.ctl("switchover", "--dry-run"), self.config
-        return plan(kind, self.control.cluster(), dry_run, config.fence_policy(), config.timing().ttl_s)
+        status = settled(self.control.cluster)
+        return plan(kind, status, dry_run, config.fence_policy(), config.timing().ttl_s)
 
     def check_doctor(self, kind: str) -> None:
         if wrong := self.doctor():

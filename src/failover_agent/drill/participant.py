@@ -10,7 +10,7 @@ import psycopg
 from failover_agent.adapters.linux import programs
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.drill import faults
-from failover_agent.drill.node import COMMAND_S, LONGEST_S, Node
+from failover_agent.drill.node import COMMAND_S, LONGEST_S, Node, settled
 from failover_agent.drill.notes import Drill
 from failover_agent.drill.observer import LOOK_S
 from failover_agent.drill.plan import unhealthy
@@ -51,7 +51,7 @@ def _step(node: Node, drill: Drill, state: str) -> tuple[str, str] | None:
 
 def announce_fault(node: Node, drill: Drill) -> None:
     """Check the cluster one last time, and record that the fault begins. Raises AgentError."""
-    status = node.control.cluster()
+    status = settled(node.control.cluster)
     wrong = list(unhealthy(status))
     if status["epoch"] != drill.plan.epoch:
         wrong.append("the primary has changed")

@@ -10,6 +10,7 @@ import pytest
 
 from failover_agent.backup.window import parse_weekly_window
 from failover_agent.core.failover.fencing import Fencing
+from failover_agent.drill.node import settled
 from failover_agent.drill.plan import FAILURES, KINDS, Plan, plan
 from failover_agent.drill.report import Report, broken_promises, longest_gap_s, text
 from failover_agent.errors import DrillRefused
@@ -152,3 +153,10 @@ def test_a_weekly_window_opens_on_its_day_and_may_span_midnight(typed: str) -> N
 def test_an_impossible_window_is_refused(typed: str) -> None:
     with pytest.raises(ValueError, match=r"window|minutes"):
         parse_weekly_window(typed)
+
+
+def test_a_status_read_during_a_lease_renewal_is_read_again() -> None:
+    renewing = STATUS | {"sync": {"members": ["db2", "db3"], "k": 1, "in_place": False}}
+
+    assert settled(iter([renewing, STATUS]).__next__, within_s=60) == STATUS
+    assert settled(lambda: renewing, within_s=0) == renewing
