@@ -46,6 +46,8 @@ def test_three_failures_lose_no_row_and_the_page_stays_open() -> None:
     with removed_afterwards(f"{LAB}-tutorial") as lab, ExitStack() as terminals:
         cluster = Cluster(lab)
         for command in COMMANDS:
+            if command.endswith(("crash db1", "cut db1")):
+                cluster.successor()  # waits for a synchronous standby, as the text asks
             if command == "./run primacy page":
                 cluster.switch_over("db1")
                 given = os.environ | {"EC2_LAB": lab.name, "BROWSER": "true"}
