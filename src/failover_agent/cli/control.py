@@ -18,7 +18,7 @@ def control_client(config_path: Path) -> ControlClient:
     return ControlClient(config.load(config_path).run_dir / "control.sock")
 
 
-def lease_store(config_path: Path) -> LeaseStore:
+def lease_store(config_path: Path, timeout_s: float = STORE_S) -> LeaseStore:
     from failover_agent.adapters.aws import client as aws
     from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
 
@@ -27,9 +27,9 @@ def lease_store(config_path: Path) -> LeaseStore:
         "dynamodb",
         region=known.store.region,
         endpoint_url=known.store.endpoint_url,
-        timeout_s=STORE_S,
+        timeout_s=timeout_s,
         credentials=aws.CredentialsAhead(),
     )
     return DynamoLeaseStore(
-        dynamodb, table=known.store.table, cluster=known.cluster, request_timeout_s=STORE_S
+        dynamodb, table=known.store.table, cluster=known.cluster, request_timeout_s=timeout_s
     )

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from failover_agent import config as configuration
+from failover_agent.cli.control import lease_store
 from failover_agent.cli.output import json_option, print_json, report_errors
 
 TIMEOUT_S = 10.0
@@ -30,23 +30,10 @@ def history(path: Path, limit: int, as_json: bool) -> None:
 
     It reads DynamoDB, so neither the agent nor the monitor needs to be running.
     """
-    from failover_agent.adapters.aws import client as aws
-    from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
     from failover_agent.monitor.history.changes import read_changes
     from failover_agent.monitor.history.text import as_text
 
-    config = configuration.load(path)
-    dynamodb = aws.client(
-        "dynamodb",
-        region=config.store.region,
-        endpoint_url=config.store.endpoint_url,
-        timeout_s=TIMEOUT_S,
-        credentials=aws.CredentialsAhead(),
-    )
-    store = DynamoLeaseStore(
-        dynamodb, table=config.store.table, cluster=config.cluster, request_timeout_s=TIMEOUT_S
-    )
-    changes = read_changes(store)[:limit]
+    changes = read_changes(lease_store(path, TIMEOUT_S))[:limit]
     if as_json:
         print_json({"read_at": time.time(), "error": None, "changes": changes})
     else:
