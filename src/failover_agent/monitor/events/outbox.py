@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 import threading
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
+
+from failover_agent.adapters.linux.files import write_durably
 
 Json = dict[str, Any]
 
@@ -126,10 +127,5 @@ class Outbox:
         if text == self._saved:
             return
         with contextlib.suppress(OSError):  # a full disk must not hold back the event that reports it
-            half = self._file.with_suffix(".half")
-            with half.open("w") as file:
-                file.write(text)
-                file.flush()
-                os.fsync(file.fileno())
-            half.replace(self._file)
+            write_durably(self._file, text)
             self._saved = text
