@@ -52,7 +52,7 @@ def _on_this_node(s: Snapshot) -> Obstacle | None:
         return Obstacle(
             f"the agent of {me} cannot read its data directory, so it cannot rule out a primary there",
             f"Run `failoverctl doctor` on {me}. If the control file is damaged, rename the data directory;"
-            " the agent then clones the primary by itself.",
+            " the agent then clones the primary automatically.",
         )
     if it_has_me_stopped(s):
         return Obstacle(
