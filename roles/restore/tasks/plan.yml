@@ -17,7 +17,7 @@
       cluster, which needs its own inventory. To recover this cluster in place, run `failoverctl restore --to TIME` on the primary. If it
       is permanently lost, run playbooks/teardown.yml with teardown_data_volumes, and delete {{ primacy_secrets_dir }}/system-identifier.
 
-# Fails if there is no table yet, or no permission to read it.
+# There may be no table yet, or no permission to read it. Any other failure says nothing about the name.
 - name: Look for the lease of an earlier cluster of this name
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
@@ -29,7 +29,7 @@
       - "{{ primacy_cluster }}"
   register: restore__lease
   changed_when: false
-  failed_when: false
+  failed_when: restore__lease.rc != 0 and restore__lease.stderr is not search('ResourceNotFound|AccessDenied')
   check_mode: false
 
 - name: Check that the name is free
