@@ -74,7 +74,8 @@ def run(pooled: Cluster) -> Iterator[TestRun]:
 
 @contextmanager
 def no_error_through_pgbouncer(cluster: Cluster) -> Iterator[None]:
-    wait_for("each zone to use its own pooler", partial(is_settled, cluster), SOON_S)
+    if not drained(cluster):
+        wait_for("each zone to use its own pooler", partial(is_settled, cluster), SOON_S)
     said: list[str] = []
     with Program(cluster.lab, cluster.app, patient_clients, f"4 {LIFETIME_S}", said.append):
         wait_for("the clients to be served", lambda: bool(said), SOON_S)
