@@ -6,7 +6,9 @@
     expand_argument_vars: false
   register: upgrade__switched
   changed_when: false
-  until: upgrade__switched.rc == 0 and upgrade__now.version == upgrade__version and upgrade__now.status and not upgrade__now.busy
+  until: >-
+    upgrade__switched.rc == 0 and upgrade__now.version == upgrade__version and upgrade__now.status is truthy
+    and not upgrade__now.busy
   retries: 100
   delay: 2
   vars:
