@@ -57,7 +57,7 @@
   changed_when: false
   failed_when: false
 
-# Status 3: the unit is still at work.
+# Status 3: the unit is still at work. A primary without a plan has finished in an earlier run.
 - name: Wait for statistics, extensions and the full backup # noqa: command-instead-of-module
   ansible.builtin.shell: |
     state=$(systemctl show -P SubState failover-upgrade-finish)
@@ -69,7 +69,7 @@
   until: upgrade__finished.rc != 3
   retries: 120960 # a week
   delay: 5
-  when: upgrade__is_primary and not upgrade__went_back
+  when: upgrade__is_primary and not upgrade__went_back and (upgrade__switched.stdout | from_json).plan is truthy
 
 - name: Check that they are complete
   ansible.builtin.assert:
