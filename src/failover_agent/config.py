@@ -172,7 +172,7 @@ class Config(Part):
     liveness: LivenessPart = LivenessPart()
     fencing: FencingPart = FencingPart()
     lag_limit_bytes: Annotated[int, Field(ge=0)] = 16 * 1024 * 1024
-    leave_after_s: Seconds = 10.0  # commits stop waiting for a standby that is unreachable this long
+    leave_after_s: Seconds = 10.0  # an unreachable standby leaves the sync set after this at the latest
     priority: int = 0
     nofailover: bool = False
     replay_delay_min: Annotated[int, Field(ge=0)] = 0  # a delayed standby never takes over

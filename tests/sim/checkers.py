@@ -141,16 +141,17 @@ def no_claim_before_its_time(h: History) -> list[str]:
     """A lease that was not given away is claimed only when its last token has been there for a ttl (L4).
 
     By seals, which make sure that the old holder acknowledges nothing more (F2), once it was missed (F1): the
-    claim names the token that was missed, and lands over no other (F5).
+    claim names the token that was missed, and lands over no other (F5). In async mode, likewise by an early
+    claimant (F7).
     """
     found = []
     for before, after in itertools.pairwise(h.writes):
         if after.item.epoch == before.item.epoch or before.item.holder is None:
             continue
         # Seals are judged by `no_claim_without_seals`, the old holder's gate by `no_two_writers` (F6).
-        by_seals = after.by in before.item.sync.members
+        is_early = after.by in (*before.item.sync.members, *before.item.early_claimants)
         missed_s = max(h.suspect_after_s, before.item.suspect_after_s)
-        stood_s = missed_s if by_seals else before.item.ttl_s
+        stood_s = missed_s if is_early else before.item.ttl_s
         if after.first_sent < before.at + stood_s * (1 - RATE) - EPSILON_S:
             found.append(f"{after} sent at {after.first_sent:.3f} against {before}")
     return found

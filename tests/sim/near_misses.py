@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from tests.sim.world import World
 
 SHARE = 0.15  # of the runs
+LAST_SHARE = 0.05  # of the runs end with a second one
 UNFENCED_S = 22.0  # longer than any run's fencing timeout
 
 
@@ -50,12 +51,43 @@ class NearMisses:
             (self._promoted_twice, several and not synchronous, 6 + 4 * self._ttl_s),
             (self._lost_in_its_promotion, several and not synchronous, 4 * self._ttl_s),
             (self._return_one_by_one, several and item.mode == "quorum", self._left_s + 8),
+            (self._heard_again_during_its_claim, bool(item.early_claimants), 3 * self._ttl_s),
             (self._fence_is_unanswered, world.history.waits_for_fences, UNFENCED_S + 2 * self._ttl_s),
         )
         story, seconds = self._dice.choice([(story, seconds) for story, suits, seconds in stories if suits])
         world.trace("", "story", {"what": story.__name__.lstrip("_")})
         story(primary, standbys)
         return seconds
+
+    def begin_last(self) -> float:
+        """Begin a story that ends the run. Adding one here changes no seed's first story."""
+        primary, standbys = roles(self._world)
+        assert primary is not None
+        story = self._dice.choice((self._renews_as_it_is_claimed, self._crashes_with_its_best_standby_away))
+        self._world.trace("", "story", {"what": story.__name__.lstrip("_")})
+        story(primary, standbys)
+        return 3 * self._ttl_s
+
+    def _renews_as_it_is_claimed(self, primary: Host, standbys: list[Host]) -> None:
+        """The primary reaches DynamoDB again between a slow standby's read and its claim (F5)."""
+        timings = self._world.timings_to
+        self._cut(primary, standbys, 2 * self._ttl_s)
+        away_s = timings.shortest_suspect_after_s + self._dice.uniform(0, 3) * timings.request_timeout_s
+        self._store(primary, Way(away=True), away_s)
+        for host in standbys:
+            self._store(host, Way(slow_s=0.6 * timings.request_timeout_s), 2 * self._ttl_s)
+
+    def _crashes_with_its_best_standby_away(self, primary: Host, standbys: list[Host]) -> None:
+        """PostgreSQL dies while only a standby that lacks acknowledged commits answers (N3)."""
+        behind, *others = self._dice.sample(standbys, len(standbys))
+
+        def crash() -> None:
+            for host in others:
+                self._strike("agent-stopped", host, 2.0)
+            self._strike("postmaster-dies", primary, 0.0)
+
+        self._strike("lags", behind, 4.0)
+        self._after(1.0, crash)
 
     def _cut(self, host: Host, others: list[Host], length: float) -> Undo:
         """Cut the links between `host` and `others`; the result mends them early."""
@@ -145,6 +177,14 @@ class NearMisses:
             self._after(self._dice.uniform(0.5, 1.5) * ttl_s, lambda: self._strike("pause", primary, ttl_s))
 
         self._faults.trigger_at("seal", sealed)
+
+    def _heard_again_during_its_claim(self, primary: Host, standbys: list[Host]) -> None:
+        """The primary loses DynamoDB and one standby, which hears it again as it claims early (F7)."""
+        length, claimant = 2 * self._ttl_s, self._dice.choice(standbys)
+        mend = self._cut(primary, [claimant], length)
+        self._store(primary, Way(away=True), length)
+        self._store(claimant, Way(slow_s=0.6 * self._world.timings_to.request_timeout_s), length)
+        self._faults.trigger_at("claim", lambda _: mend())
 
     def _promoted_twice(self, primary: Host, standbys: list[Host]) -> None:
         """The primary reboots, is promoted, crashes before it serves, and is lost in its next promotion.

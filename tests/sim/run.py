@@ -96,6 +96,12 @@ def _phases(world: World) -> None:
         faults.heal()
         _phase(world, "safety", story.end)
         _phase(world, "liveness", lambda: _until_healthy(world, bound_s))
+    dice = world.dice_for("last near miss")
+    if dice.random() < near_misses.LAST_SHARE and world.history.ends[-1].whole:
+        faults = Faults(world, dice)
+        _phase(world, "safety", lambda: world.run(near_misses.NearMisses(world, dice, faults).begin_last()))
+        faults.heal()
+        _phase(world, "liveness", lambda: _until_healthy(world, bound_s))
 
 
 def _upgrade_phases(world: World, upgrades: Upgrades) -> None:

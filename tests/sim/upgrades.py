@@ -198,6 +198,13 @@ class Upgrades:
         self.order(60.0)
         world.run(STORY_S + seconds, lambda: self.version == self.wanted)
 
+    def _lags_too_far(self, host: Host) -> bool:
+        """True if async mode forbids the node to claim the old version's lease (S9)."""
+        item, wal = self._world.item(), host.postgres.wal
+        if item is None or wal is None or item.mode != "async":
+            return False
+        return item.lsn - wal.flushed > self._world.lag_limit_bytes
+
     def _the_primary_dies_for_good(self, faults: Faults, _: float) -> None:
         """A standby takes over without it: with the old version before the commit, else with the new."""
         world, primary = self._world, self._primary()
@@ -211,7 +218,7 @@ class Upgrades:
         self.order(60.0)
         world.run(STORY_S, lambda: not primary.up)
         others = [host for host in world.in_service() if host is not primary]
-        if primary.up or all(map(self.is_held_back, others)):
+        if primary.up or all(self.is_held_back(host) or self._lags_too_far(host) for host in others):
             return
         if not world.run(bound_s, lambda: any(h.postgres.state is ServerState.PRIMARY for h in others)):
             world.mistake(primary, "U1", "it dies during an upgrade, and no standby takes over")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from failover_agent.core.network.connection_reset import Connection
+from failover_agent.core.network.connection_reset import Connection, SynCopies
 from failover_agent.errors import ClientsNotTold
 
 
@@ -14,10 +14,17 @@ class TheirKernels:
 
     here: list[Connection] = field(default_factory=list)
     tickled: list[tuple[Connection, ...]] = field(default_factory=list)  # one entry for each time
+    announced: dict[str, list[Connection]] = field(default_factory=dict)  # by the other nodes' addresses
     may_send: bool = True
 
     def connected(self, vips: frozenset[str]) -> list[Connection]:
         return [one for one in self.here if one.vip in vips]
+
+    def copy_syns(self, plan: SynCopies) -> None:
+        self.announced = {node: self.announced.get(node, []) for node in plan.others}
+
+    def opened_at(self, node: str) -> list[Connection]:
+        return self.announced.get(node, [])
 
     def tickle(self, connections: tuple[Connection, ...]) -> None:
         if not self.may_send:

@@ -197,7 +197,7 @@ class NodePeers:
 
     def wake(self, name: str) -> None:
         if self._hears(name):
-            self.world.nodes[name].agent.wake()
+            self.world.nodes[name].agent.woken_by_peer()
 
     def _hears(self, name: str) -> bool:
         return name in self.world.nodes and self.world.can_talk(self.name, name)

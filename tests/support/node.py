@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from dataclasses import dataclass, field
 
 from failover_agent.runtime.agent import Agent
@@ -33,7 +32,6 @@ class Node:
     frozen: bool = False
     agent_stopped: bool = False
     due: dict[str, float] = field(default_factory=dict)
-    unwoken: threading.Event = field(default_factory=threading.Event)  # of threads that nobody wakes
 
     @property
     def runs(self) -> bool:

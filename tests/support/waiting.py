@@ -18,6 +18,7 @@ class Waiting:
     cut: str = ""
     looks: int = 0  # at whom commits wait for
     refuse_cut: bool = False
+    sessions_waiting: int = 0  # while commits wait for a standby
 
     def flushed(self) -> dict[str, int]:
         raise NotImplementedError
@@ -35,7 +36,7 @@ class Waiting:
 
     def sync(self) -> SyncSeen | Unknown:
         self.looks += 1
-        return SyncSeen(self.waits, self.waits, self.flushed())
+        return SyncSeen(self.waits, self.waits, self.flushed(), waiting=self.sessions_waiting * self.waits.k)
 
     def set_sync(self, wait: CommitQuorum) -> int:
         self.waits = wait

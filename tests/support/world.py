@@ -269,7 +269,7 @@ class World:
         return max(soonest, self.clock.time + 1e-6) if soonest < end else None
 
     def _run_due(self, node: Node) -> list[float]:
-        agent, clock = node.agent, self.clock
+        agent, clock, router = node.agent, self.clock, node.agent.endpoint_router
         parts = {
             "keeper": (agent.keeper.round, agent.keeper.waker, agent.keeper.pause_s),
             "loop": (agent.loop.round, agent.context.waker, agent.loop.pause_s),
@@ -278,7 +278,7 @@ class World:
         if self.heartbeats:
             parts["heartbeats"] = (node.heartbeats.round, node.heartbeats.waker, node.heartbeats.pause_s)
         if self.led:
-            parts["carriers"] = (agent.endpoint_router.round, node.unwoken, agent.endpoint_router.pause_s)
+            parts["carriers"] = (router.round, agent.context.endpoints_waker, router.pause_s)
         for part, (work, waker, pause_s) in parts.items():
             if waker.is_set() or clock.time >= node.due.get(part, 0.0):
                 waker.clear()

@@ -26,7 +26,7 @@ argument_specs:
         type: float
         description: >-
           In `quorum` and `strict` mode, seconds after which an unreachable standby leaves the sync set; it rejoins automatically. Commits
-          that need it block until it has left.
+          that need it block until it has left, which takes only as long as suspecting a primary unless this is above 10.
       failover_agent_stack: {type: str, description: "The HA stack that controls failover."}
       failover_agent_profile: {type: str, description: "fast, balanced or patient."}
       failover_agent_timings: {type: dict, description: "Overrides for individual timings of the profile, by name. See Profiles."}

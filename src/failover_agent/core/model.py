@@ -105,6 +105,7 @@ class LeaseItem:
     stack: Stack = "agents"  # switched at run time, by the holder (D1)
     reserved_timeline: int = 0  # a holder may have begun it, and standbys may have followed (N2)
     upgrade: LeaseUpgrade | None = None  # the last major upgrade, unless it was canceled (U1)
+    early_claimants: tuple[str, ...] = ()  # async: nodes that may claim once they suspect the holder (F7)
 
     @property
     def is_upgrading(self) -> bool:
@@ -271,7 +272,7 @@ class NodeReport:
     knows_schema: int = 3  # of the lease item
     archiving: Archiving | None = None  # of a primary that archives
     replay_delay_min: int = 0  # of a delayed standby
-    clients: tuple[str, ...] = ()  # from the primary, to members only (`connection_reset`)
+    clients: tuple[str, ...] = ()  # at its virtual IPs, to members only (`connection_reset`)
     certificates: tuple[tuple[str, float], ...] = ()  # whose, and when it expires, in seconds since 1970
     upgrading: Upgrading | None = None  # its part in the last major upgrade
 

@@ -78,6 +78,7 @@ class Snapshot:
     claiming: bool = False  # a claim was sent and its outcome is not known yet
     gathered: CollectedSeals = NOTHING_GATHERED  # the sync set's answers, for the item in `lease`
     promised: ActivePromise | None = None  # not to claim, given to a holder that cannot reach DynamoDB (P1)
+    may_claim_early: bool = False  # async: the holder has neither renewed nor been heard for too long (F7)
     serving_epoch: int = 0  # the gate is kept open for this epoch; 0: closed
     reading_epoch: int = 0  # the gate is kept open for a standby's readers in this epoch; 0: not
     vips_bound: bool = False  # a virtual IP is bound on this node

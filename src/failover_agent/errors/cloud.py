@@ -196,7 +196,7 @@ class VipNotBound(AgentError):
 
 
 class ClientsNotTold(AgentError):
-    """A new primary cannot reset the clients' stale connections to the old primary.
+    """This node cannot list, announce or reset clients' connections to a virtual IP.
 
     Failover still works, but these clients wait until their own timeouts expire.
     """

@@ -155,7 +155,7 @@ class CommitsWait(AgentError):
 
     remedy = (
         "Bring one of the standbys back. In `quorum` mode, the primary stops waiting for an unreachable"
-        " standby after `leave_after_s`. To commit without a standby, run `failoverctl config --mode async`."
+        " standby within `leave_after_s`. To commit without a standby, run `failoverctl config --mode async`."
     )
 
 

@@ -25,7 +25,7 @@ from failover_agent.core.model import (
     WriteOutcome,
 )
 from failover_agent.core.monitoring.liveness import Readings
-from failover_agent.core.network.connection_reset import Connection
+from failover_agent.core.network.connection_reset import Connection, SynCopies
 from failover_agent.core.network.forwarding import Forwarding
 from failover_agent.core.network.nat import NatsSeen
 from failover_agent.core.requests import OperatorRequest
@@ -152,11 +152,14 @@ class Clients(Protocol):
     def connected(self, vips: frozenset[str]) -> list[Connection]:
         """Return this host's connections, at most a second old. Raises ClientsNotTold."""
 
-    def tickle(self, connections: tuple[Connection, ...]) -> None:
-        """Send tickle ACKs. Each client answers, and this host resets the connection if it is unknown.
+    def copy_syns(self, plan: SynCopies) -> None:
+        """Announce new connections to the other nodes, and note theirs. Raises ClientsNotTold."""
 
-        The addresses must be bound here. Raises ClientsNotTold.
-        """
+    def opened_at(self, node: str) -> list[Connection]:
+        """Return what the node with this address has recently announced. Raises ClientsNotTold."""
+
+    def tickle(self, connections: tuple[Connection, ...]) -> None:
+        """Send tickle ACKs. Each client answers, and a node resets the connection. Raises ClientsNotTold."""
 
 
 class Pacemaker(Protocol):

@@ -124,9 +124,8 @@ class Agent:
         self._spawn("keeper", self._keeper_round, self.keeper.waker, self.keeper.pause_s)
         self._spawn("router", self.router_round, self.context.routes_waker, self.router.pause_s)
         if self.endpoint_router.endpoints:
-            self._spawn(
-                "carriers", self.endpoint_router.round, threading.Event(), self.endpoint_router.pause_s
-            )
+            router = self.endpoint_router
+            self._spawn("carriers", router.round, self.context.endpoints_waker, router.pause_s)
         if self.context.way_out.kind:
             self._spawn(
                 "way-out", self.context.way_out.round, threading.Event(), self.context.way_out.pause_s
@@ -146,8 +145,14 @@ class Agent:
         """Start the next round at once."""
         self.context.wake()
 
+    def woken_by_peer(self) -> None:
+        """Start the next round at once, and fetch the holder's plan for reader and pool endpoints."""
+        self.wake()
+        self.endpoint_router.expect_news()
+
     def router_round(self) -> None:
         self.router.round()
+        self.context.connection_reset.share_new_connections()
         self.router.look_at_interface()
         self.context.unfencer.round()
         self.observer.reaches_ec2 = self.router.reaches_ec2()
@@ -194,13 +199,12 @@ class Agent:
         holder could take an ended seal as proof that no node has claimed, and open its gate.
         """
         self.context.sealer.hear(name)
-        report = self.report()
+        report = self.report_to_standby()
         return replace(report, noted=self._noted(epoch))
 
     def report_to_standby(self) -> NodeReport:
-        """Return a report that lists the client connections, for a standby that may take over (R2)."""
-        report = self.report()
-        return replace(report, clients=self.context.connection_reset.told()) if report.serving else report
+        """Return a report that lists the client connections, for a member that may reset them (R2)."""
+        return replace(self.report(), clients=self.context.connection_reset.told())
 
     def heartbeat_sent_by(self, name: str, heartbeat: Heartbeat) -> HeartbeatAnswer:
         """Answer a heartbeat. Records and checks the same as `report_to`, in the same order (F1, F6)."""
@@ -211,6 +215,9 @@ class Agent:
         return HeartbeatAnswer(self.context.me, self._noted(heartbeat.epoch), sealed, patience_s)
 
     def _noted(self, epoch: int) -> int:
+        # In this order: the read that shows a claim's token has raised the epoch first (F7).
+        if self.context.sealer.has_renounced(self.observer.item):
+            return 0
         return epoch if self.observer.last_epoch == epoch else 0
 
     def _epoch_held(self) -> int:

@@ -96,11 +96,17 @@ def build_context(
         restores=Restores(ports.state_notes, keeper, ports.clock, journal),
         upgrades=Upgrades(me, ports.upgrade, ports.state_notes, ports.clock, journal),
         reinit=Reinit(ports.state_notes, journal),
-        connection_reset=ConnectionReset(ports.clients, settings.vips(), journal),
+        connection_reset=_connection_reset(ports, settings, journal),
         relay=relay,
         way_out=_egress(ports, settings, journal),
         pacemaker=pacemaker,
         pacemaker_fence=pacemaker_fence,
+    )
+
+
+def _connection_reset(ports: Ports, settings: Settings, journal: Journal) -> ConnectionReset:
+    return ConnectionReset(
+        ports.clients, settings.me, settings.others, settings.endpoints, journal, ports.peers.wake
     )
 
 

@@ -1,15 +1,24 @@
-"""Reset the stale connections of a failed primary's clients (R2). No safety rule depends on this."""
+"""Reset the stale connections of a failed node's clients (R2). No safety rule depends on this.
+
+Other threads only say which node has failed. The primary's router sends every tickle ACK.
+"""
 
 from __future__ import annotations
 
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from failover_agent.core.model import Endpoint, Member
 from failover_agent.core.network import connection_reset
-from failover_agent.core.network.connection_reset import Connection
+from failover_agent.core.network.connection_reset import Connection, SynCopies
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
 from failover_agent.ports import Clients
 from failover_agent.runtime.journal import Journal
 
-LISTING, TICKLING = "listing client connections", "resetting connections to the previous primary"
+LISTING, TICKLING = "listing client connections", "resetting connections to a failed node"
+COPYING = "telling the other nodes of new connections"
 
 
 class NoClients:
@@ -18,21 +27,42 @@ class NoClients:
     def connected(self, vips: frozenset[str]) -> list[Connection]:  # noqa: ARG002  # unused
         return []
 
+    def copy_syns(self, plan: SynCopies) -> None: ...
+
+    def opened_at(self, node: str) -> list[Connection]:  # noqa: ARG002  # unused
+        return []
+
     def tickle(self, connections: tuple[Connection, ...]) -> None: ...
 
 
+@dataclass(slots=True)
+class _Series:
+    connections: tuple[Connection, ...]
+    due: list[float]
+
+
 class ConnectionReset:
-    def __init__(self, clients: Clients, vips: frozenset[str], journal: Journal) -> None:
-        self._clients = clients
-        self._vips = vips
-        self._journal = journal
-        self._heard: tuple[str, ...] = ()  # connections reported by the last serving primary
-        self._epoch = 0  # the epoch in which they are being reset
-        self._left: tuple[Connection, ...] = ()
-        self._due: list[float] = []
+    def __init__(
+        self,
+        clients: Clients,
+        me: Member,
+        others: tuple[Member, ...],
+        endpoints: tuple[Endpoint, ...],
+        journal: Journal,
+        wake_peer: Callable[[str], None],
+    ) -> None:
+        self._clients, self._journal, self._wake_peer = clients, journal, wake_peer
+        self._addresses = {member.name: member.address for member in others}
+        self._vips = frozenset(e.vip for e in endpoints)
+        self._writers = frozenset(e.vip for e in endpoints if e.leads_to == "primary")
+        self._copies = SynCopies(me.address, tuple(self._addresses.values()), tuple(sorted(self._vips)))
+        self._heard: dict[str, tuple[str, ...]] = {}  # each node's connections, as it last reported them
+        self._primary: tuple[str, tuple[str, ...]] | None = None  # the same for the last that served
+        self._failed: deque[tuple[str, frozenset[str]]] = deque()  # a node, and addresses that have left it
+        self._series: list[_Series] = []
 
     def told(self) -> tuple[str, ...]:
-        """Return the client connections for the primary's report."""
+        """Return the client connections for this node's report."""
         try:
             found = self._clients.connected(self._vips)
         except AgentError as error:
@@ -42,29 +72,69 @@ class ConnectionReset:
         return connection_reset.told(found)
 
     def see(self, seen: Snapshot) -> None:
-        for heard in seen.heard:
-            if heard.report.serving and seen.mine is None:
-                self._heard = heard.report.clients
+        for report in (heard.report for heard in seen.heard):
+            self._heard[report.name] = report.clients
+            if report.serving and seen.mine is None:
+                self._primary = (report.name, report.clients)
 
-    def are_awaited(self, epoch: int) -> bool:
-        return bool(self._due if epoch == self._epoch else self._heard)
-
-    def round(self, epoch: int, now: float) -> None:
-        """Send the tickle ACKs that are due. Call only once this node serves and a route points to it."""
-        if epoch != self._epoch:
-            self._left = connection_reset.understood(self._heard, self._vips)
-            self._epoch, self._heard = epoch, ()
-            self._due = [now + after_s for after_s in connection_reset.AFTER_S] if self._left else []
-            if self._left:
-                self._journal.event("clients-tickled", count=len(self._left), epoch=epoch)
-        if not self._due or now < self._due[0]:
-            return
-        self._due = [moment for moment in self._due if moment > now]
+    def share_new_connections(self) -> None:
+        """Have the kernels tell each other of connections that are newer than any report."""
         try:
-            self._clients.tickle(self._left)
+            self._clients.copy_syns(self._copies)
+            self._journal.resolved(COPYING)
+        except AgentError as error:
+            self._journal.problem(COPYING, error)
+
+    def has_failed(self, node: str, vips: frozenset[str]) -> None:
+        """Note that the sessions of `node` at these reader or pool addresses are over (R3)."""
+        self._failed.append((node, vips))
+
+    def round(self, epoch: int, now: float, *, is_routed: bool) -> None:
+        """Send the tickle ACKs that are due, while this node serves in `epoch`; 0: it does not."""
+        if not epoch:
+            self._series.clear()
+            return
+        if is_routed and self._primary is not None:
+            (node, lines), self._primary = self._primary, None
+            self._begin(node, lines, self._writers, epoch, now)
+        while self._failed:
+            node, vips = self._failed.popleft()
+            if self._begin(node, self._heard.get(node, ()), vips, epoch, now):
+                for name in self._addresses.keys() - {node}:  # they still pass packets on to it
+                    self._wake_peer(name)
+        for series in self._series:
+            if series.due[0] <= now:
+                series.due = [moment for moment in series.due if moment > now]
+                self._tickle(series.connections)
+        self._series = [series for series in self._series if series.due]
+
+    def _begin(self, node: str, lines: tuple[str, ...], vips: frozenset[str], epoch: int, now: float) -> bool:
+        """Send the first tickle ACKs for one node's connections. False if it had none."""
+        found = set(connection_reset.understood(lines, vips))
+        self._start(found, now)  # first: listing the others takes a moment
+        try:
+            newest = {one for one in self._clients.opened_at(self._addresses[node]) if one.vip in vips}
+        except AgentError as error:
+            self._journal.problem(COPYING, error)
+        else:
+            self._start(newest - found, now)
+            found |= newest
+        if found:
+            self._journal.event("clients-tickled", count=len(found), epoch=epoch, of=node)
+        return bool(found)
+
+    def _start(self, connections: set[Connection], now: float) -> None:
+        if connections:
+            series = _Series(tuple(sorted(connections)), [now + s for s in connection_reset.AFTER_S[1:]])
+            self._series.append(series)
+            self._tickle(series.connections)
+
+    def _tickle(self, connections: tuple[Connection, ...]) -> None:
+        try:
+            self._clients.tickle(connections)
             self._journal.resolved(TICKLING)
         except AgentError as error:
             self._journal.problem(TICKLING, error)
 
-    def due_at(self, epoch: int) -> float | None:
-        return self._due[0] if self._due and epoch == self._epoch else None
+    def due_at(self) -> float | None:
+        return min((series.due[0] for series in self._series), default=None)

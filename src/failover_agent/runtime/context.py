@@ -164,6 +164,7 @@ class AgentContext:
     way_out: EgressWatch
     pacemaker: PacemakerRequests
     pacemaker_fence: FenceForPacemaker
+    endpoints_waker: threading.Event = field(default_factory=threading.Event)  # for readers and poolers
     pending: Pending = field(default_factory=Pending)  # operator requests
     archived: LastArchived = field(default_factory=LastArchived)
     stream_first: StreamFirst = field(default_factory=StreamFirst)

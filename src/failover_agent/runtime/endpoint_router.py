@@ -52,6 +52,8 @@ class EndpointRouter:
         self._tables: dict[str, Mapping[str, str]] = {}  # address → table → interface, for this round
         self._zones: Mapping[str, str] = {}  # route table → the one zone that uses it
         self._zones_at = 0.0
+        self._holder = ""  # the last other node that was seen to hold the lease
+        self._expects_news = False
         self._reset(0, context.ports.clock.now())
 
     def _reset(self, epoch: int, now: float) -> None:
@@ -63,7 +65,12 @@ class EndpointRouter:
         self._lags: dict[str, int] = {}
         self._ends: dict[float, int] = {}  # this primary's end of WAL, by observation time
         self._settled = True
+        self._failed: dict[tuple[str, str], int] = {}  # (address, node without sessions) → routes to it
         self.told = ()
+
+    def expect_news(self) -> None:
+        self._expects_news = True
+        self._context.endpoints_waker.set()
 
     def begin(self) -> None:
         """Find the addresses that the previous run bound, so that the first report includes them.
@@ -77,6 +84,9 @@ class EndpointRouter:
                 self._context.ports.addresses.forward(())
 
     def round(self) -> None:
+        if self._expects_news and self._holder:
+            self._expects_news = False
+            self._context.ask(self._holder)
         epoch, now = self._context.keeper.gate.epoch_as_primary(), self._context.ports.clock.now()
         reports = {h.report.name: h for h in self._context.fresh_heard()}
         self._interfaces |= {n: h.report.interface_id for n, h in reports.items() if h.report.interface_id}
@@ -94,6 +104,7 @@ class EndpointRouter:
             return
         if epoch != self._epoch or now - self._round_ended > ROUND_S + HICCUP_S:
             self._reset(epoch, now)  # after a suspension, missing reports say nothing about the peers
+            self._recall_last_holder()
         self._route(epoch, now, reports)
         self._round_ended = self._context.ports.clock.now()
 
@@ -101,7 +112,8 @@ class EndpointRouter:
         """Return the time until the next poll, or until a routed node would time out if that is sooner."""
         now = self._context.ports.clock.now()
         led_to = {zone.node for led in self.told for zone in led.zones}
-        missed = (f.fit_at + self._patience_s - now for (_, n), f in self._fitness.items() if n in led_to)
+        last = (at for (_, n), f in self._fitness.items() if n in led_to for at in (f.fit_at, f.heard_at))
+        missed = (at + self._patience_s - now for at in last)
         return min([ROUND_S if self._settled else RETRY_S, *(s + EDGE_S for s in missed if s > 0)])
 
     # On every node
@@ -117,6 +129,7 @@ class EndpointRouter:
         """Bind and unbind addresses as the holder assigns them. Without a holder, change nothing."""
         holders = [h.report for h in reports.values() if h.report.holds_lease]
         holder = max(holders, key=lambda report: report.epoch, default=None)
+        self._holder = holder.name if holder else self._holder
         if holder is not None and holder.led:
             self._remember(holder.led)
             self._apply(holder.led)
@@ -164,6 +177,14 @@ class EndpointRouter:
 
     # On the lease holder
 
+    def _recall_last_holder(self) -> None:
+        """Count its silence from its last heartbeat, and not only from the takeover."""
+        name, self._holder = self._holder, ""
+        if name:
+            heard = e.Fitness(heard_at=self._context.sealer.heard_at(name))
+            for kind in {x.leads_to for x in self.endpoints}:
+                self._fitness[kind, name] = self._sessions[kind, name] = heard
+
     def _route(self, epoch: int, now: float, reports: Mapping[str, PeerReport]) -> None:
         moment = e.Moment(now, self._patience_s, self._began + e.SETTLING_S)
         self._update_fitness(now, reports)
@@ -191,6 +212,17 @@ class EndpointRouter:
             self._move(again, choices, epoch)
         self._publish(moment, choices)
         self._apply(self.told)
+        self._reset_connections()
+
+    def _reset_connections(self) -> None:
+        """Have a failed node's clients reset, as soon as their answers go to another node (R2)."""
+        before, self._failed = (
+            self._failed,
+            forwarding.failed(self.told, self._azs.keys() - {self._context.me}),
+        )
+        for node, vips in forwarding.newly_left(before, self._failed).items():
+            self._context.connection_reset.has_failed(node, vips)
+            self._context.routes_waker.set()
 
     def _update_fitness(self, now: float, reports: Mapping[str, PeerReport]) -> None:
         context, seen = self._context, self._seen()

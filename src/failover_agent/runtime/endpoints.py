@@ -79,10 +79,8 @@ class PrimaryRouter:
     def _tickle(self) -> None:
         context = self._context
         epoch, mine = context.keeper.serving_epoch(), context.settings.interface_id
-        if not epoch or not context.connection_reset.are_awaited(epoch):
-            return
-        if any(mine in self.routes.targets(endpoint.vip).values() for endpoint in self._endpoints):
-            context.connection_reset.round(epoch, context.ports.clock.now())
+        is_routed = any(mine in self.routes.targets(endpoint.vip).values() for endpoint in self._endpoints)
+        context.connection_reset.round(epoch, context.ports.clock.now(), is_routed=is_routed)
 
     def look_at_interface(self) -> None:
         """Check periodically, on standbys too, whether EC2 would drop packets sent to a virtual IP here."""
@@ -112,10 +110,10 @@ class PrimaryRouter:
         now = self._context.ports.clock.now()
         read_at = self.routes.read_due_at()  # past while a read runs
         due = [now + RECONCILE_S, read_at if read_at > now else now + RETRY_S]
-        tickle_at = self._context.connection_reset.due_at(self._context.keeper.serving_epoch())
+        tickle_at = self._context.connection_reset.due_at()
         if self._context.keeper.gate.epoch_as_primary() and not self.is_routed():
             due.append(now + RETRY_S)
-        elif tickle_at is not None:
+        if tickle_at is not None:
             due.append(tickle_at)
         return max(0.0, min(due) - now)
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from failover_agent.core.facts.node import i_can_help_fill_the_sync_set
+from failover_agent.core.facts.node import i_am_primary, i_can_help_fill_the_sync_set
+from failover_agent.core.lease.heartbeats import could_claim_early
 from failover_agent.core.model import LeaseSeen, ServerState
 from failover_agent.core.rules import decide
 from failover_agent.core.rules.rule import Decision
@@ -47,6 +48,7 @@ class Loop:
         self._context.journal.decision(decision, self._observer.last_epoch)
         self.on_decision(seen, decision)
         self._context.sealer.see(seen)
+        self._context.keeper.know_successors(could_claim_early([*seen.fresh()] if i_am_primary(seen) else ()))
         self._context.connection_reset.see(seen)
         if seen.mine is None:
             self._context.sealer.end_or_keep_seal()

@@ -104,8 +104,10 @@ class Observer:
         return context.upgrades.add_to(self._with_its_upstream(seen), settings.postgres_version)
 
     def _with_its_upstream(self, seen: Snapshot) -> Snapshot:
-        """Add this standby's relation to its primary: wrong upstream, apply delay, operator requests."""
+        """Add this standby's relation to its primary: silence, wrong upstream, delay, operator requests."""
+        lease = seen.lease
         return seen.but(
+            may_claim_early=isinstance(lease, LeaseSeen) and self._context.sealer.may_claim_early(lease),
             waiting_for_wrong_primary_s=self._time_wrong_primary(seen),
             replay_delay_min=self._context.settings.replay_delay_min,
             unasked_s=self._context.restores.unheard_s(),

@@ -50,7 +50,7 @@ OURS = (
     SYSTEMD / "failover-backup-ledger.service",
     *(SYSTEMD / timer for timer in OUR_TIMERS),
 )
-TABLES = (("inet", "failover_gate"), ("ip", "primacy_sessions"))
+TABLES = (("inet", "failover_gate"), ("ip", "primacy_sessions"), ("ip", "primacy_clients"))
 ALTER_SYSTEM_SETTLED_SINCE = 17  # older servers refuse to start with `allow_alter_system`
 INTERFACE = "primacy-vip"
 NOBODYS = "# Left by playbooks/remove.yml; yours to change.\n"

@@ -61,7 +61,7 @@ class Agent(SealsNothing):
     def cluster(self) -> dict[str, object]:
         return {}
 
-    def wake(self) -> None: ...
+    def woken_by_peer(self) -> None: ...
 
     def grant_rejoin(self, name: str) -> bool:
         return name == ""

@@ -11,10 +11,8 @@ import pytest
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.connection_reset import TcpClients
 from failover_agent.core.network.connection_reset import Connection
-from failover_agent.errors import ClientsNotTold
 from tests.contract.failover.test_gate_leaving import bind, route_vips_to
 from tests.contract.gate_net import NODE, PORT, VIP, VIP_IPV6, Net, echo, now, until
-from tests.contract.namespaces import entered
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
@@ -81,8 +79,3 @@ def test_a_connection_that_lives_outlives_a_tickle(serving: Net, vip: str) -> No
 
         assert len(known) == 1
         assert echo(client) == b"ping"
-
-
-def test_nothing_is_sent_from_an_address_that_this_host_does_not_have(net: Net) -> None:
-    with entered(net.node), pytest.raises(ClientsNotTold):
-        TcpClients(SystemClock()).tickle((Connection(VIP, PORT, "10.9.0.2", 40000),))

@@ -19,8 +19,10 @@ import pytest
 from failover_agent.adapters.linux import sockets
 from failover_agent.adapters.linux.addresses import DummyAddresses
 from failover_agent.adapters.linux.clock import SystemClock
+from failover_agent.adapters.linux.connection_reset import TcpClients
 from failover_agent.adapters.linux.gate import NftGate
 from failover_agent.adapters.linux.gate_table import GatePlan
+from failover_agent.core.network.connection_reset import Connection, SynCopies
 from failover_agent.core.network.forwarding import Forwarding
 from primacy.hosts import plain_server
 from tests.contract.namespaces import entered, ip
@@ -40,6 +42,11 @@ def space(name: str) -> str:
 class Vpc:
     ends: contextlib.ExitStack
     gates: dict[str, NftGate] = field(default_factory=dict)
+    clients: dict[str, TcpClients] = field(default_factory=dict)
+
+    def opened_at(self, name: str, known_to: str) -> tuple[Connection, ...]:
+        with entered(space(known_to)):
+            return tuple(self.clients[known_to].opened_at(HOSTS[name]))
 
     def move(self, to: str, alive: tuple[str, ...] = NODES) -> None:
         """Do what the agents do when the holder has chosen `to`."""
@@ -98,6 +105,9 @@ def vpc() -> Iterator[Vpc]:
                 made.gates[name] = gate = NftGate(GatePlan(PORT, 5433, (), (0,), (VIP,)), SystemClock())
                 gate.restore()
                 gate.open_until(SystemClock().now() + 600)
+                made.clients[name] = TcpClients(SystemClock())
+                others = tuple(HOSTS[other] for other in NODES if other != name)
+                made.clients[name].copy_syns(SynCopies(HOSTS[name], others, (VIP,)))
                 listener = ends.enter_context(socket.create_server(("", PORT)))
             ends.callback(listener.shutdown, socket.SHUT_RDWR)
             threading.Thread(target=serve, args=(listener, name), daemon=True).start()
@@ -132,6 +142,41 @@ def test_a_session_that_waits_for_a_failed_node_is_reset_by_a_tickle_and_others_
     with pytest.raises(ConnectionResetError):
         lost.recv(1)
     assert met(kept) == "db3"
+
+
+@pytest.mark.parametrize("source", ["app", "db1"])
+def test_every_other_node_knows_of_a_connection_before_it_is_used(vpc: Vpc, source: str) -> None:
+    """R2. A node's own client connects from the node's own address."""
+    with entered(space("db1")):
+        DummyAddresses().unbind(VIP)
+    ip("-n", space("router"), "route", "replace", VIP, "via", HOSTS["db2"])
+
+    session = vpc.connect(source)
+
+    known = (Connection(VIP, PORT, *session.getsockname()),)
+    assert vpc.opened_at("db2", known_to="db1") == vpc.opened_at("db2", known_to="db3") == known
+    assert vpc.opened_at("db3", known_to="db1") == ()
+    assert met(session) == "db2"
+
+
+@pytest.mark.parametrize("unsent", [0, 100_000], ids=["waiting", "sending"])
+def test_a_tickle_right_after_one_that_came_too_early_resets_the_client(vpc: Vpc, unsent: int) -> None:
+    """R2. The tickling node does not have the address, and the first answer goes to the failed node."""
+    vpc.move("db2")
+    session = vpc.connect("app")
+    ip("-n", space("db2"), "link", "set", "eth0", "down")
+    session.setblocking(False)
+    session.send(bytes(unsent))
+    known = vpc.opened_at("db2", known_to="db1")
+    with entered(space("db1")):
+        DummyAddresses().unbind(VIP)
+        vpc.clients["db1"].tickle(known)
+        vpc.move("db3", alive=("db3",))
+        vpc.clients["db1"].tickle(known)
+
+    session.settimeout(SOON_S)
+    with pytest.raises(ConnectionResetError):
+        session.recv(1)
 
 
 def test_forwarded_packets_do_not_pass_a_closed_gate(vpc: Vpc) -> None:
@@ -177,4 +222,5 @@ def test_the_table_is_deleted_with(vpc: Vpc, what: str) -> None:
         tables = subprocess.run(("nft", "list", "tables"), capture_output=True, text=True, check=True).stdout
 
     assert "primacy_sessions" not in tables
+    assert ("primacy_clients" in tables) == (what != "Primacy")
     assert met(vpc.connect("db1")) == "db1"

@@ -1,10 +1,13 @@
-"""The next primary tickles the clients of the last one, when their answers can reach it (R2)."""
+"""The primary tickles the clients of a failed node, when their answers can reach it (R2)."""
 
 from __future__ import annotations
 
 import pytest
+from tests.support.requests import place
 from tests.support.world import VIP, World
+from tests.unit.runtime.test_endpoint_router import POOL, READER, passed_to, with_readers
 
+from failover_agent.core.model import Endpoint
 from failover_agent.core.network import connection_reset
 from failover_agent.core.network.connection_reset import Connection
 from failover_agent.errors import ClientsNotTold
@@ -58,6 +61,55 @@ def test_who_had_left_before_is_not_tickled() -> None:
     world.run(0.1)
 
     assert world.nodes["db2"].clients.tickled == [CLIENTS[:1]]
+
+
+def test_who_connected_after_the_last_report_is_tickled_too() -> None:
+    world = with_clients()
+    newest, survivor = Connection(VIP, 5432, "10.0.13.7", 40116), world.nodes["db2"]
+    survivor.clients.announced[survivor.agent.context.settings.others[0].address].append(newest)
+
+    lose_the_primary(world)
+    world.run(0.1)
+
+    assert survivor.clients.tickled == [CLIENTS, (newest,)]
+
+
+def with_a_session_on_each_node(endpoint: Endpoint) -> World:
+    world = with_readers("db1", "db2", "db3", endpoint=endpoint)
+    for port, node in enumerate(world.nodes.values(), 40001):
+        node.clients.here = [Connection(endpoint.vip, endpoint.port, "10.0.11.7", port)]
+    world.run(5)
+    return world
+
+
+def tickled(world: World) -> set[Connection]:
+    return {one for node in world.nodes.values() for some in node.clients.tickled for one in some}
+
+
+@pytest.mark.parametrize(("endpoint", "lost"), [(READER, "db2"), (POOL, "db2"), (POOL, "db1")])
+def test_only_the_lost_nodes_sessions_are_tickled_as_soon_as_their_address_has_moved(
+    endpoint: Endpoint, lost: str
+) -> None:
+    world = with_a_session_on_each_node(endpoint)
+    assert f"eni-{lost}" in world.led[endpoint.vip].values()
+
+    world.power_off(lost)
+    took_s = world.run_until(lambda: f"eni-{lost}" not in world.led[endpoint.vip].values())
+    world.run(0.2)
+
+    assert tickled(world) == set(world.nodes[lost].clients.here)
+    assert took_s < 2.5 or lost == "db1"  # that of an async primary follows the takeover
+    assert not any(lost in passed_to(world, name) for name in world.nodes.keys() - {lost})
+
+
+def test_a_switchover_tickles_no_session_of_a_pooler() -> None:
+    world = with_a_session_on_each_node(POOL)
+
+    place(world.nodes["db1"].agent, "switchover", to="db2")
+    world.run(20)
+
+    assert world.acknowledges("db2")
+    assert tickled(world) == set()
 
 
 def test_an_older_primary_names_nobody_and_is_replaced_all_the_same() -> None:

@@ -26,6 +26,8 @@ class Watcher:
         self.agent: Agent | None = None
         self._told: queue.Queue[NodeReport] = queue.Queue()
 
+    def wake(self, name: str) -> None: ...
+
     def ask_every(self, _seconds: float) -> None:
         if self.agent is not None:
             self._told.put(self.agent.report())

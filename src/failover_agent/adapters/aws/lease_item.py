@@ -54,6 +54,7 @@ def to_attributes(item: LeaseItem) -> dict[str, dict[str, Any]]:
         "stack": {"S": item.stack},
         "reserved_timeline": _number(item.reserved_timeline),
         **({"upgrade": {"M": _upgrade_attributes(item.upgrade)}} if item.upgrade else {}),
+        **({"early_claimants": _names(item.early_claimants)} if item.early_claimants else {}),
     }
 
 
@@ -104,6 +105,7 @@ def _item(found: Attributes, version: int) -> LeaseItem:
         stack=cast(Stack, _one_of(get_args(Stack), "stack", _later_text(found, "stack", "agents"))),
         reserved_timeline=int(found["reserved_timeline"]["N"]) if "reserved_timeline" in found else 0,
         upgrade=_upgrade(found["upgrade"]["M"]) if "upgrade" in found else None,
+        early_claimants=_later_tuple(found, "early_claimants"),
     )
 
 

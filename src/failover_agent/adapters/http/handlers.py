@@ -67,7 +67,7 @@ class AgentApi(Protocol):
 
     def cluster(self) -> dict[str, object]: ...
 
-    def wake(self) -> None: ...
+    def woken_by_peer(self) -> None: ...
 
     def grant_rejoin(self, name: str) -> bool: ...
 
@@ -237,7 +237,7 @@ class App:
         return answer(self._agent.report())
 
     def _wake(self, _: Mapping[str, Any]) -> tuple[int, object]:
-        self._agent.wake()
+        self._agent.woken_by_peer()
         return 200, {}
 
     def _rejoin(self, environ: Mapping[str, Any]) -> tuple[int, object]:

@@ -5,13 +5,18 @@ from __future__ import annotations
 import contextlib
 import socket
 
-from failover_agent.adapters.linux import sockets
-from failover_agent.core.network.connection_reset import Connection
+from failover_agent.adapters.linux import programs, sockets, syn_copies
+from failover_agent.core.network.connection_reset import Connection, SynCopies
 from failover_agent.errors import ClientsNotTold
 from failover_agent.ports import Clock
 
 LISTED_FOR_S = 1.0  # every member asks, and each listing scans the kernel's entire connection table
 SEND_TIMEOUT_S = 1.0
+NFT_TIMEOUT_S = 3.0
+CHECK_TABLE_S = 60.0  # in case `nft flush ruleset` removed it
+# Linux answers an empty segment at most twice a second, but each one with data. Keepalives carry such a byte.
+GARBAGE = b"\0"
+_NFT_HINT = "The newest clients notice a failed node late. The kernel needs nft_dup_ipv4 and nft_limit."
 
 
 class TcpClients:
@@ -20,6 +25,9 @@ class TcpClients:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._listed: tuple[frozenset[str], float, list[Connection]] = (frozenset(), 0.0, [])
+        self._copies: SynCopies | None = None  # as last loaded
+        self._check_at = 0.0
+        self._refusal: ClientsNotTold | None = None  # of the last attempt
 
     def connected(self, vips: frozenset[str]) -> list[Connection]:
         now, (of, at, found) = self._clock.now(), self._listed
@@ -35,19 +43,55 @@ class TcpClients:
         self._listed = (vips, now, found)
         return found
 
+    def copy_syns(self, plan: SynCopies) -> None:
+        if self._clock.now() >= self._check_at:
+            self._check_at, self._refusal = self._clock.now() + CHECK_TABLE_S, None
+            try:
+                self._load(plan)
+            except ClientsNotTold as error:
+                self._refusal = error
+        if self._refusal is not None:
+            raise self._refusal.with_traceback(None)
+
+    def _load(self, plan: SynCopies) -> None:
+        if plan == self._copies:
+            with contextlib.suppress(ClientsNotTold):  # loading it again would empty its sets
+                _nft("--terse", "list", "table", syn_copies.TABLE)
+                return
+        _nft("-f", "-", stdin=syn_copies.table_text(plan))
+        self._copies = plan
+
+    def opened_at(self, node: str) -> list[Connection]:
+        if self._copies is None or ":" in node + self._copies.here:
+            return []
+        listing = _nft("--numeric", "list", "set", syn_copies.TABLE, syn_copies.set_of(node))
+        return syn_copies.connections(listing)
+
     def tickle(self, connections: tuple[Connection, ...]) -> None:
         for vip in sorted({one.vip for one in connections}):
             family = socket.AF_INET6 if ":" in vip else socket.AF_INET
             try:
                 with socket.socket(family, socket.SOCK_RAW, socket.IPPROTO_TCP) as raw:
+                    if family == socket.AF_INET:  # a reader's address may be bound on another node
+                        raw.setsockopt(socket.IPPROTO_IP, socket.IP_TRANSPARENT, 1)
                     raw.bind((vip, 0))
                     raw.settimeout(SEND_TIMEOUT_S)
                     for one in (one for one in connections if one.vip == vip):
                         with contextlib.suppress(OSError):  # no route, or the gate has closed again
-                            ack = sockets.tickle_ack(family, (vip, one.port), (one.client, one.client_port))
-                            raw.sendto(ack, (one.client, 0))
+                            ends = (vip, one.port), (one.client, one.client_port)
+                            raw.sendto(sockets.tickle_ack(family, *ends, GARBAGE), (one.client, 0))
             except OSError as error:
                 raise ClientsNotTold(
                     f"cannot send from {vip}: {error}",
                     hint="The agent needs CAP_NET_RAW: run playbooks/upgrade_agent.yml.",
                 ) from error
+
+
+def _nft(*words: str, stdin: str = "") -> str:
+    try:
+        done = programs.run(("nft", *words), stdin=stdin, timeout_s=NFT_TIMEOUT_S)
+    except (programs.TookTooLong, OSError) as error:
+        raise ClientsNotTold(f"nft could not be run: {error}", hint=_NFT_HINT) from error
+    if not done.ok:
+        raise ClientsNotTold(f"table {syn_copies.TABLE}: {done.last_words()}", hint=_NFT_HINT)
+    return done.out

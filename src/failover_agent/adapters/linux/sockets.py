@@ -117,15 +117,16 @@ def tickle_own(address: str, port: int) -> None:
                 raw.sendto(ack, (here, 0))
 
 
-def tickle_ack(family: int, source: tuple[str, int], to: tuple[str, int]) -> bytes:
-    """Build an empty ACK that fits no connection; a live one just repeats its own ACK. Raises OSError."""
+def tickle_ack(family: int, source: tuple[str, int], to: tuple[str, int], data: bytes = b"") -> bytes:
+    """Build an ACK that fits no connection; a live one just repeats its own ACK. Raises OSError."""
 
-    def header(checksum: int) -> bytes:
-        return _TCP_HEADER.pack(source[1], to[1], 0, 0, _FIVE_WORDS, _ACK, _WINDOW, checksum, 0)
+    def segment(checksum: int) -> bytes:
+        return _TCP_HEADER.pack(source[1], to[1], 0, 0, _FIVE_WORDS, _ACK, _WINDOW, checksum, 0) + data
 
     ends = socket.inet_pton(family, source[0]) + socket.inet_pton(family, to[0])
-    summed = ends + struct.pack(">HH", socket.IPPROTO_TCP, _TCP_HEADER.size) + header(0)
-    return header(-int.from_bytes(summed, "big") % 0xFFFF)  # RFC 1071: the sum of all words is 0 mod 65535
+    summed = ends + struct.pack(">HH", socket.IPPROTO_TCP, _TCP_HEADER.size + len(data)) + segment(0)
+    summed += bytes(len(data) % 2)
+    return segment(-int.from_bytes(summed, "big") % 0xFFFF)  # RFC 1071: the sum of all words is 0 mod 65535
 
 
 def end(connections: Collection[Connection], timeout_s: float = 1.0) -> int:

@@ -190,6 +190,11 @@ def the_lease_is_free_for_me(s: Snapshot) -> bool:
     return isinstance(s.lease, LeaseSeen) and is_free(s.lease, s.me.name, s.now)
 
 
+def a_claim_would_be_early(s: Snapshot) -> bool:
+    """True if only F7 allows a claim: the lease in async mode has not expired."""
+    return s.may_claim_early and not the_lease_is_free_for_me(s)
+
+
 def nobody_lives_by_the_lease(s: Snapshot) -> bool:
     """True if the lease is expired, released to any node, or held by a previous run of this agent."""
     if not isinstance(s.lease, LeaseSeen):

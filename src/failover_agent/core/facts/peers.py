@@ -71,9 +71,21 @@ def who_is_bound_by_a_promise(s: Snapshot) -> list[str]:
 def unheard(s: Snapshot) -> list[str]:
     """Return the members worth a short wait: unreachable, not the failed holder, not yet asked again."""
     assert isinstance(s.lease, LeaseSeen), "asked only where a lease was seen"
-    if s.now >= free_since(s.lease, s.me.name) + s.timings.ask_s:
+    suspected_at = s.lease.token_seen_at + s.lease.item.suspect_after_s
+    if s.now >= (suspected_at if s.may_claim_early else free_since(s.lease, s.me.name)) + s.timings.ask_s:
         return []
     return [m.name for m in s.others if m.name != _last_holder(s) and s.report_of(m.name) is None]
+
+
+def outdated(s: Snapshot) -> list[str]:
+    """Return the members whose reports may be older than the failure, which an early claim follows closely.
+
+    Otherwise each standby would compare its own position with the others' earlier ones, and rank first.
+    """
+    if not f.a_claim_would_be_early(s):
+        return []
+    old = (h.report.name for h in s.heard if s.now - h.at > s.timings.ask_s + s.timings.poll_s)
+    return [name for name in old if name != _last_holder(s)]
 
 
 def still_starting(s: Snapshot) -> list[str]:

@@ -3,7 +3,7 @@
 In quorum and strict, these nodes have every acknowledged commit and may claim (S1):
 
 - a member that is the most advanced of |S| - k + 1 sealed ones, once the lease is free or its holder is
-  suspected. The latter is the fast path, which async mode lacks;
+  suspected;
 - the last holder, without seals, once the lease is free, if it has the WAL position that the lease records;
 - for one ttl, the node that the lease was released to: the holder checked it before the release.
 
@@ -49,8 +49,9 @@ def i_may_seal(s: Snapshot) -> bool:
 
 
 def the_lease_may_be_taken(s: Snapshot) -> bool:
-    """True if the lease is free, or if its holder is suspected and seals allow an early claim."""
-    return f.the_lease_is_free_for_me(s) or (seals_decide(s) and i_may_seal(s) and the_holder_is_suspected(s))
+    """True if the lease is free, or if its holder is suspected and its gate allows an early claim."""
+    is_early = i_may_seal(s) if seals_decide(s) else s.may_claim_early
+    return f.the_lease_is_free_for_me(s) or (is_early and the_holder_is_suspected(s))
 
 
 def seals_are_missing(s: Snapshot) -> bool:
@@ -77,7 +78,7 @@ def why_not(s: Snapshot) -> str:
         return unfit(o.myself(s), item, s.lag_limit_bytes)
     if seals_decide(s):
         return _why_not_by_seals(s, item)
-    waits = [*o.unheard(s), *o.not_started_yet(s), *o.still_starting(s)]
+    waits = [*o.unheard(s), *o.outdated(s), *o.not_started_yet(s), *o.still_starting(s)]
     chosen = verdict(s)
     return "" if chosen.winner == s.me.name and not waits else "another node ranks higher, or might"
 

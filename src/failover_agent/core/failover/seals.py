@@ -150,6 +150,19 @@ def _why_not_suspected(
     return ""
 
 
+def may_claim_early(
+    seen: LeaseSeen, me: str, now: float, holder_heard_at: float | None, own: Timings
+) -> bool:
+    """True if the holder's gate is closed by now, although its lease in async mode has not expired (F7).
+
+    The gate stays open only while the holder renews, or while *every* early claimant answers its heartbeats.
+    """
+    item = seen.item
+    if item.mode != "async" or item.holder is None or me not in item.early_claimants:
+        return False
+    return not _why_not_suspected(seen, now, holder_heard_at, suspects_after_s(item, own))
+
+
 def sealed_members(reports: Iterable[NodeReport], epoch: int, version: int) -> tuple[str, ...]:
     """Return the members that are sealed for this version. The holder then writes a new one (F4)."""
     return tuple(sorted(r.name for r in reports if r.sealed == (epoch, version)))
@@ -271,7 +284,10 @@ def unchallenged_until(
 
     No member suspects the holder sooner than the item's `suspect_after_s`, whatever its own timings.
     """
-    if item.mode == "async" or not item.sync.members:
+    members, k = item.sync.members, item.sync.k
+    if item.mode == "async":  # each of them can claim alone (F7)
+        members, k = item.early_claimants, len(item.early_claimants)
+    if not members:
         return valid_until
     suspect_after_s = item.suspect_after_s or timings.suspect_after_s
     margin_s = gate_margin_s(suspect_after_s)
@@ -281,9 +297,9 @@ def unchallenged_until(
             answered.get(m, nobody).as_early_as(suspect_after_s),
             promised.get(m, -math.inf) - reach_s,
         )
-        for m in item.sync.members
+        for m in members
     ]
-    return gate_until(valid_until, beat_sent, heard, item.sync.k, suspect_after_s, margin_s)
+    return gate_until(valid_until, beat_sent, heard, k, suspect_after_s, margin_s)
 
 
 def gate_until(

@@ -7,10 +7,12 @@ of them does not, the normal timeout applies to all.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
-from failover_agent.core.model import Timings
+from failover_agent.core.model import LeaseItem, NodeReport, Timings
+
+RELAYS_EARLY_CLAIMANTS = 5  # the schema version that such agents know
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +31,29 @@ class HeartbeatAnswer:
     noted: int
     sealed: tuple[int, int]
     suspects_after_s: float
+
+
+def could_claim_early(reports: Collection[NodeReport]) -> frozenset[str]:
+    """Return the standbys that are worth listing (F7); none while an older agent could not relay them."""
+    if any(report.knows_schema < RELAYS_EARLY_CLAIMANTS for report in reports):
+        return frozenset()
+    return frozenset(r.name for r in reports if r.reads_store and not r.nofailover)
+
+
+def with_suspicion(
+    item: LeaseItem, timings: Timings, answered: Mapping[str, float], now: float, supporters: Iterable[str]
+) -> LeaseItem:
+    """Return the renewal with its suspect_after_s and, in async mode, the nodes that may claim early (F7).
+
+    Those are the `supporters` that answer heartbeats, because the gate then depends on their answers.
+    """
+    members = item.sync.members
+    if item.mode == "async":
+        fails_over = item.stack == "agents" and not item.paused and not item.is_upgrading
+        flowing = (name for name in sorted(supporters) if heartbeats_flow(timings, [name], answered, now))
+        members = tuple(flowing) if fails_over else ()
+        item = item.but(early_claimants=members)
+    return item.but(suspect_after_s=may_be_suspected_after_s(timings, members, answered, now))
 
 
 def may_be_suspected_after_s(

@@ -38,6 +38,7 @@ def renewal(
         history=_history(old, server),
         lsn=server.received_lsn or old.lsn,
         agent=agent,
+        early_claimants=(),
     )
 
 
@@ -92,6 +93,7 @@ def claim(
         schema_version=schema_version(old.mode, old.paused, old.stack),
         offered_to="",
         released_by="",
+        early_claimants=(),
         unfenced=unfenced_after_claim(old, holder) if fences else (),
     )
 
@@ -132,6 +134,7 @@ def release(
         token=token,
         offered_to=offered_to,
         released_by=old.last_holder,
+        early_claimants=(),
         may_claim=tuple(name for name in old.may_claim if name != gone),
         timeline=max(old.timeline, server.timeline),
         history=_history(old, server),

@@ -18,7 +18,7 @@ to act on a claim of a later epoch.
    late, but B does not act on it. A's next write is refused, and no node serves for one ttl.
 5. If B's agent restarted, it has forgotten the promise. But it must see one token for a full ttl before it
    claims an expired lease, and it neither votes nor seals for as long, so the promise ends first. It may
-   also have forgotten an early claim by seals under which it served. Where those are possible, a new agent
+   also have forgotten an early claim (F1, F7) under which it served. Where those are possible, a new agent
    therefore promises during its first ttl only if it has read epoch e.
 6. If the promise ended early, B read a release or a later epoch. A closes its gate before it sends a release.
    A later epoch is a claim of case 4, whose token B must watch for a full ttl from that read.
@@ -27,7 +27,7 @@ If A's agent restarts, it reads the deadline from its state file. A host that wa
 passed, and stops (N7).
 
 A promise does not prove that no node has claimed yet, because a node can promise without having read the
-current epoch. In quorum and strict, the gate therefore also needs answers from k members (F6). `seals`
+current epoch. Where nodes can claim early, the gate therefore also needs their answers (F6, F7). `seals`
 covers the exception: promises that a released agent collected before its restart.
 """
 
@@ -50,7 +50,7 @@ class Promise:
     holder: Holder
     version: int  # of the sync set, as the holder knows it
     ttl_s: float
-    early: bool = False  # members may claim by seals before the holder's ttl ends (F1)
+    early: bool = False  # members may claim before the holder's ttl ends (F1, F7)
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +88,7 @@ def why_not_promise(asked: Promise, me: MemberSyncState, given: ActivePromise | 
     if me.epoch > asked.epoch:
         return f"the lease is at epoch {me.epoch}"
     if asked.early and me.fresh and me.epoch != asked.epoch:
-        # It may have claimed early by seals, served, and then lost power (case 5 above).
+        # It may have claimed early, served, and then lost power (case 5 above).
         return "its agent started less than one ttl ago and has not read the lease since"
     if given is not None and given.promise.epoch > asked.epoch:
         return f"it was asked for epoch {given.promise.epoch} already"

@@ -172,7 +172,7 @@ def _sync_set_awaited(item: LeaseItem, waiting_for: str) -> SyncSetAwaited:
 
 def _commits_hang(item: LeaseItem, sync: SyncProgress) -> CommitsWait:
     told = f"; {sync.waiting} sessions waiting, one for {sync.longest_wait_s:.0f} s" if sync.waiting else ""
-    leaves = "; commits stop waiting for it after leave_after_s" if item.mode == "quorum" else ""
+    leaves = "; commits stop waiting for it within leave_after_s" if item.mode == "quorum" else ""
     return CommitsWait.about(
         f"commits, which wait for any {item.sync.k} of {', '.join(item.sync.members)}",
         value=f"blocked: {', '.join(sync.away)} not streaming{told}",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from failover_agent.core.model import Endpoint, EndpointRoutes, LeadsTo, Member, NodeReport
@@ -48,6 +48,24 @@ def excuse(before: Fitness, now: float, patience_s: float) -> Fitness:
 def keeps_sessions(fitness: Fitness, moment: Moment) -> bool:
     """True unless the node has failed. One that has yet to report to a restarted holder has not."""
     return moment.is_fit(fitness) or (moment.is_heard(fitness) and not fitness.why_not)
+
+
+def failed(told: Sequence[EndpointRoutes], nodes: Collection[str]) -> dict[tuple[str, str], int]:
+    """Count the routes to each node whose sessions must end, by address and node."""
+    return {
+        (led.vip, node): sum(zone.node == node for zone in led.zones)
+        for led in told
+        for node in sorted(nodes)
+        if node not in led.keep_sessions
+    }
+
+
+def newly_left(
+    before: Mapping[tuple[str, str], int], now: Mapping[tuple[str, str], int]
+) -> dict[str, frozenset[str]]:
+    """Return, by failed node, the addresses at which more clients than `before` reach another node."""
+    left = [key for key, routes in now.items() if routes < before.get(key, 1)]
+    return {node: frozenset(vip for vip, its in left if its == node) for _, node in left}
 
 
 def plan(

@@ -120,7 +120,7 @@ TAKEOVER = (
             c.i_am_the_choice,
         ),
         then=p.claim,
-        because="claiming the lease: it is free, or enough standbys are sealed against its holder, and no"
+        because="claiming the lease: it is free, or its holder has failed and can no longer commit, and no"
         " candidate has more WAL",
     ),
     # Above `campaign`: an operator accepts a loss precisely when seals cannot be obtained.

@@ -8,6 +8,7 @@ from typing import Any
 
 from failover_agent.core import snapshot as s
 from failover_agent.core.backup.archive import Unarchived, unarchived
+from failover_agent.core.facts.node import a_claim_would_be_early
 from failover_agent.core.model import Server, ServerState, Unknown
 from failover_agent.errors import AgentError, PeerRefused, PostgresFailed, RewindNotBegun
 from failover_agent.killpoints import crash_point
@@ -74,6 +75,9 @@ class Executor:
         self._context.wake()
 
     def _claim(self, action: s.Claim) -> None:
+        is_early = self._seen is not None and a_claim_would_be_early(self._seen)
+        if is_early and action.seen is not None and not self._context.sealer.renounce(action.seen):
+            return
         if action.seen is not None:
             self._context.journal.phase("detected", action.seen.item.epoch)
             self._numbers.claims(action.seen.item)
@@ -189,6 +193,7 @@ class Executor:
             return  # the last renewal is too old; retry after the next one
         context.journal.phase("opened", epoch)
         context.routes_waker.set()  # the EC2 API may be slow or fail; clients that reach us are served
+        context.endpoints_waker.set()
         context.wake()
 
     def _follow(self, action: s.Follow) -> None:

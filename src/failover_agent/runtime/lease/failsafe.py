@@ -55,7 +55,7 @@ class Failsafe:
 
     def _question(self, lease: LeaseState, item: LeaseItem) -> Promise:
         ttl_s = min(item.ttl_s, self._timings.ttl_s)
-        early = item.mode != "async" and bool(item.sync.members)
+        early = bool(item.early_claimants if item.mode == "async" else item.sync.members)
         return Promise(lease.id.cluster, item.epoch, lease.id.holder, item.sync.version, ttl_s, early)
 
     def _of_whom(self, lease: LeaseState) -> tuple[str, ...]:

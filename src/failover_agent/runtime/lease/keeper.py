@@ -106,6 +106,10 @@ class LeaseKeeper:
         """Set the PostgreSQL state that the next renewal publishes."""
         self._lease.facts = server
 
+    def know_successors(self, names: frozenset[str]) -> None:
+        """Set the standbys that the next renewal may list as early claimants (F7)."""
+        self._lease.successors = names
+
     def unanswered(self) -> bool:
         return self._lease.unanswered()
 

@@ -18,7 +18,7 @@ from dataclasses import dataclass, replace
 from failover_agent.core.failover.seals import HeartbeatAck, unchallenged_until
 from failover_agent.core.lease import lease_writes as writes
 from failover_agent.core.lease import near_miss
-from failover_agent.core.lease.heartbeats import HeartbeatAnswer, may_be_suspected_after_s
+from failover_agent.core.lease.heartbeats import HeartbeatAnswer, with_suspicion
 from failover_agent.core.lease.promises import is_no_answer, is_silence
 from failover_agent.core.lease.suspicion import valid_until
 from failover_agent.core.model import (
@@ -90,6 +90,7 @@ class LeaseState:
         self.next_renewal = 0.0
         self.retry_at = 0.0
         self.facts = Server(ServerState.ABSENT)  # as last observed
+        self.successors: frozenset[str] = frozenset()  # that could claim early, as last observed (F7)
         self.renewals = Renewals()
         self.answered: dict[str, HeartbeatAck] = {}  # per member that has heard from this node
         self.heartbeats_answered: dict[str, float] = {}  # send time of each member's last answered one
@@ -210,20 +211,21 @@ class LeaseState:
             item = change(item)
         if item.is_upgrading:
             item = item.but(schema_version=writes.UPGRADE_SCHEMA_VERSION)
-        members = item.sync.members if item.mode != "async" else ()
-        item = item.but(
-            suspect_after_s=may_be_suspected_after_s(self.timings, members, self.heartbeats_answered, now)
+        acks = (
+            name for name, ack in self.answered.copy().items() if now - ack.sent_at <= self.timings.beat_s
         )
+        item = with_suspicion(item, self.timings, self.heartbeats_answered, now, self.successors & {*acks})
         if self.restarts:
             ttl_s = max(item.ttl_s, RESTART_TTL_S)
-            item = item.but(ttl_s=ttl_s, suspect_after_s=ttl_s)
+            item = item.but(ttl_s=ttl_s, suspect_after_s=ttl_s, early_claimants=())
         pending = Pending(item, Version(old.epoch, old.token), now)
         with self.gate.lock:
             if self.mine is None:
                 return
             self.shorten(self.ends(pending))
             self.pending = pending
-            if promise is not None or item.suspect_after_s < old.suspect_after_s:
+            more_may_claim = promise is not None or not {*item.early_claimants} <= {*old.early_claimants}
+            if more_may_claim or item.suspect_after_s < old.suspect_after_s:
                 self._bound_gate(mine.epoch)
 
     def _bound_gate(self, epoch: int) -> None:

@@ -12,9 +12,9 @@ import threading
 from collections.abc import Callable
 from dataclasses import asdict, replace
 
-from failover_agent.core.failover.seals import Seal, Sealed, ends, why_not_seal
+from failover_agent.core.failover.seals import Seal, Sealed, ends, may_claim_early, why_not_seal
 from failover_agent.core.lease.suspicion import suspects_after_s
-from failover_agent.core.model import LeaseSeen, Timings
+from failover_agent.core.model import LeaseItem, LeaseSeen, Timings
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, PeerRefused
 from failover_agent.killpoints import crash_point
@@ -88,6 +88,7 @@ class Sealer:
         self._answer: Sealed | None = None  # this run's reply for `_seal`
         self._seen: LeaseSeen | None = None
         self._holding = False
+        self._renounced = ""  # the token that this node has tried to claim early
         self._heard_at: dict[str, float] = {}  # last contact with each node that said it holds the lease
 
     def begin(self) -> None:
@@ -115,6 +116,26 @@ class Sealer:
         for heard in seen.heard:
             if heard.report.holds_lease:
                 self._hear(heard.report.name, heard.at)
+
+    def may_claim_early(self, seen: LeaseSeen) -> bool:
+        """True if this node could claim a lease in async mode before it expires (F7). Changes nothing."""
+        if not seen.item.early_claimants:
+            return False
+        heard_at, now = self._heard_at.get(seen.item.last_holder), self._clock.now()
+        is_free_to_act = not self._promises.why_not_act(self._timings.ttl_s, seen.item)  # P1
+        return is_free_to_act and may_claim_early(seen, self._me, now, heard_at, self._timings)
+
+    def renounce(self, seen: LeaseSeen) -> bool:
+        """Stop supporting the holder, before an early claim. False if it has been heard meanwhile (F7)."""
+        with self._promises.lock, self._hearing:
+            if not self.may_claim_early(seen):
+                return False
+            self._renounced = seen.item.token
+        return True
+
+    def has_renounced(self, item: LeaseItem | None) -> bool:
+        """True until a read shows another token: only then can the claim no longer be accepted (F7)."""
+        return item is not None and item.token == self._renounced
 
     def end_or_keep_seal(self) -> None:
         """End the seal if the lease shows that it is obsolete; otherwise keep enforcing it."""

@@ -7,11 +7,13 @@ a node's data directory is about to change, and `is_clear_of` says when nothing 
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
 
 from failover_agent.core.failover.seals import sealed_members
 from failover_agent.core.lease.lease_writes import may_claim_after
 from failover_agent.core.model import NodeReport, Server, SyncProgress, SyncSet, Unknown
+from failover_agent.core.replication import blocked_commits
 from failover_agent.core.replication.quorum import (
     AwaitBarrier,
     Barrier,
@@ -65,6 +67,8 @@ class SyncSetManager:
         self.reported = NOT_LOOKED  # for operators: a renewal in flight delays changes (S4), but undoes none
         self._once_renewed: SyncProgress | None = None  # of the current round
         self._silent_since: dict[str, float] = {}
+        self._heard_at: dict[str, float] = {}  # from each standby's agent, or the first check
+        self._blocked: blocked_commits.Blocked | None = None
         self._leaving: set[str] = set()  # another thread may add to it at any time
         self._left_out: set[str] = set()  # `_leaving` as of the start of the last round
         self._drained: set[str] = set()  # the standbys that the last round saw drained
@@ -100,7 +104,8 @@ class SyncSetManager:
     def forget(self) -> None:
         """Reset the state, because PostgreSQL on this node is not a primary."""
         self.progress = self.reported = NOT_LOOKED
-        self._at = self._barrier = None
+        self._at = self._barrier = self._blocked = None
+        self._heard_at = {}
         self._waits_for_nobody = False
 
     def round(self, seen: Snapshot, server: Server) -> SyncProgress:
@@ -171,6 +176,7 @@ class SyncSetManager:
         promoted_at: int | Unknown,
     ) -> list[Standby]:
         now, found = self._clock.now(), []
+        self._blocked = blocked_commits.observe(self._blocked, looked, now)
         for member in seen.others:
             if member.name in looked.flushed:
                 self._silent_since.pop(member.name, None)
@@ -178,10 +184,22 @@ class SyncSetManager:
             else:
                 # Absent at the first check counts as briefly absent, so that the standby cannot enter.
                 silent_s = now - self._silent_since.setdefault(member.name, now) or MOMENT_S
+            if self._has_failed(seen, member.name, looked, silent_s, now):
+                silent_s = math.inf
             fit = member.name not in leaving and self._fits(seen, member.name, mine, looked, promoted_at)
             report = seen.report_of(member.name)
             found.append(Standby(member.name, member.az, fit, silent_s, bool(report and report.drained)))
         return found
+
+    def _has_failed(self, seen: Snapshot, name: str, looked: SyncSeen, silent_s: float, now: float) -> bool:
+        """True if commits wait for the standby in vain, or would if it joined: its walsender may remain."""
+        reported = (heard.at for heard in seen.heard if heard.report.name == name)
+        heard_at = max(self._heard_at.get(name, now), self._keeper.heartbeat_sent_at(name), *reported)
+        self._heard_at[name] = heard_at
+        gone_s, suspect_after_s = max(silent_s, now - heard_at), seen.timings.shortest_suspect_after_s
+        if name not in looked.shown.members:
+            return gone_s >= suspect_after_s
+        return blocked_commits.has_failed(self._blocked, now, gone_s, suspect_after_s, self._leave_after_s)
 
     def _fits(
         self,

@@ -65,7 +65,7 @@ class FakeAgent(CarriesNothing):
         assert not self.mistaken, "what cannot be"
         return {"cluster": "primacy"}
 
-    def wake(self) -> None:
+    def woken_by_peer(self) -> None:
         self.woken.set()
 
     def grant_rejoin(self, name: str) -> bool:

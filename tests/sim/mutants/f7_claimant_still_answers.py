@@ -1,0 +1,10 @@
+from failover_agent.runtime.quorum.seals import Sealer
+from tests.sim.mutants import Mutant
+
+MUTANT = Mutant(
+    rule="F7",
+    wrong="a node acknowledges heartbeats while its early claim is pending",
+    function=Sealer.has_renounced,
+    text="item is not None and item.token == self._renounced",
+    instead="False",
+)
