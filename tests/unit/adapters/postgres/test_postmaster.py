@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import subprocess
+import sys
 from functools import partial
 
 from failover_agent.adapters.postgres.server.process import Postmaster, postmaster
 from rehearsal.waiting import wait_for
 
 PROGRAM = "/bin/sleep"
+FORKS = "import os, sys; child = os.fork(); child and print(child, flush=True); sys.stdin.read()"
 
 
 class Unit:
@@ -57,3 +59,17 @@ def test_a_process_of_another_program_is_none() -> None:
         unit.pids = [other.pid]
         assert Postmaster(unit, PROGRAM).pid() is None
         other.kill()
+
+
+def test_an_orphan_that_is_still_logging_a_client_in_is_not_taken_for_the_postmaster() -> None:
+    pipe = subprocess.PIPE
+    with subprocess.Popen([sys.executable, "-c", FORKS], stdin=pipe, stdout=pipe, text=True) as server:
+        unit = Unit()
+        unit.pids = [server.pid, int(server.stdout.readline())]
+        assert postmaster(unit, sys.executable) == server.pid
+
+        server.kill()
+        server.wait()
+        unit.pids.remove(server.pid)
+
+        assert postmaster(unit, sys.executable) is None

@@ -16,18 +16,19 @@ from failover_agent.adapters.linux.systemd import Unit, looks
 # The interval for finding a newly started postmaster. Its exit is then detected without polling.
 _LOOK_EVERY_S = 0.2
 _FOR_EVER_S = 10 * 365 * 86400.0
+_PF_FORKNOEXEC = 0x40  # in linux/sched.h: the process was forked, and has not executed a program since
 
 
 def postmaster(unit: Unit, postgres: str) -> int | None:
     """Return the postmaster's PID, or None if it is not running.
 
-    Its children retitle themselves `postgres: …`, so the postmaster is the process that still has the
-    program's path and no parent in the unit. Children may outlive it.
+    It is the process that executed the program and has no parent in the unit. Its children may outlive it,
+    and keep the program's path as their title until a client has sent its startup packet.
     """
     members = set(unit.processes())
     for pid in sorted(members):
         with contextlib.suppress(OSError, ValueError, IndexError):
-            if _program(pid) == postgres and _parent(pid) not in members:
+            if _program(pid) == postgres and _is_started_from_outside(pid, members):
                 return pid
     return None
 
@@ -94,9 +95,11 @@ def _program(pid: int) -> str:
     return Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0", 1)[0].decode(errors="replace")
 
 
-def _parent(pid: int) -> int:
+def _is_started_from_outside(pid: int, members: set[int]) -> bool:
     # After the last parenthesis: a program's name may contain anything.
-    return int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    parent, flags = int(fields[1]), int(fields[6])
+    return parent not in members and not flags & _PF_FORKNOEXEC
 
 
 def watch_death(unit: Unit, postgres: str, died: Callable[[], None]) -> None:
