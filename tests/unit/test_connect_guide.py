@@ -8,7 +8,6 @@ from pathlib import Path
 
 import yaml
 
-from rehearsal.benchmarks import page
 from rehearsal.clients import echo
 
 ROOT = Path(__file__).parents[2]
@@ -63,7 +62,3 @@ def test_no_host_of_ours_gives_up_after_one_unanswered_window_probe() -> None:
 
     assert app["app_host_tcp_retries2"] == 15
     assert base["host_base_sysctls"]["net.ipv4.tcp_retries2"] >= 5
-
-
-def test_the_page_of_measurements_names_how_its_client_gives_up() -> None:
-    assert [name for name in SOCKET_OPTIONS if f"`{name}={advised()[name]}`" not in page.FRAME] == []

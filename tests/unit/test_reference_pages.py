@@ -25,7 +25,9 @@ def test_a_page_is_what_the_code_says(path: Path) -> None:
 
 def test_no_stale_page_is_left_in_the_reference() -> None:
     assert {path.name for path in set(FOLDER.iterdir()) - set(PAGES)} == {
+        "benchmarks.json",
         "benchmarks.md",
+        "benchmarks.svg",
         "iam-ports-costs.md",
         "simulated-aws.md",
     }

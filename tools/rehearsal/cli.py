@@ -215,6 +215,14 @@ def clean() -> None:
 @click.option("--updates", is_flag=True, help="Compare the longest write gap of update.yml and a switchover.")
 @click.option("--major-upgrade", is_flag=True, help="Measure an upgrade to PostgreSQL 18 with 0.1 and 5 GB.")
 @click.option(
+    "--resets", is_flag=True, help="Measure how soon clients without keepalives notice a lost node."
+)
+@click.option(
+    "--peer",
+    type=click.Choice(["patroni"]),
+    help="Run the whole comparison with this system. Takes only --runs, --json and --page.",
+)
+@click.option(
     "--still",
     type=click.FloatRange(0, min_open=True),
     default=60.0,
@@ -241,30 +249,28 @@ def measure(
     only: tuple[str, ...],
     calm: bool,
     pooler: str | None,
-    cost: bool,
-    rewinds: bool,
-    backups: bool,
-    monitor: bool,
-    updates: bool,
-    major_upgrade: bool,
+    peer: str | None,
     still: float,
     timings: tuple[tuple[str, float], ...],
     keep: bool,
     json_file: Path | None,
     page: Path | None,
+    **series: bool,
 ) -> None:
     """Repeat faults and print medians and ranges."""
     from rehearsal.benchmarks.measure import KINDS, LAB, Request
     from rehearsal.benchmarks.measure import measure as perform
     from rehearsal.scenarios.disturbances import DISTURBANCES
 
+    if peer:
+        sys.exit(0 if _compare(runs, os.environ.get("EC2_LAB", LAB), json_file, page) else 1)
     if unknown := sorted(set(only) - set(KINDS)):
         raise click.BadParameter(f"unknown: {', '.join(unknown)}; choose from {', '.join(KINDS)}")
-    if (rewinds or backups) and (nodes < 3 or mode not in (None, "quorum")):
+    if (series["rewinds"] or series["backups"]) and (nodes < 3 or mode not in (None, "quorum")):
         raise click.UsageError("--rewinds and --backups need two standbys: use --nodes 3 --mode quorum")
-    if backups and (stack == "pacemaker" or len(profiles) > 1):
+    if series["backups"] and (stack == "pacemaker" or len(profiles) > 1):
         raise click.UsageError("--backups alters the cluster for good: use --stack agents --profile balanced")
-    if major_upgrade and (keep or len(profiles) > 1):
+    if series["major_upgrade"] and (keep or len(profiles) > 1):
         raise click.UsageError("--major-upgrade needs a new cluster: use --profile balanced, without --keep")
     if timings and page:
         raise click.UsageError("--page records unmodified profiles only: omit --timing or --page")
@@ -278,17 +284,23 @@ def measure(
         names,
         still,
         keep,
-        cost,
-        pooler or "",
-        stack,
-        rewinds,
-        backups,
-        timings,
-        monitor,
-        updates,
-        major_upgrade,
+        pooler=pooler or "",
+        stack=stack,
+        timings=timings,
+        **series,
     )
     sys.exit(0 if perform(asked, json_file, page) else 1)
+
+
+def _compare(runs: int, lab: str, json_file: Path | None, page: Path | None) -> bool:
+    from rehearsal.benchmarks.comparison import compare
+
+    context = click.get_current_context()
+    for option in context.command.params:
+        is_given = context.get_parameter_source(str(option.name)) is click.core.ParameterSource.COMMANDLINE
+        if is_given and option.name not in ("peer", "runs", "json_file", "page"):
+            raise click.UsageError(f"--peer chooses its own clusters and faults: omit {option.opts[0]}")
+    return compare(runs, lab, json_file, page)
 
 
 if __name__ == "__main__":

@@ -40,6 +40,7 @@ class ClusterSpec:
     backup: bool = False
     monitoring: tuple[str, ...] = ()
     plain_ansible: bool = False  # without tools/ansible_speedups, which `./run` enables
+    pool_vip: str = ""  # empty: the pooler has no address of its own
     upgradable_to: int = 0  # a major version that the hosts can install too
 
     def __post_init__(self) -> None:
@@ -62,6 +63,7 @@ class ClusterSpec:
             "primacy_node_count": str(self.nodes),
             "ha_stack": self.stack,
             "primacy_pooler": self.pooler,
+            "primacy_vip_pool": self.pool_vip,
             "primacy_mode": self.mode,
             "primacy_profile": self.profile,
             "primacy_backup": "true" if self.backup else "",

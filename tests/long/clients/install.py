@@ -27,7 +27,7 @@ def install() -> dict[str, list[str]]:
     if not (place / "complete").exists():
         download(place)
     jar = place / "usr/share/java/postgresql.jar"
-    subprocess.run(["javac", "-cp", jar, "-d", place, PROGRAMS / "JdbcClient.java"], check=True)
+    subprocess.run(["javac", "-cp", jar, "-d", place, *PROGRAMS.glob("*.java")], check=True)
     python = {
         path.stem.removesuffix("_client"): [f"{place}/venv/bin/python", "-B", str(path)]
         for path in sorted(PROGRAMS.glob("*_client.py"))
@@ -35,6 +35,15 @@ def install() -> dict[str, list[str]]:
     return python | {
         "node": ["env", f"NODE_PATH={place}/node_modules", "node", f"{PROGRAMS}/node_client.js"],
         "jdbc": ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{jar}:{place}", "JdbcClient"],
+    }
+
+
+def install_stranded() -> dict[str, list[str]]:
+    """Return the commands of the clients that wait for a lost node."""
+    commands = install()
+    return {
+        "node": [*commands["node"][:-1], f"{PROGRAMS}/stranded.js"],
+        "jdbc": [*commands["jdbc"][:-1], "Stranded"],
     }
 
 

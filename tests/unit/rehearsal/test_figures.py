@@ -41,7 +41,7 @@ def disturbed(**more: Any) -> DisturbanceResult:
 
 def test_a_row_shows_the_median_and_the_range_of_its_own_steps_and_sums_what_was_lost() -> None:
     steps = [
-        step(0.4, lost=1, rejoined_s=3),
+        step(0.4, lost=1, rejoined_s=3, floor_s=0.3),
         step(9.0, "power_loss", lost=5),
         step(0.2, double=1, rejoined_s=1),
         step(0.9, late=2, lost=1, rejoined_s=8),
@@ -49,7 +49,16 @@ def test_a_row_shows_the_median_and_the_range_of_its_own_steps_and_sums_what_was
 
     switched, lost_power = rows(steps)
 
-    assert switched == ("switchover", "3", "0.40 (0.20-0.90)", "3.0 (1.0-8.0)", "2", "1", "2")
+    assert switched == (
+        "switchover",
+        "3",
+        "0.40 (0.20-0.90)",
+        "0.00 (0.00-0.30)",
+        "3.0 (1.0-8.0)",
+        "2",
+        "1",
+        "2",
+    )
     assert lost_power[:3] == ("power loss", "1", "9.00 (9.00-9.00)")
 
 

@@ -14,7 +14,7 @@ from rehearsal.benchmarks.series import Reading
 from rehearsal.scenarios.disturbances import GAP_ALLOWED_S, DisturbanceResult
 from rehearsal.scenarios.steps import StepResult
 
-HEAD = ("step", "runs", "outage, s", "rejoin, s", "lost", "double", "late")
+HEAD = ("step", "runs", "outage, s", "floor, s", "rejoin, s", "lost", "double", "late")
 POOLED_HEAD = ("outage through the pooler, s",)
 DISTURBANCE_HEAD = (
     "disturbance",
@@ -55,6 +55,7 @@ class Measured:
     cost: Cost | None = None
     stack: str = "pgpool"
     readings: Mapping[str, tuple[Reading, ...]] = field(default_factory=dict)  # by command-line flag
+    nodes: int = 0
 
     @property
     def good(self) -> bool:
@@ -74,9 +75,10 @@ def rows(steps: Sequence[StepResult]) -> list[tuple[str, ...]]:
         pooled = [step.pooled_outage_s for step in these if step.pooled_outage_s is not None]
         found.append(
             (
-                _label(name),
+                label(name),
                 str(len(these)),
                 spread([step.outage_s for step in these], 2),
+                spread([step.floor_s for step in these], 2),
                 spread([step.rejoined_s for step in these], 1),
                 str(sum(step.lost for step in these)),
                 str(sum(step.double for step in these)),
@@ -94,7 +96,7 @@ def disturbance_rows(results: Sequence[DisturbanceResult]) -> list[tuple[str, ..
         these = [result for result in results if result.name == name]
         found.append(
             (
-                _label(name),
+                label(name),
                 str(len(these)),
                 f"{max(r.seconds for r in these):.0f}",
                 str(sum(r.failovers for r in these)),
@@ -129,7 +131,7 @@ def phase_rows(steps: Sequence[StepResult]) -> list[tuple[str, ...]]:
         these = [step.phases for step in steps if step.name == name]
         values = [[p[phase] for p in these if phase in p] for phase in PHASES]
         medians = [f"{statistics.median(v):.2f}" if v else "-" for v in values]
-        found.append((_label(name), *medians))
+        found.append((label(name), *medians))
     return found
 
 
@@ -144,9 +146,9 @@ def missed(measured: Sequence[Measured]) -> list[str]:
         for name, limit_s in targets.get((one.mode, one.profile), {}).items():
             outages = [step.outage_s for step in one.steps if step.name == name]
             if outages and (median := statistics.median(outages)) > limit_s:
-                said.append(f"{_label(name)} with `{one.profile}`: {median:.2f} s, target {limit_s:g} s")
+                said.append(f"{label(name)} with `{one.profile}`: {median:.2f} s, target {limit_s:g} s")
         said += [
-            f"{_label(result.name)} with `{one.profile}`: {result.failovers} failovers, a stall of "
+            f"{label(result.name)} with `{one.profile}`: {result.failovers} failovers, a stall of "
             f"{result.agents_gap_s:.2f} s, target none and at most {GAP_ALLOWED_S:g} s"
             for result in one.calm
             if not result.good
@@ -155,7 +157,7 @@ def missed(measured: Sequence[Measured]) -> list[str]:
 
 
 def as_part(measured: Sequence[Measured], command: str, nodes: int) -> str:
-    """Format the section that one command writes into docs/reference/benchmarks.md."""
+    """Format the section that one command writes into a page."""
     versions, mode = measured[0].versions, measured[0].mode
     machine = f"{os.cpu_count()} cores, kernel {versions['kernel']}, {versions['host']}"
     lines = [
@@ -169,15 +171,15 @@ def as_part(measured: Sequence[Measured], command: str, nodes: int) -> str:
     for one in measured:
         lines += [f"### Profile `{one.profile}`", ""]
         if one.steps:
-            lines += [*_table(head(one.steps), rows(one.steps)), ""]
+            lines += [*table(head(one.steps), rows(one.steps)), ""]
             lines += ["Median seconds from the fault to each phase, from the agents' journals:", ""]
-            lines += [*_table(("step", *PHASES), phase_rows(one.steps)), ""]
+            lines += [*table(("step", *PHASES), phase_rows(one.steps)), ""]
         if one.calm:
-            lines += [*_table(DISTURBANCE_HEAD, disturbance_rows(one.calm)), ""]
+            lines += [*table(DISTURBANCE_HEAD, disturbance_rows(one.calm)), ""]
         if one.cost:
-            lines += [*_table(cost.HEAD, cost.rows(one.cost)), "", *cost.sentences(one.cost), ""]
+            lines += [*table(cost.HEAD, cost.rows(one.cost)), "", *cost.sentences(one.cost), ""]
         if one.readings:
-            lines += [*_table(series.HEAD, reading_rows(one)), ""]
+            lines += [*table(series.HEAD, reading_rows(one)), ""]
     if any(one.calm for one in measured):
         lines += ["An *intervention* is a takeover or a reopened gate.", ""]
     return "\n".join([*lines, *(f"Target missed: {said}." for said in missed(measured))])
@@ -189,14 +191,14 @@ def title(measured: Sequence[Measured], nodes: int) -> str:
     names = dict.fromkeys([step.name for step in one.steps] + [result.name for result in one.calm])
     names |= {"cost": None} if one.cost else {}
     names |= dict.fromkeys(one.readings)
-    words = ", ".join(map(_label, names))
+    words = ", ".join(map(label, names))
     words += " with a pooler" if len(head(one.steps)) > len(HEAD) else ""
     words = words[:1].upper() + words[1:]
     words += " under Pacemaker" if one.stack == "pacemaker" else ""
     return f"{words}: {nodes} nodes, mode `{one.mode}`"
 
 
-def _table(head: Sequence[str], body: Sequence[Sequence[str]]) -> list[str]:
+def table(head: Sequence[str], body: Sequence[Sequence[str]]) -> list[str]:
     return [
         "| " + " | ".join(head) + " |",
         "|" + "---|" * len(head),
@@ -204,5 +206,5 @@ def _table(head: Sequence[str], body: Sequence[Sequence[str]]) -> list[str]:
     ]
 
 
-def _label(name: str) -> str:
+def label(name: str) -> str:
     return " ".join(word.upper() if word in ("api", "nat") else word for word in name.split("_"))

@@ -20,6 +20,7 @@ from rehearsal.benchmarks import (
     monitor,
     overhead,
     page,
+    resets,
     rewinds,
     series,
     updates,
@@ -27,7 +28,7 @@ from rehearsal.benchmarks import (
 from rehearsal.benchmarks.figures import Measured
 from rehearsal.benchmarks.series import Reading, released
 from rehearsal.clients import load
-from rehearsal.clients.recorder import Recorder
+from rehearsal.clients.recorder import DEFAULT_SETTINGS, Recorder
 from rehearsal.cluster import ORDER_S, Cluster, ClusterSpec
 from rehearsal.demos.demo import KEPT, build, refuse_if_running
 from rehearsal.demos.progress import ProgressReport
@@ -41,9 +42,11 @@ from rehearsal.scenarios.faults import (
     host_paused,
     postmaster_killed,
     slow_fence,
+    standby_lost,
     storage_hung,
     throttled_power_loss,
 )
+from rehearsal.scenarios.floor import read_floor_s
 from rehearsal.scenarios.monitors import power_loss_monitors_disk_full, power_loss_monitors_stopped
 from rehearsal.scenarios.sealing import replay_blocked
 from rehearsal.scenarios.steps import StepResult, TestRun, power_loss, switchover
@@ -66,6 +69,7 @@ STEPS: dict[str, Perform] = {
     "disk_full": disk_full,
     "replay_blocked": replay_blocked,
     "slow_fence": slow_fence,
+    "standby_lost": standby_lost,
     "throttled_power_loss": throttled_power_loss,
     "power_loss_monitors_stopped": power_loss_monitors_stopped,
     "power_loss_monitors_disk_full": power_loss_monitors_disk_full,
@@ -78,6 +82,7 @@ SERIES = {
     "rewinds": rewinds.measure,
     "backups": backups.measure,
     "monitor": monitor.measure,
+    "resets": resets.measure,
 }
 PLAYBOOK_SERIES = {"updates": updates.measure, "major_upgrade": major_upgrade.measure}
 
@@ -103,6 +108,7 @@ class Request:
     monitor: bool = False
     updates: bool = False
     major_upgrade: bool = False
+    resets: bool = False
 
     @property
     def series(self) -> tuple[str, ...]:
@@ -118,7 +124,7 @@ class Request:
         words += ["--calm"] if self.only == tuple(DISTURBANCES) else [f"--only {name}" for name in self.only]
         words += [f"--pooler {self.pooler}"] if self.pooler else []
         words += [f"--{name.replace('_', '-')}" for name in self.series]
-        return " ".join([*words, "--page docs/reference/benchmarks.md"])
+        return " ".join([*words, "--page FILE"])
 
     def runs_of(self, name: str) -> int:
         return self.runs if self.only or name not in LONG else min(self.runs, LONG_RUNS_MAX)
@@ -131,7 +137,7 @@ def measure(asked: Request, json_file: Path | None, page_file: Path | None) -> b
         refuse_if_running(lab)
     try:
         lab.up(sys.stderr, pgdg=asked.major_upgrade)
-        measured = [_measure(Cluster(lab), asked, profile) for profile in asked.profiles]
+        measured = [measure_profile(Cluster(lab), asked, profile) for profile in asked.profiles]
     finally:
         if not asked.keep:
             lab.down()
@@ -148,17 +154,19 @@ def measure(asked: Request, json_file: Path | None, page_file: Path | None) -> b
     return ok
 
 
-def _measure(cluster: Cluster, asked: Request, profile: str) -> Measured:
+def measure_profile(cluster: Cluster, asked: Request, profile: str) -> Measured:
+    """Build or change the cluster in a running lab, and run everything requested on it."""
     story = ProgressReport(Console(stderr=True))
     busy = set(asked.only) & set(DISTURBANCES)
-    connections = load.CONNECTIONS if busy or asked.cost or asked.monitor else 0
+    connections = load.CONNECTIONS if busy or asked.monitor else 0
     spec = ClusterSpec(
         asked.nodes,
         asked.stack,
         asked.mode,
         profile,
         max_connections=connections,
-        pooler=asked.pooler,
+        pooler=asked.pooler or ("pgbouncer" if asked.resets else ""),
+        pool_vip=resets.POOL_VIP if asked.resets else "",
         timings=dict(asked.timings),
         backup=asked.monitor,
         monitoring=("prometheus", "cloudwatch") if asked.monitor else (),
@@ -177,6 +185,7 @@ def _measure(cluster: Cluster, asked: Request, profile: str) -> Measured:
         spent,
         asked.stack,
         readings,
+        asked.nodes,
     )
 
 
@@ -202,7 +211,10 @@ def repeat(
     cluster: Cluster, spec: ClusterSpec, asked: Request, story: ProgressReport
 ) -> Iterator[StepResult | DisturbanceResult]:
     """Run the requested steps and disturbances, each time on a healthy cluster."""
-    with Recorder(cluster.lab, cluster.app, cluster.nodes(), bool(asked.pooler)) as recorder:
+    conninfo = f"service=writer {DEFAULT_SETTINGS}"
+    with Recorder(
+        cluster.lab, cluster.app, cluster.nodes(), bool(asked.pooler), conninfo=conninfo
+    ) as recorder:
         run = TestRun(cluster, recorder, spec.nodes, story.say, spec.profile, cluster.mode(), asked.still_s)
         for name in asked.only or DEFAULT:
             for number in range(asked.runs_of(name)):
@@ -212,6 +224,9 @@ def repeat(
                 # A node that has just rejoined does not vote for one TTL (P1), which would delay a failover.
                 wait_until(time.time() + run.ttl_s)
                 done = STEPS[name](run) if name in STEPS else disturb(run, name)
+                if isinstance(done, StepResult):
+                    served_at = done.began_at + done.phases["first_write"]
+                    done = replace(done, floor_s=read_floor_s(cluster.lab, done.began_at, served_at))
                 story.say(f"{number + 1}. {told(done)}")
                 yield done
 
@@ -220,7 +235,8 @@ def told(done: StepResult | DisturbanceResult) -> str:
     if isinstance(done, StepResult):
         unsafe = f"lost {done.lost}, double {done.double}, late {done.late}"
         pooled = f", {done.pooled_outage_s:.2f} s through the pooler" if done.pooled_outage_s else ""
-        return f"{done.name}: outage {done.outage_s:.2f} s{pooled}, {unsafe}, phases {done.phases}"
+        outage = f"outage {done.outage_s:.2f} s{pooled}, floor {done.floor_s:.2f} s"
+        return f"{done.name}: {outage}, {unsafe}, phases {done.phases}"
     gaps = f"longest stall {done.longest_gap_s:.2f} s, due to the agent {done.agents_gap_s:.2f} s"
     return f"{done.name}: {done.failovers} failovers, {gaps}, control {done.controls_gap_s:.2f} s"
 

@@ -15,6 +15,7 @@ from rehearsal.waiting import wait_for
 
 POOL = "pool"  # the client through the pooler
 POOLED_CONNECT_S = 5.0  # pgpool itself logs in to the writer and to a reader before it answers
+DEFAULT_SETTINGS = "keepalives=0"  # like Linux's default, which sends the first one after two hours
 INTERVAL_S = 0.01
 DIRECT_INTERVAL_S = 0.1
 IDS_PER_STREAM = 10_000_000
@@ -39,18 +40,19 @@ class Recorder:
         pooled: bool = False,
         every_s: float = INTERVAL_S,
         connect_s: float = CONNECT_S,
+        conninfo: str = "service=writer",
     ) -> None:
         """Set up clients on host `app` for `nodes` (name to address). `pooled` adds one via the pooler."""
         first = first_id()
-        streams = [("writer", "service=writer", every_s, first, connect_s)]
+        streams = [("writer", conninfo, every_s, first, connect_s)]
         for number, (node, address) in enumerate(sorted(nodes.items()), start=1):
-            dsn = f"service=writer host={address} target_session_attrs=any"
+            dsn = f"{conninfo} host={address} target_session_attrs=any keepalives=1"  # nothing resets it
             streams.append((node, dsn, DIRECT_INTERVAL_S, first + number * IDS_PER_STREAM, connect_s))
         if pooled:
             first += (len(nodes) + 1) * IDS_PER_STREAM
             streams.append((POOL, "service=pool", every_s, first, POOLED_CONNECT_S))
         self.pooled = pooled
-        self._lab, self._app = lab, app
+        self._lab, self._app, self._conninfo = lab, app, conninfo
         self._acks = Acks()
         self._program = Program(lab, app, writer, json.dumps(streams), self._acks.hear)
 
@@ -86,7 +88,7 @@ class Recorder:
 
     def _read_table(self) -> str | None:
         """Return the IDs under a header, so that an empty table is an answer too."""
-        query = ("psql", "-X", "--csv", "-c", "select id from rehearsal", "service=writer")
+        query = ("psql", "-X", "--csv", "-c", "select id from rehearsal", self._conninfo)
         try:
             return self._lab.execute(self._app, *query, timeout_s=60)
         except BuildFailed:

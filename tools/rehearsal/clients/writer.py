@@ -4,8 +4,8 @@ This runs through `python3 -c` on an application host, which has psycopg but non
 when its standard input is closed.
 
 Each stream is a client with one connection and at most one write in flight. `via` names it in the report. It
-reconnects with overlapping attempts (`attempts`), and detects a dead server through the TCP settings of
-`service=writer` (docs/how-to/connect.md). An ID without a response is neither acknowledged nor lost.
+reconnects with overlapping attempts (`attempts`), and detects a dead server by a reset, or through the TCP
+settings of its connection string. An ID without a response is neither acknowledged nor lost.
 
 Output is one JSON array per line, with Unix times: [via, id, sent, received, node, timeline]
 """

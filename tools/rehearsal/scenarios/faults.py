@@ -14,6 +14,7 @@ from rehearsal.scenarios.steps import (
     ASYNC_WINDOW_S,
     StepResult,
     TestRun,
+    give_power_back,
     power_loss,
     reign,
     result,
@@ -43,6 +44,20 @@ def postmaster_killed(run: TestRun) -> StepResult:
     wait_for("a write through the gate", lambda: run.recorder.acked_since(opened_at), timeout_s=60)
     cluster.wait_until_healthy(run.nodes)
     return result("postmaster_killed", run, fault_at, fault_at, time.time() - fault_at, may_lose_since=None)
+
+
+def standby_lost(run: TestRun) -> StepResult:
+    """Cut the power of a standby. Commits stall only if it is the last synchronous one."""
+    cluster, victim = run.cluster, run.cluster.successor()
+    run.say(f"cutting the power of the standby {victim}")
+    fault_at = time.time()
+    cluster.lab.fault("crash", victim)
+    crashed_at = time.time()
+    wait_for("a write without it", lambda: run.recorder.acked_since(crashed_at), timeout_s=90, every_s=0.05)
+    powered_at = give_power_back(cluster.lab, victim)
+    wait_for(f"{victim} to answer", lambda: cluster.status_of(victim), timeout_s=120)
+    rejoined_s = cluster.wait_until_streaming(victim, powered_at)
+    return result("standby_lost", run, fault_at, powered_at, rejoined_s, may_lose_since=None)
 
 
 def slow_fence(run: TestRun) -> StepResult:

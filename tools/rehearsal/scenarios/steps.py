@@ -35,6 +35,7 @@ class StepResult:
     healed_at: float = 0.0  # when the fault ended
     victim: str = ""  # the node with the fault
     pooled_outage_s: float | None = None  # of a client through the pooler; None: there was none
+    floor_s: float = 0.0  # PostgreSQL's own shutdown and promotion
 
     @property
     def good(self) -> bool:

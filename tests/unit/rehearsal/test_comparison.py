@@ -1,0 +1,53 @@
+"""The benchmark page is generated from the raw runs beside it, and says where the peer is ahead."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from rehearsal.benchmarks import comparison_page
+from rehearsal.cluster import ROOT
+from rehearsal.scenarios.floor import spans_s
+
+PAGE = ROOT / "docs/reference/benchmarks.md"
+
+
+def runs() -> dict:
+    return json.loads(PAGE.with_suffix(".json").read_text())
+
+
+def test_page_and_plot_are_those_of_the_raw_runs() -> None:
+    assert PAGE.read_text() == comparison_page.text(runs(), PAGE.stem)
+    assert PAGE.with_suffix(".svg").read_text() == comparison_page.plot(runs())
+
+
+@pytest.mark.parametrize(("outage_s", "is_ahead"), [(0.01, True), (99.0, False)])
+def test_a_row_is_named_if_the_peer_is_quicker(outage_s: float, is_ahead: bool) -> None:
+    changed = runs()
+    for step in (step for one in changed["measured"] if one["stack"] == "patroni" for step in one["steps"]):
+        step["outage_s"] = outage_s
+
+    assert ("switchover: outage" in comparison_page.where_a_peer_is_ahead(changed)) == is_ahead
+
+
+@pytest.mark.parametrize(
+    ("messages", "floor_s"),
+    [
+        (["received fast shutdown request", "shutting down", "database system is shut down"], 2.0),
+        (
+            [
+                "received fast shutdown request",
+                "received immediate shutdown request",
+                "database system is shut down",
+            ],
+            1.0,
+        ),
+        (["received promote request", "database system is ready to accept connections"], 1.0),
+        (["received promote request", "database system is ready to accept read-only connections"], 0.0),
+    ],
+)
+def test_the_floor_is_the_time_of_postgresqls_own_stop_and_promotion(messages, floor_s) -> None:
+    assert (
+        spans_s(f"{100 + at}.0 db1 postgres[7]: LOG:  {text}" for at, text in enumerate(messages)) == floor_s
+    )

@@ -1,0 +1,1 @@
+"""Other failover managers, run on the same lab hosts for comparison."""

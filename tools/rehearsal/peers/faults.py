@@ -1,0 +1,73 @@
+"""Applies the faults of `./run measure` to Patroni, with the same writer and the same verdicts."""
+
+from __future__ import annotations
+
+import random
+import time
+from collections.abc import Iterator, Sequence
+
+from rehearsal.clients.history import double, longest_gap, lost
+from rehearsal.clients.recorder import Recorder
+from rehearsal.cluster import Say
+from rehearsal.peers.patroni import DATA, Patroni
+from rehearsal.scenarios.steps import StepResult, give_power_back
+from rehearsal.waiting import wait_for, wait_until
+
+STEPS = ("power_loss", "postmaster_killed", "switchover")
+STRUCK_S = 0.5  # by then the old primary acknowledges nothing more
+STREAMING = "select count(*) from pg_stat_replication where state = 'streaming'"
+KILL = f"kill -KILL $(head -n 1 {DATA}/data/postmaster.pid)"
+
+
+def repeat(
+    peer: Patroni, steps: Sequence[str], runs: int, loop_wait_s: float, say: Say
+) -> Iterator[StepResult]:
+    """Run each step on a healthy cluster, at any point of Patroni's loop."""
+    cluster, dice, judged = peer.cluster, random.Random(0), set[int]()  # noqa: S311  # no secret
+    peer.healthy_leader()
+    with Recorder(cluster.lab, cluster.app, dict(peer.addresses), conninfo=peer.conninfo) as recorder:
+        for name in steps:
+            for number in range(runs):
+                leader = peer.healthy_leader()
+                wait_until(time.time() + 1 + dice.uniform(0, loop_wait_s))
+                done = _strike(peer, recorder, name, leader, judged)
+                say(f"{number + 1}. {name}: outage {done.outage_s:.2f} s, lost {done.lost}")
+                yield done
+
+
+def _strike(peer: Patroni, recorder: Recorder, name: str, leader: str, judged: set[int]) -> StepResult:
+    lab = peer.cluster.lab
+    began = healed_at = time.time()
+    if name == "power_loss":
+        lab.fault("crash", leader)
+    elif name == "postmaster_killed":
+        lab.execute(leader, "sh", "-c", KILL)
+    else:
+        peer.switch_over(leader)
+    struck = time.time() + STRUCK_S
+    wait_for("a write after the fault", lambda: recorder.acked_since(struck), timeout_s=180, every_s=0.05)
+    if name == "power_loss":
+        healed_at = give_power_back(lab, leader)
+    asks = ("psql", "-XAtqc", STREAMING, peer.conninfo)
+    wait_for(
+        "all standbys to stream",
+        lambda: lab.execute(peer.cluster.app, *asks, check=False) == f"{len(peer.addresses) - 1}\n",
+        300,
+    )
+    until = time.time()
+    acks = recorder.acks()
+    gap = longest_gap(acks, "writer", began, until)
+    assert gap is not None, "there were writes before and after"
+    gone = {ack.id for ack in lost(acks, recorder.present())} - judged
+    judged |= gone
+    return StepResult(
+        name,
+        round(gap.seconds, 3),
+        acked=sum(ack.received >= began for ack in acks),
+        lost=len(gone),
+        double=len(double(acks, began)),
+        rejoined_s=round(until - healed_at, 2),
+        began_at=began,
+        healed_at=healed_at,
+        victim=leader,
+    )

@@ -1,0 +1,199 @@
+"""Runs Patroni and etcd on the nodes of a lab cluster, in place of Primacy, which does not come back.
+
+Patroni comes from PyPI and etcd from this machine's Debian release; both are copied to the hosts.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from ec2_lab.image import recipe
+from rehearsal.aws import port_open
+from rehearsal.cluster import ROOT, Cluster
+from rehearsal.errors import BuildFailed
+from rehearsal.waiting import wait_for
+
+VERSION = "4.1.5"
+PORT, API_PORT, ETCD_PORT, ETCD_PEER_PORT = 5499, 8018, 2379, 2380  # not behind the gate, and not the agent's
+HOME, DATA = "/opt/peer", "/srv/postgresql/peer"
+SETTINGS: dict[str, dict[str, int]] = {
+    "defaults": {},
+    # The least that its manual allows: loop_wait + 2 * retry_timeout <= ttl, and ttl >= 20.
+    "shortest": {"ttl": 20, "loop_wait": 1, "retry_timeout": 3, "primary_start_timeout": 0},
+}
+# Nothing resets connections to a failed node, so its client must list all nodes and time out by itself.
+CLIENT = (
+    "user=postgres dbname=postgres target_session_attrs=read-write load_balance_hosts=random sslmode=disable"
+    " connect_timeout=2 keepalives_idle=1 keepalives_interval=1 keepalives_count=1 tcp_user_timeout=2000"
+)
+PYTHON = f"/usr/bin/env PYTHONPATH={HOME}/python /usr/bin/python3"
+UNIT = """\
+[Unit]
+After=network-online.target
+RequiresMountsFor=/srv/postgresql
+[Service]
+User=postgres
+ExecStart={}
+KillMode=process
+Restart=on-failure
+[Install]
+WantedBy=multi-user.target
+"""
+OURS = (
+    "failover-agent failover-monitor failover-drain primacy-postgresql primacy-pgbouncer primacy-pool-watch"
+)
+CALL = """
+import sys, urllib.request
+print(urllib.request.urlopen(sys.argv[1], sys.argv[2].encode() or None, timeout=60).read().decode())
+"""
+REMOVE = f"""
+systemctl disable -q --now peer-patroni peer-etcd
+rm -rf {DATA}
+install -d -m 700 -o postgres -g postgres {DATA}
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Patroni:
+    cluster: Cluster
+    addresses: Mapping[str, str]
+
+    @property
+    def conninfo(self) -> str:
+        return f"host={','.join(self.addresses.values())} port={PORT} {CLIENT}"
+
+    def healthy_leader(self) -> str:
+        """Wait until all standbys stream and one of them is synchronous, and return the leader."""
+
+        def found() -> str | None:
+            members = self.members()
+            roles = {member["role"]: member["name"] for member in members}
+            states = sorted(member["state"] for member in members)
+            is_whole = states == ["running"] + ["streaming"] * (len(self.addresses) - 1)
+            return roles.get("leader") if is_whole and "sync_standby" in roles else None
+
+        return wait_for("Patroni's cluster to be healthy", found, timeout_s=300, every_s=1)
+
+    def members(self) -> list[dict[str, str]]:
+        said = (self._call(node, "/cluster") for node in self.cluster.lab.running("db"))
+        return next((json.loads(text)["members"] for text in said if text.startswith('{"members"')), [])
+
+    def switch_over(self, leader: str) -> None:
+        to = next(member["name"] for member in self.members() if member["role"] == "sync_standby")
+        said = self._call(leader, "/switchover", json.dumps({"leader": leader, "candidate": to}))
+        if not said.startswith("Successfully"):
+            raise BuildFailed(f"Patroni's switchover failed: {said}", hint="See journalctl -u peer-patroni.")
+
+    def _call(self, node: str, path: str, body: str = "") -> str:
+        url = f"http://{self.addresses[node]}:{API_PORT}{path}"
+        return self.cluster.lab.execute(node, "python3", "-c", CALL, url, body, check=False, timeout_s=90)
+
+
+@contextmanager
+def installed(cluster: Cluster) -> Iterator[dict[str, str]]:
+    """Stop Primacy for good, install both programs, and open their ports. Yields their versions."""
+    lab, archive, nodes = cluster.lab, _download(), cluster.lab.running("db")
+    cluster.order(cluster.primary(), "pause")
+    for node in nodes:
+        lab.execute(
+            node,
+            "sh",
+            "-c",
+            f"for unit in {OURS}; do systemctl disable -q --now $unit; done; true",
+            timeout_s=180,
+        )
+        with archive.open("rb") as packed:
+            unpack = f"mkdir -p {HOME} && tar -xC {HOME} && python3 -m compileall -q {HOME}/python"
+            subprocess.run(lab.command("exec", node, "--", "sh", "-c", unpack), stdin=packed, check=True)
+    with ExitStack() as ports:
+        for port in (PORT, API_PORT, ETCD_PORT, ETCD_PEER_PORT):
+            ports.enter_context(port_open(lab, nodes[0], port))
+        etcd = lab.execute(nodes[0], f"{HOME}/etcd", "--version").split()[2]
+        yield {"patroni": VERSION, "etcd": etcd}
+
+
+def start(cluster: Cluster, settings: str) -> Patroni:
+    """Replace any earlier Patroni cluster by a new one in synchronous mode."""
+    lab, addresses = cluster.lab, cluster.nodes()
+    for node in addresses:
+        lab.execute(node, "sh", "-c", REMOVE, timeout_s=120)
+    peers = ",".join(f"{node}=http://{at}:{ETCD_PEER_PORT}" for node, at in addresses.items())
+    for node, at in addresses.items():
+        client, peer = f"http://{at}:{ETCD_PORT}", f"http://{at}:{ETCD_PEER_PORT}"
+        etcd = (
+            f"{HOME}/etcd --name {node} --data-dir {DATA}/etcd --initial-cluster {peers}"
+            f" --listen-client-urls {client} --advertise-client-urls {client}"
+            f" --listen-peer-urls {peer} --initial-advertise-peer-urls {peer}"
+        )
+        files = {
+            f"{HOME}/patroni.yml": json.dumps(configuration(node, addresses, settings)),
+            "/etc/systemd/system/peer-etcd.service": UNIT.format(etcd),
+            "/etc/systemd/system/peer-patroni.service": UNIT.format(
+                f"{PYTHON} -m patroni {HOME}/patroni.yml"
+            ),
+        }
+        for path, text in files.items():
+            lab.execute(node, "sh", "-c", 'printf %s "$1" >"$0"; chmod 644 "$0"; sync "$0"', path, text)
+        lab.execute(node, "sh", "-c", "systemctl enable -q --now peer-etcd peer-patroni && sync")
+    return Patroni(cluster, addresses)
+
+
+def configuration(node: str, addresses: Mapping[str, str], settings: str) -> dict[str, object]:
+    here = addresses[node]
+    return {
+        "scope": "peer",
+        "name": node,
+        "restapi": {"listen": f"{here}:{API_PORT}", "connect_address": f"{here}:{API_PORT}"},
+        "etcd3": {"hosts": [f"{at}:{ETCD_PORT}" for at in addresses.values()]},
+        "bootstrap": {
+            "dcs": {**SETTINGS[settings], "synchronous_mode": True, "postgresql": {"use_pg_rewind": True}},
+            "initdb": ["data-checksums"],
+        },
+        "postgresql": {
+            "listen": f"0.0.0.0:{PORT}",
+            "connect_address": f"{here}:{PORT}",
+            "data_dir": f"{DATA}/data",
+            "bin_dir": f"/usr/lib/postgresql/{recipe.POSTGRES}/bin",
+            "pgpass": f"{DATA}/pgpass",
+            "parameters": {"unix_socket_directories": DATA},
+            "authentication": {
+                "superuser": {"username": "postgres"},
+                "replication": {"username": "replicator"},
+            },
+            "pg_hba": [f"host {what} all 0.0.0.0/0 trust" for what in ("all", "replication")],
+        },
+    }
+
+
+def _download() -> Path:
+    """Return a tar file with etcd and with Patroni for the hosts' Python."""
+    place = ROOT / ".cache/peers" / f"patroni-{VERSION}"
+    if (archive := place / "peer.tar").exists():
+        return archive
+    shutil.rmtree(place, ignore_errors=True)
+    place.mkdir(parents=True)
+
+    def run(*words: str | Path) -> None:
+        if subprocess.run(words, cwd=place, stdin=subprocess.DEVNULL).returncode:
+            raise BuildFailed(f"{Path(words[0]).name} failed", hint="See its output above.")
+
+    wanted = ("--target", "python", "--python-version", recipe.RELEASES[recipe.DEBIAN].python)
+    run(
+        Path(sys.executable).with_name("uv"),
+        "pip",
+        "install",
+        "-q",
+        *wanted,
+        f"patroni[etcd3,psycopg3]=={VERSION}",
+    )
+    run("apt-get", "download", "-qq", "-o", "APT::Sandbox::User=root", "etcd-server")
+    run("dpkg-deb", "--extract", next(place.glob("etcd-server_*.deb")), "deb")
+    run("tar", "--mode=a+rX", "-cf", "partial.tar", "python", "-C", "deb/usr/bin", "etcd")
+    return (place / "partial.tar").rename(archive)
