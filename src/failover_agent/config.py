@@ -17,6 +17,7 @@ from failover_agent.core.failover import fencing as fences
 from failover_agent.core.model import LeadsTo, Mode, Timings
 from failover_agent.core.monitoring import liveness
 from failover_agent.core.monitoring.health import Limits
+from failover_agent.core.replication.blocked_commits import LEAVE_AFTER_S
 from failover_agent.core.timings import impossible, with_overrides
 from failover_agent.errors import ConfigRefused
 
@@ -172,7 +173,7 @@ class Config(Part):
     liveness: LivenessPart = LivenessPart()
     fencing: FencingPart = FencingPart()
     lag_limit_bytes: Annotated[int, Field(ge=0)] = 16 * 1024 * 1024
-    leave_after_s: Seconds = 10.0  # an unreachable standby leaves the sync set after this at the latest
+    leave_after_s: Seconds = LEAVE_AFTER_S  # an unreachable standby leaves the sync set within this
     priority: int = 0
     nofailover: bool = False
     replay_delay_min: Annotated[int, Field(ge=0)] = 0  # a delayed standby never takes over

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import pkgutil
+import random
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -76,32 +77,38 @@ def _phases(world: World) -> None:
     _phase(world, "liveness", lambda: _until_healthy(world, bound_s))
     if world.history.ends[-1].whole:
         _phase(world, "calm", lambda: _calm(world, min(8.0, 1.3 * world.timings_to.ttl_s)))
-    dice = world.dice_for("near misses")
-    if dice.random() < near_misses.SHARE and world.history.ends[-1].whole:
-        faults = Faults(world, dice)
-        _phase(world, "safety", lambda: world.run(near_misses.NearMisses(world, dice, faults).begin()))
-        faults.heal()
-        _phase(world, "liveness", lambda: _until_healthy(world, bound_s))
-    dice = world.dice_for("reinits")
-    if dice.random() < reinits.SHARE and world.history.ends[-1].whole:
-        faults = Faults(world, dice)
-        _phase(world, "safety", reinits.Reinits(world, dice, faults).run)
-        faults.heal()
-        _phase(world, "liveness", lambda: _until_healthy(world, bound_s))
-    dice = world.dice_for("drains")
-    if dice.random() < drains.SHARE and world.history.ends[-1].whole:
-        faults = Faults(world, dice)
-        story = drains.Drains(world, dice, faults)
-        _phase(world, "safety", story.run)
-        faults.heal()
-        _phase(world, "safety", story.end)
-        _phase(world, "liveness", lambda: _until_healthy(world, bound_s))
-    dice = world.dice_for("last near miss")
-    if dice.random() < near_misses.LAST_SHARE and world.history.ends[-1].whole:
-        faults = Faults(world, dice)
-        _phase(world, "safety", lambda: world.run(near_misses.NearMisses(world, dice, faults).begin_last()))
-        faults.heal()
-        _phase(world, "liveness", lambda: _until_healthy(world, bound_s))
+    for name, share, story in _STORIES:
+        dice = world.dice_for(name)
+        if dice.random() < share and world.history.ends[-1].whole:
+            story(world, dice, Faults(world, dice))
+            _phase(world, "liveness", lambda: _until_healthy(world, bound_s))
+
+
+def _near_miss(world: World, dice: random.Random, faults: Faults, *, is_last: bool = False) -> None:
+    story = near_misses.NearMisses(world, dice, faults)
+    _phase(world, "safety", lambda: world.run(story.begin_last() if is_last else story.begin()))
+    faults.heal()
+
+
+def _reinit(world: World, dice: random.Random, faults: Faults) -> None:
+    _phase(world, "safety", reinits.Reinits(world, dice, faults).run)
+    faults.heal()
+
+
+def _drain(world: World, dice: random.Random, faults: Faults) -> None:
+    story = drains.Drains(world, dice, faults)
+    _phase(world, "safety", story.run)
+    faults.heal()
+    _phase(world, "safety", story.end)
+
+
+# Each with the name of its dice, and its share of the runs.
+_STORIES = (
+    ("near misses", near_misses.SHARE, _near_miss),
+    ("reinits", reinits.SHARE, _reinit),
+    ("drains", drains.SHARE, _drain),
+    ("last near miss", near_misses.LAST_SHARE, partial(_near_miss, is_last=True)),
+)
 
 
 def _upgrade_phases(world: World, upgrades: Upgrades) -> None:

@@ -9,6 +9,7 @@ from failover_agent.core.failover.fencing import OFF, Fencing
 from failover_agent.core.model import Endpoint, Member, Mode, PeerReport, Timings, Unknown
 from failover_agent.core.monitoring.health import BALANCED, Limits
 from failover_agent.core.network.nat import EgressKind
+from failover_agent.core.replication.blocked_commits import LEAVE_AFTER_S
 from failover_agent.core.replication.sync_choice import MOST_MEMBERS
 from failover_agent.errors import AgentError
 from failover_agent.ports import (
@@ -114,7 +115,7 @@ class Settings:
     nofailover: bool = False
     replay_delay_min: int = 0  # apply delay of a delayed standby; 0: none
     mode: Mode = "async"  # initial mode if this node bootstraps the cluster
-    leave_after_s: float = 10.0  # an unreachable standby leaves the sync set after this (S6)
+    leave_after_s: float = LEAVE_AFTER_S  # an unreachable standby leaves the sync set after this (S6)
     most_members: int = MOST_MEMBERS  # of the sync set
     version: str = ""
     limits: Limits = BALANCED

@@ -216,10 +216,8 @@ class EndpointRouter:
 
     def _reset_connections(self) -> None:
         """Have a failed node's clients reset, as soon as their answers go to another node (R2)."""
-        before, self._failed = (
-            self._failed,
-            forwarding.failed(self.told, self._azs.keys() - {self._context.me}),
-        )
+        before = self._failed
+        self._failed = forwarding.failed(self.told, self._azs.keys() - {self._context.me})
         for node, vips in forwarding.newly_left(before, self._failed).items():
             self._context.connection_reset.has_failed(node, vips)
             self._context.routes_waker.set()

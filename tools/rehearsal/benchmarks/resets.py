@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
+from failover_agent.core.timings import PROFILES
 from rehearsal.benchmarks.series import Reading
 from rehearsal.clients import stranded
 from rehearsal.clients.program import text_of
@@ -23,7 +24,7 @@ POOL_VIP = "172.16.52.3"
 ENDPOINTS = ("writer", "reader", "pool")
 KINDS = ("idle", "waiting", "sending")
 GIVEN_UP_S = 60.0
-TTL_S = 6.0  # a node that has just rejoined does not vote for this long (P1)
+TTL_S = PROFILES["balanced"].ttl_s  # a node that has just rejoined does not vote for this long (P1)
 
 Client = Callable[[str], Sequence[str]]  # returns the command that behaves like `stranded` at an endpoint
 
