@@ -77,7 +77,8 @@ def servers(versions: Iterable[int]) -> list[str]:
 def mirrored(release: Release) -> list[str]:
     """What the hosts' stand-in for a Debian mirror holds, beside what these packages depend on."""
     pacemaker = packages("pacemaker") if release.debian >= 13 else []
-    return [*packages("mirror"), *pacemaker, *servers(release.postgres)]
+    audit = f"postgresql-{max(release.postgres)}-pgaudit"
+    return [*packages("mirror"), *pacemaker, *servers(release.postgres), audit]
 
 
 def indexes(image_root: Path) -> list[tuple[Path, Path]]:
