@@ -105,6 +105,8 @@ FEATURES = {
         Feature(
             "major_upgrade", "major upgrades of PostgreSQL", "**/test_upgrad*.py **/test_switch_version.py"
         ),
+        Feature("secrets", "Secrets Manager and rotation", "secrets"),
+        Feature("logins", "IAM, Kerberos and LDAP logins, and auditing", "logins"),
         Feature("doctor", "failoverctl doctor, and the errors that it reports", "errors"),
         Feature(
             "monitoring",
