@@ -8,6 +8,7 @@ from typing import Any
 from ansible.errors import AnsibleFilterError
 from ansible_collections.primacy.primacy.src.primacy.inventory import (
     Refused,
+    audit,
     conf,
     databases,
     hba,
@@ -33,6 +34,7 @@ class FilterModule:
 
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {
+            "conf_audited": _named(audit.settings),
             "conf_lines": _named(conf.lines),
             "conf_quoted": _named(conf.quoted),
             "databases_declared": _named(databases.declared),

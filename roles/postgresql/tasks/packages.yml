@@ -42,7 +42,7 @@
 
 - name: Install PostgreSQL
   ansible.builtin.apt:
-    name: "{{ postgresql__packages + ['python3-psycopg'] + (postgresql_extension_packages or []) }}"
+    name: "{{ postgresql__packages + ['python3-psycopg'] + primacy_audit_packages + (postgresql_extension_packages or []) }}"
     install_recommends: false
   register: postgresql__installed
   failed_when: postgresql__installed is failed and postgresql__installed.msg | default('') is not match('No package matching')

@@ -186,6 +186,12 @@ argument_specs:
         description:
           - "Time range (UTC) in which one switchover drill runs, such as `Sun 03:00-04:00`; daily without a day. Empty: none."
           - Restarts nothing.
+      primacy_audit:
+        type: bool
+        default: "`false`"
+        description:
+          - Log connections with the client's address, and changes of schemas, roles and privileges with pgaudit.
+          - Restarts the poolers. PostgreSQL needs a restart, which `update.yml` performs.
       primacy_prewarm:
         type: bool
         default: "`false`"

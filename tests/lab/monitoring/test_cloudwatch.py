@@ -106,7 +106,7 @@ def account(cluster: Cluster) -> Account:
     return made
 
 
-def test_every_metric_and_both_logs_of_every_node_arrive(account: Account) -> None:
+def test_every_metric_and_log_of_every_node_arrive(account: Account) -> None:
     primary = account.cluster.primary()
     series = [(metric, "") for metric in names.OF_CLUSTER]
     series += [(m, node) for m in names.OF_NODE for node in NODES if (m, node) != ("ReplayLag", primary)]

@@ -67,3 +67,4 @@ primacy_bootstrap_token: >-
   else '' if inventory_hostname != postgresql_adopt_host
   else 'adopt ' ~ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/adopting', errors='ignore')
   ~ ' ' ~ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/bootstrap-token') }}
+primacy_audit_packages: "{{ ['postgresql-' ~ postgresql_version | default(17) | int ~ '-pgaudit'] if primacy_audit | bool else [] }}"

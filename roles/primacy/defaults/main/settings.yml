@@ -29,6 +29,7 @@ primacy_pooler: "{{ 'pgpool' if ha_stack | default('pgpool') == 'pgpool' else 'n
 primacy_pool_connections: "{{ (postgresql_max_connections | default(200, true) | int - 20) * 3 // 4 }}"
 primacy_drill_window: ""
 primacy_prewarm: false
+primacy_audit: false
 # Backups in S3 (docs/how-to/backup-and-pitr.md).
 primacy_backup: false
 primacy_backup_bucket: create

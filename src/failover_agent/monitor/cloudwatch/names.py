@@ -25,7 +25,11 @@ OF_NODE = {
     "DataVolumeUsed": "Percent",
     "LogDelay": "Seconds",
 }
-LOGS = {"postgresql": "primacy-postgresql.service", "agent": "failover-agent.service"}
+LOGS = {
+    "postgresql": ("primacy-postgresql.service",),
+    "agent": ("failover-agent.service",),
+    "pooler": ("primacy-pgpool.service", "primacy-pgbouncer.service"),
+}
 SERVING_EVERY_S = 20.0  # while there is a primary; otherwise twice as often
 
 

@@ -25,17 +25,18 @@ def start(monitor: Monitor, settings: CloudWatch) -> None:
         aws.client, region=config.store.region, timeout_s=TIMEOUT_S, credentials=monitor.credentials()
     )
     logs, forwarders = client("logs", endpoint_url=settings.logs_endpoint_url), []
-    for log, unit in names.LOGS.items():
+    for log, units in names.LOGS.items():
         forwarder = Forwarder(
             logs,
             names.log_group(config.cluster, log),
             config.node,
-            ("journalctl", "--merge", f"--unit={unit}"),
+            ("journalctl", "--merge", *(f"--unit={unit}" for unit in units)),
             config.state_dir / f"cloudwatch-{log}-cursor",
             monitor.journal.event,
         )
         forwarders.append(forwarder)
-        monitor.follow(unit, forwarder.wake)
+        for unit in units:
+            monitor.follow(unit, forwarder.wake)
         monitor.every(f"cloudwatch log of {log}", TURN_S, forwarder.forward)
     cloudwatch = client("cloudwatch", endpoint_url=settings.monitoring_endpoint_url)
     sender = metrics.Sender(cloudwatch, config.cluster, config.node)
