@@ -34,6 +34,7 @@ nav:
       - how-to/monitoring.md
       - how-to/cloudwatch.md
       - how-to/prometheus.md
+      - how-to/certificates.md
       - how-to/audit.md
       - how-to/networking.md
       - how-to/pacemaker.md

@@ -110,6 +110,15 @@
         name: restore
       when: restore_cluster | default('') != '' and inventory_hostname == postgresql_adopt_host and not ansible_check_mode
 
+    - name: Record that no node requires certificates for replication any longer
+      ansible.builtin.file:
+        path: "{{ primacy_certificates_marker }}"
+        state: absent
+      delegate_to: localhost
+      become: false
+      run_once: true # noqa: run-once[task]
+      when: primacy_replicates_by_certificate and primacy_replication_auth != 'certificate' and groups['db'] is subset(groups['up'])
+
 - name: Set up the agents
   ansible.builtin.import_playbook: internal/agents.yml
 
@@ -141,6 +150,20 @@
         name: pacemaker
         tasks_from: decide
       when: primacy_has_pacemaker and not ansible_check_mode
+
+- name: Require certificates for replication, if primacy_replication_auth asks for it
+  hosts: db:&up
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  roles:
+    - role: primacy # for its settings
+  tasks:
+    - name: Require certificates for replication
+      ansible.builtin.include_role:
+        name: postgresql
+        tasks_from: require_certificates
+      when: primacy_replication_auth == 'certificate' and primacy_certificates_marker is not file and not ansible_check_mode
 
 - name: Set up the poolers
   hosts: ~^(db|pool)$:&up

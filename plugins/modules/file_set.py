@@ -30,6 +30,7 @@ options:
     suboptions:
       path: {description: Absolute path., type: path, required: true}
       content: {description: The file's text., type: str}
+      private_key: {description: "A key in PEM format, or the path of one on the host.", type: str}
       link: {description: Target of a symbolic link., type: str}
       state: {description: Type of the entry; implied by content or link., type: str,
         choices: [file, directory, link, absent]}
@@ -58,6 +59,7 @@ changed_paths: {description: The paths that were changed., type: list, elements:
 ENTRY = {
     "path": {"type": "path", "required": True},
     "content": {"type": "str"},
+    "private_key": {"type": "str", "no_log": True},
     "link": {"type": "str"},
     "state": {"type": "str", "choices": ["file", "directory", "link", "absent"]},
     "owner": {"type": "str", "default": "root"},
@@ -99,6 +101,8 @@ class FileSet:
             self._directory(path, entry)
         elif kind == "link":
             self._link(path, entry["link"])
+        elif entry.get("private_key"):
+            self._file(path, {**entry, "content": _private_key(entry["private_key"])})
         elif entry.get("content") is None:
             raise Refused("one of content, link and state is required")
         else:
@@ -206,6 +210,18 @@ def _ids(entry: dict[str, Any]) -> tuple[int, int]:
         return pwd.getpwnam(entry["owner"]).pw_uid, grp.getgrnam(entry["group"]).gr_gid
     except KeyError as unknown:
         raise Refused(f"unknown owner or group: {unknown}") from unknown
+
+
+def _private_key(given: str) -> str:
+    if not given.startswith("/"):
+        return f"{given}\n"
+    kept = _read(Path(given))
+    if kept is None:
+        raise Refused(
+            "the key that was made on this host is gone. HINT: delete this host's .key files in the secrets"
+            " directory, and run site.yml."
+        )
+    return kept.decode()
 
 
 def _read(path: Path) -> bytes | None:

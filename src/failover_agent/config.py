@@ -97,6 +97,9 @@ class Tls(Part):
     ca: Path
     cert: Path
     key: Path
+    replication_cert: Path | None = (
+        None  # offered to other members' PostgreSQL; its key is beside it, as .key
+    )
 
 
 class Secrets(Part):

@@ -266,6 +266,7 @@ def settings(config: Config, version: str) -> Settings:
         postgres_version=config.postgres.version,
         certificates=expiries(
             {"agent": tls.cert, "postgresql": tls.cert.with_name("server.crt"), "authority": tls.ca}
+            | ({"replication": tls.replication_cert} if tls.replication_cert else {})
         ),
     )
 
@@ -289,6 +290,7 @@ def postgres_plan(config: Config) -> PostgresPlan:
         replication_port=part.replication_port,
         members={m.name: m.address for m in config.members},
         tls_ca=config.tls.ca,
+        client_cert=config.tls.replication_cert,
         replication_secret=config.secrets.replication,
         rewind_secret=config.secrets.rewind,
         run_dir=config.run_dir,

@@ -35,6 +35,8 @@ GIVEN = {
     "primacy_vpc_cidr": "10.9.0.0/16",
     "primacy_pooler_addresses": ["10.9.0.3"],
     "primacy_pool_watch_roles": [],
+    "primacy_audit": False,
+    "primacy_replication_auth": "password",
     "postgresql_archive_command": "test ! -f '/archive/%f' && cp %p /archive/%f",
     "postgresql_restore_command": "cp /archive/%f %p",
     "primacy_backup_commands": {},

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 _PEM = serialization.Encoding.PEM
-_CERTIFY = Path(__file__).parents[2] / "src/primacy/controller/certify_nodes.py"
+_CERTIFY = "-mprimacy.controller.certify_nodes"
 
 
 def certify(folder: Path, **wish: object) -> subprocess.CompletedProcess[str]:

@@ -5,7 +5,7 @@
     quiet: true
     fail_msg: >-
       AuthorityKeyLost: {{ cluster_secrets_dir }}/ca.key is missing, but ca.crt exists. No host would accept a certificate signed by a
-      new key. HINT: restore ca.key from your backup of the secrets directory.
+      new key. HINT: restore ca.key from your backup of the secrets directory, or replace the CA with `primacy rotate authority`.
 
 - name: Generate the CA key
   community.crypto.openssl_privatekey:

@@ -3,16 +3,20 @@
 # verify-full works for each of them. Its monitor has a third.
 - name: Issue certificates that are missing, expire soon or are outdated
   ansible.builtin.command:
-    argv: ["{{ ansible_playbook_python }}", "{{ role_path }}/../../src/primacy/controller/certify_nodes.py"]
+    chdir: "{{ role_path }}/../../src"
+    argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.certify_nodes]
     stdin: "{{ cluster_secrets_wish | to_json }}"
   register: cluster_secrets_certified
   changed_when: cluster_secrets_certified.stdout != '[]'
   when: not ansible_check_mode
   vars:
     cluster_secrets_wish:
-      folder: "{{ cluster_secrets_dir }}"
+      folder: "{{ cluster_secrets_dir | expanduser | realpath }}"
       nodes: "{{ dict(primacy_members | map(attribute='name') | zip(cluster_secrets_addresses)) }}"
       poolers: "{{ cluster_secrets_poolers }}"
+      replicators: "{{ dict.fromkeys(primacy_members | map(attribute='name'), []) if primacy_replicates_by_certificate else {} }}"
+      names: "{{ primacy_certificate_names or [] }}"
+      host_keys: "{{ cluster_secrets__host_keys | default({}) }}"
       exporters: >-
         {{ dict(cluster_secrets_exporters | map(attribute='name') | zip(cluster_secrets_exporters | map(attribute='address') | batch(1))) }}
       scrapers: "{{ {'primacy-scraper': []} if cluster_secrets_exporters else {} }}"

@@ -37,7 +37,7 @@
       - {path: "{{ exporters__folder }}/ca.crt", content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/ca.crt') }}\n"}
       - {path: "{{ exporters__folder }}/host.crt", content: "{{ lookup('ansible.builtin.file', exporters__certificate ~ '.crt') }}\n"}
       - path: "{{ exporters__folder }}/host.key"
-        content: "{{ lookup('ansible.builtin.file', exporters__certificate ~ '.key') }}\n"
+        private_key: "{{ lookup('ansible.builtin.file', exporters__certificate ~ '.key') }}"
         owner: primacy_exporter
         mode: "0400"
       - path: "{{ exporters__folder }}/web.yml"

@@ -57,7 +57,9 @@ failover_agent__agent_config:
   peers: >-
     {{ {'port': failover_agent_peer_port | int}
     | combine({'check_port': failover_agent_check_port | int} if failover_agent_check_port | int else {}) }}
-  tls: {ca: /etc/primacy/tls/ca.crt, cert: /etc/primacy/tls/node.crt, key: /etc/primacy/tls/node.key}
+  tls: >-
+    {{ {'ca': '/etc/primacy/tls/ca.crt', 'cert': '/etc/primacy/tls/node.crt', 'key': '/etc/primacy/tls/node.key'}
+    | combine({'replication_cert': '/etc/primacy/tls/replication.crt'} if primacy_replicates_by_certificate else {}) }}
   secrets:
     replication: /etc/primacy/secrets/replication
     rewind: /etc/primacy/secrets/rewind
@@ -101,7 +103,7 @@ failover_agent__secrets:
   - path: /etc/primacy/tls/node.crt
     content: "{{ lookup('ansible.builtin.file', failover_agent_secrets_dir ~ '/nodes/' ~ failover_agent_node ~ '.crt') }}\n"
   - path: /etc/primacy/tls/node.key
-    content: "{{ lookup('ansible.builtin.file', failover_agent_secrets_dir ~ '/nodes/' ~ failover_agent_node ~ '.key') }}\n"
+    private_key: "{{ lookup('ansible.builtin.file', failover_agent_secrets_dir ~ '/nodes/' ~ failover_agent_node ~ '.key') }}"
     mode: "0600"
 # The system identifier that the token allows this node to adopt, or empty.
 failover_agent__adopts: >-

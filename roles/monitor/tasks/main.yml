@@ -19,7 +19,7 @@
       - {path: "{{ monitor__folder }}/ca.crt", content: "{{ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/ca.crt') }}\n"}
       - {path: "{{ monitor__folder }}/node.crt", content: "{{ lookup('ansible.builtin.file', monitor__certificate ~ '.crt') }}\n"}
       - path: "{{ monitor__folder }}/node.key"
-        content: "{{ lookup('ansible.builtin.file', monitor__certificate ~ '.key') }}\n"
+        private_key: "{{ lookup('ansible.builtin.file', monitor__certificate ~ '.key') }}"
         owner: primacy_monitor
         mode: "0400"
       - {path: "{{ monitor__folder }}/events.json", content: "{{ monitor__events | to_json }}\n", owner: primacy_monitor, mode: "0400"}

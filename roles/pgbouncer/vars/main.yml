@@ -48,7 +48,7 @@ pgbouncer__certificates:
   - path: "{{ pgbouncer__folder }}/node.crt"
     content: "{{ lookup('ansible.builtin.file', pgbouncer_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') }}\n"
   - path: "{{ pgbouncer__folder }}/node.key"
-    content: "{{ lookup('ansible.builtin.file', pgbouncer_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.key') }}\n"
+    private_key: "{{ lookup('ansible.builtin.file', pgbouncer_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.key') }}"
     owner: pgbouncer
     group: pgbouncer
     mode: "0600"

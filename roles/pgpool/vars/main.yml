@@ -32,7 +32,7 @@ pgpool__certificates:
   - path: "{{ pgpool__folder }}/node.crt"
     content: "{{ lookup('ansible.builtin.file', pgpool_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.crt') }}\n"
   - path: "{{ pgpool__folder }}/node.key"
-    content: "{{ lookup('ansible.builtin.file', pgpool_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.key') }}\n"
+    private_key: "{{ lookup('ansible.builtin.file', pgpool_secrets_dir ~ '/poolers/' ~ inventory_hostname ~ '.key') }}"
     owner: pgpool
     group: pgpool
     mode: "0600"

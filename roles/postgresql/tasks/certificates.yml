@@ -9,7 +9,7 @@
       - path: /etc/primacy/tls/server.crt
         content: "{{ lookup('ansible.builtin.file', postgresql_secrets_dir ~ '/servers/' ~ inventory_hostname ~ '.crt') }}\n"
       - path: /etc/primacy/tls/server.key
-        content: "{{ lookup('ansible.builtin.file', postgresql_secrets_dir ~ '/servers/' ~ inventory_hostname ~ '.key') }}\n"
+        private_key: "{{ lookup('ansible.builtin.file', postgresql_secrets_dir ~ '/servers/' ~ inventory_hostname ~ '.key') }}"
         owner: postgres
         group: postgres
         mode: "0600"
@@ -18,3 +18,17 @@
   when: not ansible_check_mode or (postgresql_secrets_dir ~ '/servers/' ~ inventory_hostname ~ '.crt') is file
   register: postgresql__certificates
   notify: Reload PostgreSQL if it is running
+
+- name: Install the certificate and key for replication
+  file_set:
+    entries:
+      - {path: /etc/primacy/tls/replication.crt, content: "{{ lookup('ansible.builtin.file', postgresql__replicator ~ '.crt') }}\n"}
+      - path: /etc/primacy/tls/replication.key
+        private_key: "{{ lookup('ansible.builtin.file', postgresql__replicator ~ '.key') }}"
+        owner: postgres
+        group: postgres
+        mode: "0600"
+  no_log: true
+  when: primacy_replicates_by_certificate and (not ansible_check_mode or (postgresql__replicator ~ '.crt') is file)
+  vars:
+    postgresql__replicator: "{{ postgresql_secrets_dir }}/replicators/{{ inventory_hostname }}"

@@ -48,6 +48,8 @@ postgresql__files:
   postgresql.conf: "{{ lookup('ansible.builtin.template', 'postgresql.conf.j2') }}"
   pg_hba.conf: "{{ lookup('ansible.builtin.template', 'pg_hba.conf.j2') }}"
   pg_ident.conf: "{{ lookup('ansible.builtin.template', 'pg_ident.conf.j2') }}"
+postgresql__requires_certificates: "{{ primacy_replication_auth == 'certificate' and primacy_certificates_marker is file }}"
+postgresql__member_method: "{{ 'cert map=members' if postgresql__requires_certificates else 'scram-sha-256' }}"
 postgresql__all_roles: "{{ postgresql_roles | default([], true) + postgresql_pool_watch_roles }}"
 postgresql__locales: "{{ postgresql_databases | primacy.primacy.databases_locales }}"
 postgresql__locales_program:

@@ -186,6 +186,20 @@ argument_specs:
         description:
           - "Time range (UTC) in which one switchover drill runs, such as `Sun 03:00-04:00`; daily without a day. Empty: none."
           - Restarts nothing.
+      primacy_replication_auth:
+        type: str
+        choices: [password, certificate]
+        default: "`password`"
+        description:
+          - How the nodes log in to each other for replication and pg_rewind.
+          - Restarts the agents, one at a time. Each standby reconnects once.
+      primacy_certificate_names:
+        type: list
+        elements: str
+        default: empty
+        description:
+          - Further DNS names and IP addresses for the certificates of PostgreSQL and the poolers, such as a name for the writer.
+          - Issues new certificates, which restarts pgpool-II and the agents.
       primacy_audit:
         type: bool
         default: "`false`"

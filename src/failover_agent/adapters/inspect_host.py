@@ -33,17 +33,16 @@ class Validity:
 def certificate(ca: Path, cert: Path, key: Path, name: str) -> Validity:
     """Return the validity of `cert`. Raises CertificateUnfit if it does not match CA, key and name."""
     try:
-        authority = x509.load_pem_x509_certificate(ca.read_bytes())
+        authorities = x509.load_pem_x509_certificates(ca.read_bytes())  # two during a rotation
         found = x509.load_pem_x509_certificate(cert.read_bytes())
         private = serialization.load_pem_private_key(key.read_bytes(), None)
     except OSError as error:
         raise certificate_unfit(str(error.filename), f"cannot be read: {error.strerror}") from error
     except (ValueError, TypeError) as error:
         raise certificate_unfit(str(cert), f"it, its key or its CA is not in PEM format: {error}") from error
-    try:
-        found.verify_directly_issued_by(authority)
-    except (InvalidSignature, ValueError, TypeError) as error:
-        raise certificate_unfit(str(cert), f"not issued by {ca}") from error
+    authority = next((each for each in authorities if _has_issued(each, found)), None)
+    if authority is None:
+        raise certificate_unfit(str(cert), f"not issued by {ca}")
     if found.public_key() != private.public_key():
         raise certificate_unfit(str(cert), f"does not belong to the key {key}")
     names = [
@@ -55,6 +54,14 @@ def certificate(ca: Path, cert: Path, key: Path, name: str) -> Validity:
         max(c.not_valid_before_utc.timestamp() for c in (found, authority)),
         min(c.not_valid_after_utc.timestamp() for c in (found, authority)),
     )
+
+
+def _has_issued(authority: x509.Certificate, found: x509.Certificate) -> bool:
+    try:
+        found.verify_directly_issued_by(authority)
+    except (InvalidSignature, ValueError, TypeError):
+        return False
+    return True
 
 
 def room(path: Path) -> tuple[int, int]:

@@ -67,7 +67,7 @@ class Postgres(Protocol):
     def undo_interrupted_start(self) -> None:
         """Revoke the start permission and restore standby.signal after an interrupted start (N1).
 
-        Raises AgentError.
+        A standby also starts or stops offering its client certificate, as configured now. Raises AgentError.
         """
 
     def observe(self, *, fresh: bool = False) -> Server | Unknown:

@@ -1,15 +1,18 @@
 """Create the keys and certificates of all agents, PostgreSQL servers, monitors, poolers and exporters.
 
-Reads JSON from standard input: `folder` (the cluster's secrets), `nodes`, `poolers`, `exporters` and
-`scrapers` ({name: [address, …]}), `instances` ({name: instance ID}), `days` and `renew_days`. A certificate
-is reissued, always with a new key, when it has fewer than renew_days left, or its addresses, issuer or
-instance have changed. Prints the files of the new certificates, as JSON.
+Reads JSON from standard input: `folder` (the cluster's secrets), `nodes`, `replicators`, `poolers`,
+`exporters` and `scrapers` ({name: [address, …]}), `names` (further ones that clients connect to), `instances`
+({name: instance ID}), `days` and `renew_days`. A certificate is reissued, always with a new key, when it has
+fewer than renew_days left, or its addresses, issuer or instance have changed.
+
+`host_keys` ({name: {kind: public key}}) has keys that hosts have made. Each gets a certificate, and its .key
+file holds only the path on the host. Prints the files of the new certificates, as JSON.
 """
 
 from __future__ import annotations
 
+import hashlib
 import json
-import os
 import sys
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -20,26 +23,24 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+from primacy.controller.authority import CLOCK_SKEW, PEM, Authority, new_key, read_authority, read_key, write
 
 # Folder: (hosts, organizational unit). Agents and monitors each accept only their own unit.
 KINDS = {
     "nodes": ("nodes", "agent"),
     "servers": ("nodes", "postgresql"),
     "monitors": ("nodes", "monitor"),
+    "replicators": ("replicators", "replication"),
     "poolers": ("poolers", "pooler"),
     "exporters": ("exporters", "exporter"),
     "scrapers": ("scrapers", "scraper"),
 }
 DIGITAL_SIGNATURE = x509.KeyUsage(True, False, False, False, False, False, False, False, False)
-CLOCK_SKEW = timedelta(hours=1)  # by which a host's or client's clock may be behind the controller's
-PEM = serialization.Encoding.PEM
-
-
-@dataclass(frozen=True, slots=True)
-class Authority:
-    certificate: x509.Certificate
-    key: ec.EllipticCurvePrivateKey
+HOST_KEYS = "/etc/primacy/keys"
+CLIENTS_ONLY = ("scraper", "replication")
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,37 +51,18 @@ class Wanted:
     names: list[x509.GeneralName]
 
 
-def write(path: Path, content: bytes) -> None:
-    """Write the file atomically, readable only by its owner."""
-    half = path.with_name(f".{path.name}.half")
-    half.unlink(missing_ok=True)
-    with os.fdopen(os.open(half, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-        file.write(content)
-        file.flush()
-        os.fsync(file.fileno())
-    half.replace(path)
+def key_on_host(public_key: PublicKeyTypes) -> bytes:
+    """Return the path at which a host keeps this key (roles/cluster_secrets/files/make_keys.sh)."""
+    pem = public_key.public_bytes(PEM, serialization.PublicFormat.SubjectPublicKeyInfo)
+    return f"{HOST_KEYS}/{hashlib.sha256(pem).hexdigest()}.key".encode()
 
 
-def key_of(certificate: x509.Certificate, path: Path) -> ec.EllipticCurvePrivateKey | None:
-    """Return the key at `path` if it is the certificate's."""
-    try:
-        key = serialization.load_pem_private_key(path.read_bytes(), None)
-    except (FileNotFoundError, ValueError):
-        return None
-    matches = key.public_key() == certificate.public_key()
-    return key if matches and isinstance(key, ec.EllipticCurvePrivateKey) else None
-
-
-def read_authority(folder: Path) -> Authority:
-    """Return the CA, or exit if its key is lost."""
-    certificate = x509.load_pem_x509_certificate((folder / "ca.crt").read_bytes())
-    key = key_of(certificate, folder / "ca.key")
-    if key is None:
-        sys.exit(
-            f"AuthorityKeyLost: {folder}/ca.key is missing, or is not the key of ca.crt. No certificate was"
-            " issued. HINT: restore ca.key from your backup of the secrets directory."
-        )
-    return Authority(certificate, key)
+def has_key(certificate: x509.Certificate, path: Path) -> bool:
+    """True if the file holds the certificate's key, or its path on the host."""
+    key = read_key(path)
+    if key is not None:
+        return key.public_key() == certificate.public_key()
+    return path.exists() and path.read_bytes() == key_on_host(certificate.public_key())
 
 
 def has_unit(certificate: x509.Certificate) -> bool:
@@ -111,7 +93,7 @@ def is_good(wanted: Wanted, authority: Authority, until: datetime) -> bool:
         there.not_valid_after_utc > until
         and set(names) == set(wanted.names)
         and (has_unit(there) or wanted.unit != "agent")
-        and key_of(there, wanted.path.with_suffix(".key")) is not None
+        and has_key(there, wanted.path.with_suffix(".key"))
     )
 
 
@@ -123,39 +105,48 @@ def general_name(address: str) -> x509.GeneralName:
         return x509.DNSName(address)
 
 
-def issue(wanted: Wanted, authority: Authority, now: datetime, days: int) -> None:
-    """Write a new key and its certificate. If only the key is written, the next run issues both again."""
-    key = ec.generate_private_key(ec.SECP256R1())
+def issue(wanted: Wanted, authority: Authority, days: int, host_key: str) -> None:
+    """Write a certificate for the host's public key, or else for a new key.
+
+    If only the .key file is written, the next run issues both again.
+    """
+    now, key_file = datetime.now(UTC), wanted.path.with_suffix(".key")
+    if host_key:
+        public_key = serialization.load_pem_public_key(host_key.encode())
+        assert isinstance(public_key, ec.EllipticCurvePublicKey), "as make_keys.sh makes it"
+        write(key_file, key_on_host(public_key))
+    else:
+        public_key = new_key(key_file).public_key()
     subject = [
         x509.NameAttribute(NameOID.ORGANIZATIONAL_UNIT_NAME, wanted.unit),
         x509.NameAttribute(NameOID.COMMON_NAME, wanted.name),
     ]
-    uses = [ExtendedKeyUsageOID.SERVER_AUTH] if wanted.unit != "scraper" else []
-    uses += [ExtendedKeyUsageOID.CLIENT_AUTH] if wanted.unit in ("agent", "monitor", "scraper") else []
+    uses = [ExtendedKeyUsageOID.SERVER_AUTH] if wanted.unit not in CLIENTS_ONLY else []
+    uses += [ExtendedKeyUsageOID.CLIENT_AUTH] if wanted.unit in ("agent", "monitor", *CLIENTS_ONLY) else []
     signed_by = x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key())
     certificate = (
         x509.CertificateBuilder()
         .subject_name(x509.Name(subject))
         .issuer_name(authority.certificate.subject)
-        .public_key(key.public_key())
+        .public_key(public_key)
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - CLOCK_SKEW)
         .not_valid_after(now + timedelta(days=days))
         .add_extension(x509.SubjectAlternativeName(wanted.names), critical=False)
         .add_extension(DIGITAL_SIGNATURE, critical=True)
         .add_extension(x509.ExtendedKeyUsage(uses), critical=False)
-        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(public_key), critical=False)
         .add_extension(signed_by, critical=False)
         .sign(authority.key, hashes.SHA256())
     )
-    form = serialization.PrivateFormat.TraditionalOpenSSL
-    write(wanted.path.with_suffix(".key"), key.private_bytes(PEM, form, serialization.NoEncryption()))
-    write(wanted.path, certificate.public_bytes(PEM))
+    # Only applications may still have the previous CA.
+    chain = authority.chain if wanted.unit in ("postgresql", "pooler") else b""
+    write(wanted.path, certificate.public_bytes(PEM) + chain)
 
 
 def main() -> None:
     wish = json.load(sys.stdin)
-    folder, now = Path(wish["folder"]), datetime.now(UTC)
+    folder, until = Path(wish["folder"]), datetime.now(UTC) + timedelta(days=wish["renew_days"])
     authority = read_authority(folder)
     for name in wish["nodes"]:
         leave_to_postgresql(folder, name)
@@ -163,8 +154,9 @@ def main() -> None:
     for kind, (hosts, unit) in KINDS.items():
         for name, addresses in wish.get(hosts, {}).items():
             # These must not pass for the writer or, with released agents, for a member.
-            apart = unit in ("monitor", "exporter")
-            holder, *others = (f"{name}-{unit}", addresses[0]) if apart else (name, *addresses)
+            apart = unit in ("monitor", "exporter", "replication")
+            holder, *others = (f"{name}-{unit}", *addresses[:1]) if apart else (name, *addresses)
+            others += wish.get("names", []) if unit in ("postgresql", "pooler") else []
             names = [general_name(each) for each in dict.fromkeys([holder, *others])]
             wanted = Wanted(folder / kind / f"{name}.crt", holder, unit, names)
             wanted.path.parent.mkdir(mode=0o700, exist_ok=True)
@@ -172,8 +164,9 @@ def main() -> None:
             record, instance = wanted.path.with_suffix(".instance"), wish["instances"].get(name, "")
             recorded = record.read_text() if record.exists() else ""
             replaced = bool(instance and recorded and instance != recorded)
-            if replaced or not is_good(wanted, authority, now + timedelta(days=wish["renew_days"])):
-                issue(wanted, authority, now, wish["days"])
+            host_key = wish.get("host_keys", {}).get(name, {}).get(kind, "")
+            if host_key or replaced or not is_good(wanted, authority, until):
+                issue(wanted, authority, wish["days"], host_key)
                 made.append(f"{kind}/{name}.crt")
             if instance and instance != recorded:
                 write(record, instance.encode())

@@ -44,7 +44,7 @@ _APPLIED = """
     postgresql_hba_entries postgresql_writable_paths postgresql_extension_packages postgresql_roles
     postgresql_extensions postgresql_max_wal_size
     primacy_pgdg primacy_pgdg_url primacy_pgdg_key primacy_pgdg_fingerprint
-    app_host_tcp_retries2 cluster_secrets_renew_days
+    app_host_tcp_retries2 cluster_secrets_renew_days primacy_replication_auth primacy_certificate_names
     host_base_packages host_base_time_servers host_base_journal_max host_base_sysctls host_base_masked_units
     primacy_sns_topic primacy_webhook_url primacy_slack_url
     primacy_monitoring primacy_prometheus_cidrs

@@ -40,9 +40,9 @@ def wait_for_line(logged: Callable[[str], list[str]], log: str, *parts: str) -> 
     wait_for(f"{parts} in the log of {log}", found, SOON_S, every_s=3)
 
 
-def as_app(cluster: Cluster, statement: str, *words: str) -> str:
+def as_app(cluster: Cluster, statement: str, service: str = "writer") -> str:
     """Run a statement from the application host, and return that host's address."""
-    cluster.lab.execute(cluster.app, "runuser", "-u", "app", "--", "psql", *words, "-Xc", statement)
+    cluster.lab.execute(cluster.app, "psql", f"service={service}", "-Xc", statement)
     return next(host["private_ip"] for host in cluster.lab.hosts() if host["name"] == cluster.app)
 
 
@@ -57,7 +57,7 @@ def test_logins_and_ddl_are_logged_before_and_after_a_switchover(cluster, logged
 
 
 def test_the_pooler_logs_the_address_that_postgresql_cannot_see(cluster, logged):
-    address = as_app(cluster, "select 1", "-p", "9999")
+    address = as_app(cluster, "select 1", "pool")
 
     wait_for_line(logged, "pooler", address, "user=app")
 

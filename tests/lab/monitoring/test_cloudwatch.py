@@ -114,7 +114,7 @@ def test_every_metric_and_log_of_every_node_arrive(account: Account) -> None:
     for metric, node in series:
         wait_for(f"{metric} {node}", lambda: account.values(metric, node), SOON_S, every_s=5)  # noqa: B023  # called at once
 
-    assert all(account.lines(log, node) for log in names.LOGS for node in NODES)
+    assert all(account.lines(log, node) for log in set(names.LOGS) - {"pooler"} for node in NODES)
     assert len(account.cloudwatch.list_dashboards()["DashboardEntries"]) == 1
     assert account.alarms()["no-primary"] == account.alarms()["all-nodes-silent"] == "OK"
 

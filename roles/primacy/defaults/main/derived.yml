@@ -68,3 +68,6 @@ primacy_bootstrap_token: >-
   else 'adopt ' ~ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/adopting', errors='ignore')
   ~ ' ' ~ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/bootstrap-token') }}
 primacy_audit_packages: "{{ ['postgresql-' ~ postgresql_version | default(17) | int ~ '-pgaudit'] if primacy_audit | bool else [] }}"
+# While this file exists, some node's pg_hba.conf may require certificates for replication, so every node must offer one.
+primacy_certificates_marker: "{{ primacy_secrets_dir }}/replication-by-certificate"
+primacy_replicates_by_certificate: "{{ primacy_replication_auth == 'certificate' or primacy_certificates_marker is file }}"

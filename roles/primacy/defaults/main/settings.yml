@@ -30,6 +30,8 @@ primacy_pool_connections: "{{ (postgresql_max_connections | default(200, true) |
 primacy_drill_window: ""
 primacy_prewarm: false
 primacy_audit: false
+primacy_replication_auth: password
+primacy_certificate_names: []
 # Backups in S3 (docs/how-to/backup-and-pitr.md).
 primacy_backup: false
 primacy_backup_bucket: create

@@ -62,6 +62,7 @@ class LocalPostgres:
 
     def undo_interrupted_start(self) -> None:
         self._control.undo_interrupted_start()
+        self._control.renew_conninfo()
 
     def observe(self, *, fresh: bool = False) -> Server | Unknown:
         return self._observer.look(fresh=fresh)

@@ -35,6 +35,7 @@ class PostgresPlan:
     rewind_secret: Path
     run_dir: Path
     state_dir: Path
+    client_cert: Path | None = None
 
     @property
     def wal_dir(self) -> Path:
@@ -98,6 +99,8 @@ class PostgresPlan:
             f"passfile={self.passfile} sslmode=verify-ca sslrootcert={self.tls_ca}",
             _KEEPALIVE,
         ]
+        if self.client_cert:
+            parts.append(f"sslcert={self.client_cert} sslkey={self.client_cert.with_suffix('.key')}")
         if database:
             parts.append(f"dbname={database}")
         return " ".join(parts)

@@ -48,6 +48,7 @@ class ServerControl:
         self._unit = unit
         self._sql = sql
         self._postmaster = postmaster.pid
+        self._reload = postmaster.reload
         self._not_cut_from = unless_blocked
         self.shutdown = Shutdown(plan, unit, sql, postmaster)
 
@@ -62,6 +63,12 @@ class ServerControl:
             raise PostgresFailed(
                 f"cannot clean up after an interrupted start: {error}", hint="Check the disk."
             ) from error
+
+    def renew_conninfo(self) -> None:
+        with self._not_cut_from(""):  # a seal must not clear the upstream between the read and the write
+            changed = settings.renew_conninfo(self._plan)
+        if changed:
+            self._reload()
 
     def start_standby(self, upstream: str) -> None:
         refuse_half_rewound(self._plan)

@@ -124,6 +124,23 @@ def _waits_in(path: Path, _state: tuple[int, int, int]) -> CommitQuorum | Unknow
     return parsed(found[0])
 
 
+def renew_conninfo(plan: PostgresPlan) -> bool:
+    """Add the client certificate to primary_conninfo, or remove it. True if agent.conf changed.
+
+    The upstream and all other settings stay. Raises PostgresFailed.
+    """
+    try:
+        written = written_upstream(plan)
+        host = re.search(r"\bhost=(\S+)", written)
+        upstream = plan.member_at(host.group(1)) if host else ""
+        if not upstream or (" sslcert=" in written) == bool(plan.client_cert):
+            return False
+        text = plan.agent_config_file.read_text().replace(written, quoted(session.receiver(plan, upstream)))
+        return files.write_if_other(plan.agent_config_file, text, owner=plan.user)
+    except OSError as error:
+        raise _not_written(plan.agent_config_file, error) from error
+
+
 def written_upstream(plan: PostgresPlan) -> str:
     """Return the primary_conninfo of agent.conf; empty if there is none. Raises OSError."""
     try:

@@ -1,0 +1,138 @@
+---
+# Gives every host new keys, made on the host, and new certificates, without a failover. With `-e rotate_authority=true` it also replaces
+# the certificate authority. If it is interrupted, run it again (docs/how-to/certificates.md).
+#   ansible-playbook playbooks/rotate_certificates.yml -i inventory/NAME
+- name: Discover the cluster
+  ansible.builtin.import_playbook: internal/discover.yml
+
+- name: Refuse a rotation that cannot be completed
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Refuse check mode
+      ansible.builtin.assert:
+        that: not ansible_check_mode
+        quiet: true
+        fail_msg: "RotationRefused: each step depends on the one before, so --check shows nothing. HINT: run `primacy rotate` without --yes."
+
+    - name: Check that every host is running
+      ansible.builtin.assert:
+        that: rotate_stopped | length == 0
+        quiet: true
+        fail_msg: >-
+          RotationRefused: {{ rotate_stopped | join(', ') }} must be running, or would keep the old keys and distrust a new authority.
+          Nothing was changed. HINT: start the instances in EC2, and run this again.
+      vars:
+        rotate_stopped: "{{ groups['all'] | difference(groups['up'] + groups['mon'] | default([]) + ['localhost']) | sort }}"
+
+- name: Require a healthy cluster
+  ansible.builtin.import_playbook: internal/require_healthy.yml
+
+- name: Gather the hosts' facts
+  hosts: &hosts ~^(db|pool|app|quorum|nat)$:&up
+  any_errors_fatal: true
+  become: true
+  gather_facts: true
+  gather_subset: [min]
+
+- name: Create the new authority
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Add a new authority to ca.crt
+      ansible.builtin.include_role: &step
+        name: cluster_secrets
+        tasks_from: authority_step
+      vars: {cluster_secrets__step: trust}
+      when: rotate_authority | default(false) | bool
+
+- name: Have every host trust both authorities
+  ansible.builtin.import_playbook: internal/install_certificates.yml
+  when: rotate_authority | default(false) | bool
+
+- name: Sign with the new authority
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Switch to the new authority's key
+      when: rotate_authority | default(false) | bool
+      block:
+        - name: Stop until clients trust the new authority, if asked to or if the old one's key is lost
+          ansible.builtin.assert:
+            that: rotate_clients_are_ready | default(rotate_is_chained) | bool
+            quiet: true
+            fail_msg: >-
+              RotationPaused: all hosts trust both authorities{{ '' if rotate_is_chained else ", but the old one's key is lost, so clients
+              with the old ca.crt would refuse the new certificates" }}. HINT: give every client {{ primacy_secrets_dir }}/ca.crt, then run
+              playbooks/rotate_certificates.yml with `-e rotate_authority=true -e rotate_clients_are_ready=true`.
+          vars:
+            rotate_is_chained: "{{ (cluster_secrets__authority.stdout | from_json).chained }}"
+
+        - name: Replace ca.key
+          ansible.builtin.include_role: *step
+          vars: {cluster_secrets__step: sign}
+
+- name: Make new keys
+  hosts: *hosts
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Make new keys on the host
+      ansible.builtin.include_role:
+        name: cluster_secrets
+        tasks_from: host_keys
+
+- name: Issue certificates for the new keys
+  ansible.builtin.import_playbook: internal/certificates.yml
+  vars:
+    cluster_secrets__host_keys: >-
+      {%- set keys = {} -%}
+      {%- for name in groups['up'] if hostvars[name].cluster_secrets__made.stdout is defined -%}
+      {{- keys.update({name: hostvars[name].cluster_secrets__made.stdout | from_yaml}) -}}
+      {%- endfor -%}
+      {{ keys }}
+
+- name: Use the new certificates
+  ansible.builtin.import_playbook: internal/install_certificates.yml
+
+- name: Drop the old authority
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Remove the old authority from ca.crt
+      ansible.builtin.include_role: *step
+      vars: {cluster_secrets__step: drop}
+      when: rotate_authority | default(false) | bool
+
+- name: Have every host trust only the new authority
+  ansible.builtin.import_playbook: internal/install_certificates.yml
+  when: rotate_authority | default(false) | bool
+
+- name: Verify the certificates that the hosts serve, and delete the old keys
+  hosts: *hosts
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Verify the new certificates, and delete the old keys
+      ansible.builtin.include_role:
+        name: cluster_secrets
+        tasks_from: rotated
+
+- name: Require a healthy cluster
+  ansible.builtin.import_playbook: internal/require_healthy.yml
+
+- name: Finish the rotation
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Record that the authority has been replaced
+      ansible.builtin.include_role: *step
+      vars: {cluster_secrets__step: finish}
+      when: rotate_authority | default(false) | bool

@@ -1,0 +1,160 @@
+"""The cluster's certificate authority (CA) in the secrets directory, and the steps that replace it.
+
+usage: authority.py FOLDER DAYS trust|sign|drop|finish
+
+    ca.crt          the CAs that hosts trust: the old and the new one during a rotation
+    ca.key          the key that signs
+    next-ca.key     the new key; exists from the first step of a rotation to the last
+    ca-chain.crt    the new CA signed by the old one, which lets clients with the old ca.crt connect
+
+Every step can be repeated, also after later ones. The caller installs the files on all hosts between steps.
+Prints `changed`, and `chained` if clients can keep the old ca.crt, as JSON.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+CLOCK_SKEW = timedelta(hours=1)  # by which a host's or client's clock may be behind the controller's
+PEM = serialization.Encoding.PEM
+SIGNS_CERTIFICATES = x509.KeyUsage(False, False, False, False, False, True, True, False, False)
+
+
+@dataclass(frozen=True, slots=True)
+class Authority:
+    certificate: x509.Certificate
+    key: ec.EllipticCurvePrivateKey
+    chain: bytes
+
+
+def write(path: Path, content: bytes) -> None:
+    """Write the file atomically and durably, readable only by its owner."""
+    half = path.with_name(f".{path.name}.half")
+    half.unlink(missing_ok=True)
+    with os.fdopen(os.open(half, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+        file.write(content)
+        file.flush()
+        os.fsync(file.fileno())
+    half.replace(path)
+    folder = os.open(path.parent, os.O_RDONLY)
+    try:
+        os.fsync(folder)
+    finally:
+        os.close(folder)
+
+
+def new_key(path: Path) -> ec.EllipticCurvePrivateKey:
+    key, form = ec.generate_private_key(ec.SECP256R1()), serialization.PrivateFormat.TraditionalOpenSSL
+    write(path, key.private_bytes(PEM, form, serialization.NoEncryption()))
+    return key
+
+
+def read_key(path: Path) -> ec.EllipticCurvePrivateKey | None:
+    try:
+        key = serialization.load_pem_private_key(path.read_bytes(), None)
+    except (FileNotFoundError, ValueError):
+        return None
+    return key if isinstance(key, ec.EllipticCurvePrivateKey) else None
+
+
+def find_authority(folder: Path, key_name: str) -> Authority | None:
+    """Return the trusted CA to which this key belongs."""
+    key, chain = read_key(folder / key_name), folder / "ca-chain.crt"
+    for certificate in x509.load_pem_x509_certificates((folder / "ca.crt").read_bytes()):
+        if key is not None and key.public_key() == certificate.public_key():
+            pem = chain.read_bytes() if chain.exists() else b""
+            is_its_own = pem and x509.load_pem_x509_certificate(pem).public_key() == key.public_key()
+            return Authority(certificate, key, pem if is_its_own else b"")
+    return None
+
+
+def read_authority(folder: Path) -> Authority:
+    """Return the CA that signs, or exit if its key is lost."""
+    return find_authority(folder, "ca.key") or sys.exit(
+        f"AuthorityKeyLost: {folder}/ca.key is missing, or is not the key of ca.crt. No certificate was"
+        " issued. HINT: restore ca.key from your backup of the secrets directory, or replace the CA with"
+        " `primacy rotate authority`."
+    )
+
+
+def certify(
+    subject: x509.Name, key: ec.EllipticCurvePrivateKey, signer: ec.EllipticCurvePrivateKey, days: int
+) -> bytes:
+    now = datetime.now(UTC)
+    return (
+        x509.CertificateBuilder()
+        .subject_name(subject)
+        .issuer_name(subject)
+        .public_key(key.public_key())
+        .serial_number(x509.random_serial_number())
+        .not_valid_before(now - CLOCK_SKEW)
+        .not_valid_after(now + timedelta(days=days))
+        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
+        .add_extension(SIGNS_CERTIFICATES, critical=True)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+        .add_extension(
+            x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key()), critical=False
+        )
+        .sign(signer, hashes.SHA256())
+        .public_bytes(PEM)
+    )
+
+
+def trust(folder: Path, days: int) -> None:
+    """Add a new CA to ca.crt.
+
+    It keeps the subject: only a self-issued certificate in a chain is exempt from the old CA's `pathlen:0`.
+    """
+    if find_authority(folder, "next-ca.key") is not None:
+        return
+    trusted, old = (folder / "ca.crt").read_bytes(), find_authority(folder, "ca.key")
+    subject, key = x509.load_pem_x509_certificate(trusted).subject, new_key(folder / "next-ca.key")
+    if old is not None:
+        write(folder / "ca-chain.crt", certify(subject, key, old.key, days))
+    write(folder / "ca.crt", trusted.rstrip() + b"\n" + certify(subject, key, key, days))
+
+
+def next_authority(folder: Path) -> Authority:
+    return find_authority(folder, "next-ca.key") or sys.exit(
+        f"AuthorityKeyLost: {folder}/next-ca.key is missing. HINT: run `primacy rotate authority` again."
+    )
+
+
+def sign(folder: Path, _days: int) -> None:
+    """Sign with the new key from now on, and discard the old one."""
+    next_authority(folder)
+    write(folder / "ca.key", (folder / "next-ca.key").read_bytes())
+
+
+def drop(folder: Path, _days: int) -> None:
+    """Trust only the CA that signs."""
+    write(folder / "ca.crt", read_authority(folder).certificate.public_bytes(PEM))
+
+
+def finish(folder: Path, _days: int) -> None:
+    (folder / "next-ca.key").unlink(missing_ok=True)
+
+
+def main() -> None:
+    folder, days, step = Path(sys.argv[1]), int(sys.argv[2]), sys.argv[3]
+
+    def files() -> dict[Path, bytes]:
+        return {path: path.read_bytes() for path in folder.glob("*ca.*")}
+
+    before = files()
+    {"trust": trust, "sign": sign, "drop": drop, "finish": finish}[step](folder, days)
+    newest = find_authority(folder, "next-ca.key") or read_authority(folder)
+    json.dump({"changed": files() != before, "chained": bool(newest.chain)}, sys.stdout)
+
+
+if __name__ == "__main__":
+    main()

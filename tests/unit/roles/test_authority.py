@@ -1,0 +1,123 @@
+"""The steps that replace the certificate authority, and certificates for keys that stay on the hosts."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+from tests.support.certificates import certify
+from tests.unit.roles.programs import ROLES
+
+from primacy.controller import authority
+
+WISH = {"nodes": {"db1": ["10.0.0.1"]}, "replicators": {"db1": []}, "names": ["db.example.com"]}
+STEPS = ("trust", "sign", "drop", "finish")
+
+
+@pytest.fixture
+def folder(tmp_path):
+    """A secrets directory whose first authority has the constraints of roles/cluster_secrets."""
+    command = (
+        "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=ca -keyout ca.key"
+        " -out ca.crt -addext basicConstraints=critical,CA:TRUE,pathlen:0 -config /dev/null"
+        " -addext keyUsage=critical,keyCertSign -addext subjectKeyIdentifier=hash"
+    )
+    subprocess.run(command.split(), cwd=tmp_path, check=True, capture_output=True)
+    shutil.copy(tmp_path / "ca.crt", tmp_path / "client.pem")
+    issued(tmp_path)
+    return tmp_path
+
+
+def issued(folder, **more):
+    done = certify(folder, **WISH | more)
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def take(folder, step):
+    argv = (sys.executable, "-mprimacy.controller.authority", folder, "30", step)
+    return json.loads(subprocess.run(argv, check=True, capture_output=True).stdout)
+
+
+def accepts(trusted: Path, served: Path, *options: str) -> bool:
+    argv = ("openssl", "verify", "-CAfile", trusted, "-untrusted", served, *options, served)
+    return subprocess.run(argv, capture_output=True).returncode == 0
+
+
+def test_hosts_one_step_apart_accept_each_other_and_at_the_end_only_the_new_authority(folder):
+    first = shutil.copy(folder / "nodes/db1.crt", folder / "first.pem")
+    for step in STEPS:
+        trusted = shutil.copy(folder / "ca.crt", folder / "trusted.pem")
+        served = shutil.copy(folder / "nodes/db1.crt", folder / "served.pem")
+
+        assert take(folder, step) == {"changed": True, "chained": True}
+        assert bool(issued(folder)) == (step == "sign")
+
+        assert accepts(trusted, folder / "nodes/db1.crt")
+        assert accepts(folder / "ca.crt", served)
+        assert accepts(
+            folder / "client.pem", folder / "servers/db1.crt", "-verify_hostname", "db.example.com"
+        )
+    assert not accepts(folder / "ca.crt", first)
+
+
+@pytest.mark.parametrize("done", [1, 2, 3])
+def test_a_rotation_that_starts_over_keeps_the_same_new_authority(folder, done):
+    for step in STEPS[:done]:
+        take(folder, step)
+    new = (folder / "next-ca.key").read_bytes()
+
+    assert [take(folder, step)["changed"] for step in STEPS] == [False] * done + [True] * (4 - done)
+    assert (folder / "ca.key").read_bytes() == new
+
+
+@pytest.mark.parametrize("name", ["next-ca.key", "ca-chain.crt", "ca.crt"])
+def test_a_crash_before_any_write_of_the_first_step_costs_no_client(folder, monkeypatch, name):
+    write = authority.write
+    monkeypatch.setattr(
+        authority, "write", lambda path, text: sys.exit() if path.name == name else write(path, text)
+    )
+    with pytest.raises(SystemExit):
+        authority.trust(folder, 30)
+
+    assert issued(folder) == []
+    for step in STEPS:
+        take(folder, step)
+        issued(folder)
+    assert accepts(folder / "client.pem", folder / "servers/db1.crt")
+
+
+def test_a_lost_key_is_replaced_but_clients_need_the_new_authority(folder):
+    (folder / "ca.key").unlink()
+
+    assert [take(folder, step)["chained"] for step in STEPS] == [False] * 4
+    issued(folder)
+
+    assert accepts(folder / "ca.crt", folder / "servers/db1.crt")
+    assert not accepts(folder / "client.pem", folder / "servers/db1.crt")
+
+
+def test_a_key_that_a_host_made_is_certified_once_and_never_copied(folder):
+    script = (ROLES / "cluster_secrets/files/make_keys.sh").read_text().replace("/etc/", f"{folder}/etc/")
+    made = subprocess.run(("bash", "-c", script, "-", "servers"), check=True, capture_output=True).stdout
+    (kept,) = (folder / "etc/primacy/keys").iterdir()
+
+    assert issued(folder, host_keys={"db1": yaml.safe_load(made)}) == ["servers/db1.crt"]
+
+    assert (folder / "servers/db1.key").read_text() == f"/{kept.relative_to(folder)}"
+    assert (issued(folder), kept.stat().st_mode & 0o777) == ([], 0o600)
+
+
+@pytest.mark.parametrize(
+    ("kind", "purpose"),
+    [("replicators", "sslserver"), ("servers", "sslclient")],
+    ids=["replication", "server"],
+)
+def test_the_certificates_of_postgresql_do_not_stand_in_for_each_other(folder, kind, purpose):
+    assert accepts(folder / "ca.crt", folder / kind / "db1.crt")
+    assert not accepts(folder / "ca.crt", folder / kind / "db1.crt", "-purpose", purpose)
