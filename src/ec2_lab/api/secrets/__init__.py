@@ -1,0 +1,1 @@
+"""Secrets Manager and Parameter Store: moto's, with AWS's limits, staging labels and KMS permissions."""
