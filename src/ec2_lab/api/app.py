@@ -53,6 +53,7 @@ from ec2_lab.api.iam import Authorizer
 from ec2_lab.api.monitoring.services import Monitoring
 from ec2_lab.api.quotas import Quotas
 from ec2_lab.api.region import LabRegion
+from ec2_lab.api.secrets import services as secrets
 from ec2_lab.api.throttle import Throttle
 from ec2_lab.engine import VOLUME_DEADLINE_S, Engine
 from ec2_lab.errors import LabError
@@ -235,7 +236,7 @@ class ApiFrontend:
         if call.service != "ec2":
             if call.service == "iam" and call.action == "SimulatePrincipalPolicy":
                 return simulator.simulate(call, self.iam.organization), []
-            answer = self.quotas.answer(call) or self._ask_moto(environ)
+            answer = self.quotas.answer(call) or secrets.answer(call) or self._ask_moto(environ)
             # CloudFormation and Auto Scaling also change EC2 state, though rarely.
             changes = call.service in ("cloudformation", "autoscaling") and not call.action.startswith(_READS)
             return answer, self.engine.follow(call) if changes else []

@@ -32,6 +32,7 @@ from typing import Any
 from ec2_lab.api import ACCOUNT, REGION
 from ec2_lab.api.calls import Call
 from ec2_lab.api.policies import Request
+from ec2_lab.api.secrets import resources as secrets
 from ec2_lab.model import MONITORING_ADDRESSES
 
 _Context = dict[str, tuple[str, ...]]
@@ -65,6 +66,8 @@ def requests(call: Call, ec2: Any) -> list[Request]:
         return []
     if call.service == "dynamodb":
         return list(_of_dynamodb(call))
+    if call.service in secrets.SERVICES:
+        return secrets.requests(call)
     if call.service == "ec2":
         return [Request(f"ec2:{call.action}", arn, context) for arn, context in _of_ec2(call, ec2)]
     if call.service in MONITORING_ADDRESSES:

@@ -36,7 +36,7 @@ def key_is_usable(call: Call, _backend: Any) -> None:
                 "InvalidParameterDependency",
                 "The parameter KmsKeyId requires the parameter Encrypted to be set.",
             )
-        key = _key(name)
+        key = find_key(name)
         if key is None:
             raise Refused("InvalidKmsKey.NotFound", f"The KMS key '{name}' does not exist.")
         if key.key_state != "Enabled":
@@ -48,13 +48,13 @@ def key_is_usable(call: Call, _backend: Any) -> None:
 def name_by_arn(backend: Any) -> None:
     """Replace each encrypted volume's key ID with its ARN, and mark the default key as AWS managed."""
     for volume in backend.volumes.values():
-        if volume.encrypted and (key := _key(volume.kms_key_id or _DEFAULT_ALIAS)):
+        if volume.encrypted and (key := find_key(volume.kms_key_id or _DEFAULT_ALIAS)):
             volume.kms_key_id = key.arn
             if _DEFAULT_ALIAS in key.aliases:
                 key.key_manager = "AWS"
 
 
-def _key(name: str) -> Any | None:
+def find_key(name: str) -> Any | None:
     """Find a key by ID, alias or the ARN of either; None if it does not exist."""
     kms: Any = moto_backends.get_backend("kms")[ACCOUNT][REGION]
     alias = kms.get_alias_name(name)

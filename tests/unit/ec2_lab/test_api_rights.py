@@ -50,7 +50,7 @@ class Node:
         self.iam.put_role_policy(RoleName="node", PolicyName=name, PolicyDocument=document)
 
     def client(self, service: str) -> Any:
-        made = self.lab.client(service, self.lab.port_of(self.lab.api.at(PORTS[service])))
+        made = self.lab.client(service, self.lab.port_of(self.lab.api.at(PORTS.get(service, API_ADDRESS))))
         made._request_signer._credentials.access_key = self.keys.access_key
         return made
 
