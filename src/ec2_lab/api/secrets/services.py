@@ -85,7 +85,11 @@ def _put(secret: Any, asked: dict[str, Any]) -> Answer:
         labels = {*asked.get("VersionStages", [CURRENT]), *([] if _holder(secret, CURRENT) else [CURRENT])}
         _check_labels(secret, labels)
         _make_room(secret)
-        made = {"createdate": int(time.time()), "version_id": version_id, "version_stages": []}
+        made: dict[str, Any] = {
+            "createdate": int(time.time()),
+            "version_id": version_id,
+            "version_stages": [],
+        }
         secret.versions[version_id] = made | value
         for label in sorted(labels):
             _attach(secret, label, version_id)
