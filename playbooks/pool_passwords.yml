@@ -2,6 +2,9 @@
 # Copies the roles' current passwords to PgBouncer on Debian 12. Other poolers ask PostgreSQL at each login; for a newer PgBouncer,
 # this repairs the role and the function that it asks with. site.yml runs it too.
 #   ansible-playbook playbooks/pool_passwords.yml -i inventory/NAME
+- name: Fetch the secrets
+  ansible.builtin.import_playbook: internal/fetch_secrets.yml
+
 - name: Update the passwords in the poolers
   hosts: ~^(db|pool)$:&up
   any_errors_fatal: true

@@ -61,6 +61,12 @@
         name: postgresql
         tasks_from: objects
 
+    - name: Publish the application roles' logins
+      ansible.builtin.include_role:
+        name: cluster_secrets
+        tasks_from: publish
+      when: primacy_secrets | default('') == 'secrets-manager'
+
     - name: Create the monitor's role
       ansible.builtin.include_role:
         name: monitor
@@ -121,6 +127,12 @@
         content: "{{ hostvars[groups['prove_primary'][0]].prove_cluster.system_identifier }}\n"
         dest: "{{ primacy_secrets_dir }}/system-identifier"
         mode: "0600"
+
+    - name: Store the system identifier
+      ansible.builtin.include_role:
+        name: cluster_secrets
+        tasks_from: store
+      when: primacy_secrets | default('') == 'secrets-manager'
 
     - name: Report surplus nodes
       ansible.builtin.debug:

@@ -2,6 +2,9 @@
 # Creates a new cluster from the backups of another one, optionally at a point in time (docs/how-to/backup-and-pitr.md). With
 # `--tags plan` it only shows what it would restore.
 #   ansible-playbook playbooks/restore.yml -i inventory/NAME -e restore_cluster=NAME [-e restore_to=2026-12-24T16:05:00Z]
+- name: Fetch the secrets
+  ansible.builtin.import_playbook: internal/fetch_secrets.yml
+
 - name: Plan the restore
   hosts: localhost
   any_errors_fatal: true

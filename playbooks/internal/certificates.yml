@@ -8,3 +8,9 @@
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: nodes
+
+    - name: Store the certificates before they are used
+      ansible.builtin.include_role:
+        name: cluster_secrets
+        tasks_from: store
+      when: primacy_secrets | default('') == 'secrets-manager'

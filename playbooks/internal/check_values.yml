@@ -20,3 +20,6 @@
       vars:
         check_hosts: "{{ groups['all'] | union(['localhost']) | difference(check_validated | default([])) | sort }}"
         check_problems: "{{ hostvars | primacy.primacy.inventory_problems(check_hosts, check_only | default('')) }}"
+
+- name: Fetch the secrets
+  ansible.builtin.import_playbook: fetch_secrets.yml

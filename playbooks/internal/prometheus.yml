@@ -12,6 +12,12 @@
         tasks_from: export
       when: primacy_has_exporters
 
+    - name: Store these files
+      ansible.builtin.include_role:
+        name: cluster_secrets
+        tasks_from: store
+      when: primacy_secrets | default('') == 'secrets-manager'
+
 # Prometheus stops before the exporters do, or it would report them.
 - name: Prepare the Prometheus host, or stop Prometheus
   hosts: "{{ 'mon:&up' if 'mon' in groups and 'up' in groups else '!all' }}" # no warning about a missing group
@@ -96,3 +102,9 @@
         - >-
           groups['all'] | difference(['localhost']) | map('extract', hostvars) | rejectattr('exporters__retired.rc', 'defined')
           | length == 0
+
+    - name: Store their deletion
+      ansible.builtin.include_role:
+        name: cluster_secrets
+        tasks_from: store
+      when: primacy_secrets | default('') == 'secrets-manager'

@@ -22,6 +22,12 @@
   delegate_to: localhost
   become: false
 
+- name: Store the record before the server stops
+  ansible.builtin.include_role:
+    name: cluster_secrets
+    tasks_from: store
+  when: primacy_secrets | default('') == 'secrets-manager'
+
 - name: Stop and disable the existing server's unit
   ansible.builtin.systemd_service:
     name: "{{ adopt__found.run.unit }}"

@@ -38,3 +38,6 @@
 
     - name: Create the cluster's CA
       ansible.builtin.include_tasks: authority.yml
+
+- name: Store the new secrets before they are used
+  ansible.builtin.import_tasks: store.yml

@@ -15,3 +15,6 @@
 
     - name: Issue the certificates
       ansible.builtin.include_tasks: nodes.yml
+
+- name: Store the new secrets before they are used
+  ansible.builtin.import_tasks: store.yml

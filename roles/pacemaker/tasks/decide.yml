@@ -33,3 +33,9 @@
   delegate_to: localhost
   become: false
   run_once: true
+
+- name: Store the record
+  ansible.builtin.include_role:
+    name: cluster_secrets
+    tasks_from: store
+  when: primacy_secrets | default('') == 'secrets-manager'

@@ -49,6 +49,12 @@
   become: false
   run_once: true
 
+- name: Store the deletion
+  ansible.builtin.include_role:
+    name: cluster_secrets
+    tasks_from: store
+  when: primacy_secrets | default('') == 'secrets-manager'
+
 - name: Report resources that are no longer managed
   ansible.builtin.debug:
     msg: >-

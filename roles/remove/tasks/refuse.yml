@@ -44,3 +44,9 @@
   delegate_to: localhost
   become: false
   when: remove_hosts | length == 0 and remove__with_agent | length > 0
+
+- name: Store the record
+  ansible.builtin.include_role:
+    name: cluster_secrets
+    tasks_from: store
+  when: primacy_secrets | default('') == 'secrets-manager'

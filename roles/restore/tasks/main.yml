@@ -11,6 +11,12 @@
   delegate_to: localhost
   become: false
 
+- name: Store the record
+  ansible.builtin.include_role:
+    name: cluster_secrets
+    tasks_from: store
+  when: primacy_secrets | default('') == 'secrets-manager'
+
 - name: Report the last restored transaction
   ansible.builtin.debug:
     msg: >-

@@ -39,6 +39,12 @@
   become: false
   when: upgrade__is_primary
 
+- name: Store the system identifier
+  ansible.builtin.include_role:
+    name: cluster_secrets
+    tasks_from: store
+  when: primacy_secrets | default('') == 'secrets-manager'
+
 # PostgreSQL has failed to archive until now, and may pause for a minute before it works off the backlog.
 - name: Continue the backups with the old version
   ansible.builtin.command: runuser -u postgres -- failover-backup --after-upgrade

@@ -35,7 +35,7 @@ VARIABLES = (
     *("primacy_instance", "ec2_state", "group_names", "ansible_host", "ansible_port", "ansible_user"),
     *("ansible_ssh_private_key_file", "ansible_private_key_file", "ansible_ssh_common_args"),
     *("ansible_ssh_extra_args", "ansible_host_key_checking", "ansible_ssh_timeout", "postgresql_port"),
-    "primacy_store_table",
+    *("primacy_store_table", "primacy_secrets"),
 )
 # Base64 between markers reads the same in the output of every callback plugin.
 TEMPLATE = (
@@ -87,6 +87,8 @@ def read(sources: Sequence[str]) -> Inventory:
         note("could not read the inventory; using the hosts last read")
         return known  # EC2's API may be down just when an operator needs the nodes
     inventory = parse(variables)
+    if any(values.get("primacy_secrets") == "secrets-manager" for values in variables.values()):
+        _fetch_secrets(inventory)
     with contextlib.suppress(OSError):  # a read-only home only makes the next command slower
         file = _cache(sources)
         file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -116,6 +118,26 @@ def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:
     secrets = Path(node.get("primacy_secrets_dir", "")).expanduser()
     table = node.get("primacy_store_table", "primacy")  # the role's default is not in the inventory
     return Inventory(node.get("primacy_cluster", ""), node.get("primacy_region", ""), secrets, hosts, table)
+
+
+def _fetch_secrets(inventory: Inventory) -> None:
+    """Update the working copy, which has the SSH key. Raises Failure only if there is none yet."""
+    import boto3  # slow to import, and most clusters never need it
+    from botocore.config import Config
+    from botocore.exceptions import BotoCoreError, ClientError
+
+    from primacy.secret_store import Refused, account, working_copy
+
+    brief = Config(connect_timeout=2, read_timeout=3, retries={"total_max_attempts": 1})
+    try:
+        ours = account.Account(boto3.session.Session(region_name=inventory.region), inventory.name, brief)
+        with working_copy.opened(ours, inventory.secrets_dir, wait=False) as copy:
+            copy.fetch()
+    except (Refused, ClientError, BotoCoreError, OSError) as error:
+        if not (inventory.secrets_dir / "ssh").is_dir():
+            hint = "Check your AWS credentials: they need secretsmanager:GetSecretValue and kms:Decrypt."
+            raise Failure(f"could not fetch the cluster's secrets: {error}", hint=hint) from None
+        note("could not fetch the secrets; using those last fetched")
 
 
 def _host(name: str, values: Mapping[str, Any]) -> Host:

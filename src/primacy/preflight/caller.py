@@ -46,10 +46,15 @@ OURS = {
         )
     ],
     "ec2-instance-connect": ["instance-connect-endpoint/*"],
-    "iam": [f"{kind}/{{cluster}}-{role}" for kind in ("role", "instance-profile") for role in ("db", "mon")],
-    "kms": ["key/*", "alias/primacy-{cluster}"],
+    "iam": [
+        *(f"{kind}/{{cluster}}-{role}" for kind in ("role", "instance-profile") for role in ("db", "mon")),
+        "policy/primacy/{cluster}/primacy-{cluster}.app",
+    ],
+    "kms": ["key/*", "alias/primacy-{cluster}", "alias/primacy/{cluster}/secrets"],
     "logs": ["log-group:/primacy/{cluster}/agent", "log-group:/primacy/{cluster}/agent:*"],
     "s3": ["primacy-{cluster}-{account}-{region}"],
+    "secretsmanager": ["secret:primacy/{cluster}/controller-AbCdEf"],
+    "ssm": ["parameter/primacy/{cluster}/roles/app"],
 }
 
 

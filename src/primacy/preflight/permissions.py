@@ -63,6 +63,19 @@ WITH_CLOUDWATCH = (
     *_of("cloudwatch", "PutDashboard", "PutMetricAlarm", "TagResource"),
     *_of("logs", "CreateLogGroup", "PutRetentionPolicy", "TagResource"),
 )
+WITH_SECRETS_MANAGER = (
+    *_of("secretsmanager", "CreateSecret", "DescribeSecret", "GetSecretValue", "PutSecretValue"),
+    *_of("secretsmanager", "RestoreSecret", "TagResource", "UpdateSecretVersionStage"),
+    *_of("kms", "Decrypt", "GenerateDataKey"),
+    *_of("iam", "CreatePolicy", "CreatePolicyVersion", "DeletePolicyVersion"),
+)
+WITH_PARAMETERS = (*_of("ssm", "DeleteParameters", "GetParameter", "PutParameter"), *_of("kms", "Encrypt"))
+TO_DELETE_SECRETS = (*_of("secretsmanager", "DeleteSecret", "ListSecrets"), *_of("iam", "DeletePolicy"))
+
+
+def for_secrets(*, parameters: bool) -> tuple[str, ...]:
+    """Return the actions with which a cluster's secrets get into Secrets Manager."""
+    return (*WITH_SECRETS_MANAGER, *WITH_A_KEY_OF_ITS_OWN, *(WITH_PARAMETERS if parameters else ()))
 
 
 def wanted(wish: dict[str, Any], *, cluster: bool, bucket: bool, connect_endpoint: bool) -> list[str]:
@@ -78,5 +91,6 @@ def wanted(wish: dict[str, Any], *, cluster: bool, bucket: bool, connect_endpoin
         (WITH_A_CONNECT_ENDPOINT, connect_endpoint),
         (WITH_A_BUCKET, bucket),
         (WITH_CLOUDWATCH, cluster and wish.get("cloudwatch")),
+        (for_secrets(parameters=bool(wish.get("parameters"))), cluster and wish.get("secrets_manager")),
     )
-    return [action for actions, applies in cases if applies for action in actions]
+    return list(dict.fromkeys(action for actions, applies in cases if applies for action in actions))

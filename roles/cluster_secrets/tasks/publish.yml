@@ -1,0 +1,10 @@
+---
+# Include this once PostgreSQL has the roles' passwords, and after every change of ca.crt.
+- name: Publish the application roles' logins
+  ansible.builtin.include_tasks: step.yml
+  vars:
+    cluster_secrets__step: publish
+    cluster_secrets__more:
+      roles: "{{ cluster_secrets__roles }}"
+      endpoints: "{{ primacy_endpoints }}"
+  when: cluster_secrets__are_stored

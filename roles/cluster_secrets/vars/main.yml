@@ -1,0 +1,11 @@
+---
+cluster_secrets__are_stored: "{{ primacy_secrets == 'secrets-manager' }}"
+cluster_secrets__wish:
+  region: "{{ primacy_region }}"
+  cluster: "{{ cluster_secrets_cluster }}"
+  directory: "{{ cluster_secrets_dir | expanduser | realpath }}"
+  check_mode: "{{ ansible_check_mode }}"
+# The defaults are those of roles/postgresql.
+cluster_secrets__roles: >-
+  {{ postgresql_roles | default([{'name': primacy_app_user, 'password_file': 'app'}])
+  | primacy.primacy.roles_published(postgresql_databases | default([]), primacy_app_database, primacy_secrets_parameters) }}

@@ -1,0 +1,122 @@
+"""Each application reads its own login, and no other secret."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+from tests.unit.ec2_lab.api_lab import Lab
+from tests.unit.ec2_lab.test_api_monitoring import code
+from tests.unit.ec2_lab.test_api_rights import Node, allow
+from tests.unit.secrets.controllers import APP, SECRET, Controller
+
+from primacy.inventory import Refused, secret_store
+
+OF_APP = "primacy/main/roles/app"
+POLICY = "arn:aws:iam::123456789012:policy/primacy/main/primacy-main.app"
+WITH_A_PARAMETER, ROTATING = APP | {"has_parameter": True}, APP | {"rotates": True}
+
+
+def rotate(controller: Controller, username: str, stage: str = "AWSCURRENT") -> None:
+    login = controller.login("app") | {"username": username, "password": username[::-1], "rotated_at": "then"}
+    controller.manager.put_secret_value(
+        SecretId=OF_APP, SecretString=json.dumps(login), VersionStages=[stage]
+    )
+
+
+def test_secret_and_parameter_have_the_shape_of_rds_and_follow_the_directory(
+    lab: Lab, first: Controller
+) -> None:
+    assert [first.step("publish", WITH_A_PARAMETER) for _ in range(2)] == [True, False]
+    first.write({"passwords/app": "two\n", "ca.crt": "x" * 5000})
+    assert first.step("publish", WITH_A_PARAMETER)
+
+    where = {"engine": "postgres", "host": "172.16.52.1", "port": 5432, "dbname": "shop"}
+    assert first.login("app") == where | {"username": "app", "password": "two", "ca": "x" * 5000}
+    parameter = lab.client("ssm").get_parameter(Name=f"/{OF_APP}", WithDecryption=True)["Parameter"]
+    assert (parameter["Type"], json.loads(parameter["Value"])) == ("SecureString", first.login("app"))
+
+
+def test_the_policy_allows_only_the_roles_own_secret_and_parameter(lab: Lab, first: Controller) -> None:
+    first.step("publish", WITH_A_PARAMETER, WITH_A_PARAMETER | {"name": "app-report"})
+    node = Node(lab)
+    node.iam.attach_role_policy(RoleName="node", PolicyArn=POLICY)
+    get, parameter = node.client("secretsmanager").get_secret_value, node.client("ssm").get_parameter
+    names, denied = (OF_APP, f"{OF_APP}-report", SECRET), "AccessDeniedException"
+
+    assert [code(get, SecretId=name) for name in names] == ["", denied, denied]
+    assert [code(parameter, Name=f"/{name}", WithDecryption=True) for name in names[:2]] == ["", denied]
+    node.may(allow("secretsmanager:*"))
+    assert code(get, SecretId=SECRET) == denied  # by the key
+
+
+def test_a_parameter_that_is_no_longer_wanted_is_deleted(lab: Lab, first: Controller) -> None:
+    for role in (WITH_A_PARAMETER, APP) * 3:  # more versions than a policy may have
+        assert first.step("publish", role)
+
+    assert code(lab.client("ssm").get_parameter, Name=f"/{OF_APP}") == "ParameterNotFound"
+
+
+def test_moving_back_deletes_all_but_an_attached_policy(lab: Lab, first: Controller) -> None:
+    first.step("publish", WITH_A_PARAMETER, APP | {"name": "web"})
+    first.manager.create_secret(Name="primacy/main-2/roles/app", SecretString="theirs")
+    Node(lab).iam.attach_role_policy(RoleName="node", PolicyArn=POLICY)
+
+    first.step("move-out", WITH_A_PARAMETER)
+
+    assert [one["Name"] for one in first.manager.list_secrets()["SecretList"]] == ["primacy/main-2/roles/app"]
+    assert [one["Arn"] for one in lab.client("iam").list_policies(Scope="Local")["Policies"]] == [POLICY]
+    assert code(lab.client("ssm").get_parameter, Name=f"/{OF_APP}") == "ParameterNotFound"
+
+
+def test_a_rotating_role_gets_a_new_authority_and_keeps_both_logins(first: Controller) -> None:
+    first.step("publish", ROTATING)
+    for username in ("app_a", "app_b"):
+        rotate(first, username)
+    before = first.login("app")
+    assert not first.step("publish", ROTATING)
+    first.write({"ca.crt": "bundle"})
+
+    assert first.step("publish", ROTATING)
+
+    assert first.login("app") == before | {"ca": "bundle"}
+    assert first.login("app", "AWSPREVIOUS")["username"] == "app_a"
+
+
+def test_a_rotation_is_never_overwritten_or_left_behind(first: Controller) -> None:
+    first.step("publish", ROTATING)
+    first.write({"ca.crt": "bundle"})
+    first.once("before-call.*.UpdateSecretVersionStage", lambda: rotate(first, "app_a"))
+    assert (first.refusal("publish", ROTATING), first.login("app")["username"]) == (
+        "SecretChangedMeanwhile",
+        "app_a",
+    )
+
+    rotate(first, "app_b", "AWSPENDING")
+    assert first.refusal("publish", ROTATING) == "RotationUnfinished"
+    assert [first.refusal("move-out", role) for role in (ROTATING, APP)] == ["RoleRotates"] * 2
+
+
+@pytest.mark.parametrize(
+    ("role", "more", "error"),
+    [
+        ({"name": "my app"}, {}, "RoleRefused"),
+        ({"rotate_days": 7}, {"primacy_secrets_parameters": ["app"]}, "ParameterRefused"),
+        ({}, {"primacy_secrets_parameters": ["other"]}, "ParameterRefused"),
+        ({}, {"primacy_secrets_parameters": ["app"], "primacy_secrets": "folder"}, "ParameterRefused"),
+    ],
+)
+def test_what_cannot_be_published_is_refused(role: dict[str, Any], more: dict[str, Any], error: str) -> None:
+    roles = [{"name": "app", "password_file": "app"} | role]
+
+    with pytest.raises(Refused, match=error):
+        secret_store.check({"primacy_secrets": "secrets-manager", "postgresql_roles": roles} | more)
+
+
+def test_roles_with_a_password_are_published_with_the_database_that_they_own() -> None:
+    roles = [{"name": "a", "password_file": "a"}, {"name": "group"}, {"name": "b", "password_file": "b"}]
+
+    found = secret_store.published(roles, [{"name": "of_b", "owner": "b"}], "app", [])
+
+    assert [(role["name"], role["dbname"]) for role in found] == [("a", "app"), ("b", "of_b")]
