@@ -12,6 +12,7 @@ from ansible_collections.primacy.primacy.src.primacy.inventory import (
     databases,
     hba,
     roles,
+    secret_store,
     sizes,
 )
 
@@ -38,6 +39,7 @@ class FilterModule:
             "databases_declared": _named(databases.declared),
             "databases_locales": _named(databases.locales),
             "roles_declared": _named(roles.declared),
+            "roles_published": secret_store.published,
             "pg_size": sizes.size,
             "hba_lines": _named(hba.lines),
             "hba_networks": _named(hba.networks),

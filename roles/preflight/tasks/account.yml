@@ -32,6 +32,8 @@
         way_out: "{{ preflight_way_out }}"
       fencing: "{{ preflight_fencing.method | default('none') }}"
       cloudwatch: "{{ primacy_has_cloudwatch | default(false) }}"
+      secrets_manager: "{{ primacy_secrets | default('') == 'secrets-manager' }}"
+      parameters: "{{ primacy_secrets_parameters | default([]) }}"
       connect_endpoint: "{{ provision_connect_endpoint | default(false) | bool }}"
       ssh_arguments: "{{ ansible_ssh_common_args | default('') }}"
 

@@ -227,6 +227,15 @@ argument_specs:
         type: str
         default: empty
         description: ARN of a KMS key in that region. Set it if, and only if, `primacy_backup_kms_key` is set.
+      primacy_secrets:
+        type: str
+        default: folder
+        choices: [folder, secrets-manager]
+        description: Where the secrets are kept. With `secrets-manager`, `primacy_secrets_dir` is a working copy.
+      primacy_secrets_parameters:
+        type: list
+        elements: str
+        description: Roles whose login is also published as a SecureString in Parameter Store.
       primacy_secrets_dir:
         type: path
         default: "`inventory/NAME/.secrets`"

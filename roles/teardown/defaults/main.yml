@@ -18,3 +18,5 @@ teardown_confirm: ""
 teardown_data_volumes: []
 # Also delete the cluster's log groups in CloudWatch.
 teardown_logs: false
+# Also delete the cluster's secrets in Secrets Manager.
+teardown_secrets: false

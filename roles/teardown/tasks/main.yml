@@ -36,3 +36,9 @@
 
 - name: Remove the lease if no data volume is left
   ansible.builtin.include_tasks: store.yml
+
+- name: Delete the secrets if asked to
+  ansible.builtin.include_role:
+    name: cluster_secrets
+    tasks_from: delete
+  when: teardown_secrets | bool

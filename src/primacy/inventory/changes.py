@@ -44,6 +44,7 @@ _APPLIED = """
     postgresql_hba_entries postgresql_writable_paths postgresql_extension_packages postgresql_roles
     postgresql_extensions postgresql_max_wal_size
     primacy_pgdg primacy_pgdg_url primacy_pgdg_key primacy_pgdg_fingerprint
+    primacy_secrets_parameters
     app_host_tcp_retries2 cluster_secrets_renew_days
     host_base_packages host_base_time_servers host_base_journal_max host_base_sysctls host_base_masked_units
     primacy_sns_topic primacy_webhook_url primacy_slack_url
@@ -63,6 +64,7 @@ _ARGUMENTS = """
     upgrade_go_back upgrade_remove_old
     teardown_confirm teardown_data_volumes teardown_final_snapshot teardown_snapshot_within_s teardown_logs
     update_packages update_exclude update_reboot update_skip_hosts update_pooler_wait_s update_without_standby
+    teardown_secrets
     update_accept_collations update_lose_logical_slots
 """
 # The settings, their kind, and the remedy or effect. Without a text, the argument spec describes the effect.
@@ -113,6 +115,7 @@ _ROWS = (
         Kind.REFUSED,
         f"A key can be added, but existing backups need theirs. To replace it, {_BUCKET}.",
     ),
+    ("primacy_secrets", Kind.PLAYBOOK, "On an existing cluster, run `move_secrets.yml`; it changes no host."),
     ("ha_stack", Kind.PLAYBOOK, "Run `change_stack.yml`; PostgreSQL keeps running."),
     (
         "primacy_backup",

@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from . import Refused, conf, databases, events, hba, monitoring, pooling, roles
+from . import Refused, conf, databases, events, hba, monitoring, pooling, roles, secret_store
 
 Specs = Mapping[str, Mapping[str, Any]]  # from the roles' meta/argument_specs.yml, by variable
 
@@ -56,6 +56,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
         lambda: hba.lines(values.get("postgresql_hba_entries"), declared),
         lambda: events.check(values),
         lambda: monitoring.check(values),
+        lambda: secret_store.check(values),
         lambda: conf.lines(values.get("postgresql_settings")),
         lambda: conf.check_owner(values.get("postgresql_settings"), own_settings),
         lambda: conf.check_preset(values.get("postgresql_settings")),
