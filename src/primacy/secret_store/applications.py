@@ -28,6 +28,8 @@ def publish(account: Account, root: Path, roles: list[Role], host: str, port: in
     """Write what differs, and return the names of the roles for which something did."""
     changed = []
     for role in roles:
+        if not (root / "passwords" / role.password_file).is_file():
+            continue  # declared since site.yml last ran, so PostgreSQL does not have it either
         login = {
             "engine": "postgres",
             "host": host,
