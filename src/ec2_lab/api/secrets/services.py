@@ -1,4 +1,4 @@
-"""What moto lacks of Secrets Manager and Parameter Store. Use under the lock.
+"""The rules of Secrets Manager and Parameter Store that moto lacks. Use under the lock.
 
 Simulated:
 - [documented] a secret's value has at most 65,536 bytes, and its name only letters, digits and `/_+=.@-`
