@@ -235,6 +235,7 @@ argument_specs:
       primacy_secrets_parameters:
         type: list
         elements: str
+        default: "`[]`"
         description: Roles whose login is also published as a SecureString in Parameter Store.
       primacy_secrets_dir:
         type: path
