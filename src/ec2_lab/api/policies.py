@@ -6,8 +6,10 @@ Simulated:
 - [documented] actions ignore case, resources do not; both accept * and ? <IAM user guide: Action, Resource>
 - [documented] a condition on a missing key is false, except with `IfExists`, a negated operator,
   `ForAllValues` or `Null` <IAM user guide: condition operators>
-- [not simulated] numeric, date and IP address conditions, and policy variables: the call fails with an error
-  that names the condition
+- [documented] numeric conditions compare integers and decimals <IAM user guide: condition operators>
+- [assumed] a value that is not a number matches no number
+- [not simulated] date and IP address conditions, and policy variables: the call fails with an error that
+  names the condition
 """
 
 from __future__ import annotations
@@ -17,6 +19,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
+from operator import eq, ge, gt, le, lt
 from typing import Any
 
 Statement = Mapping[str, Any]
@@ -85,6 +88,16 @@ def _like(pattern: str, found: str) -> bool:
     return re.fullmatch(fnmatch.translate(plain), found) is not None
 
 
+def _numeric(compare: Callable[[float, float], bool]) -> Callable[[str, str], bool]:
+    def test(wanted: str, found: str) -> bool:
+        try:
+            return compare(float(found), float(wanted))
+        except ValueError:
+            return False
+
+    return test
+
+
 _TESTS: dict[str, Callable[[str, str], bool]] = {
     "stringequals": lambda wanted, found: wanted == found,
     "stringequalsignorecase": lambda wanted, found: wanted.lower() == found.lower(),
@@ -92,6 +105,11 @@ _TESTS: dict[str, Callable[[str, str], bool]] = {
     "arnequals": _like,
     "arnlike": _like,
     "bool": lambda wanted, found: wanted.lower() == found.lower(),
+    "numericequals": _numeric(eq),
+    "numericlessthan": _numeric(lt),
+    "numericlessthanequals": _numeric(le),
+    "numericgreaterthan": _numeric(gt),
+    "numericgreaterthanequals": _numeric(ge),
 }
 
 
