@@ -1,0 +1,6 @@
+---
+# With postgresql_iam_logins, installs the following; without, removes it:
+#   /etc/failover-iam-login.json   the issuers, and each role's principals
+#   failover-iam-login.service     runs from the agent's release; the issuers' keys are in /var/lib/failover-iam-login
+- name: Set up or remove the verifier of IAM logins
+  ansible.builtin.include_tasks: "{{ 'install' if iam_login__principals else 'retire' }}.yml"

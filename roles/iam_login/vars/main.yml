@@ -1,0 +1,9 @@
+---
+iam_login__principals: "{{ postgresql_iam_logins | default([]) | primacy.primacy.iam_principals }}"
+iam_login__unit: /etc/systemd/system/failover-iam-login.service
+iam_login__settings_file: /etc/failover-iam-login.json
+iam_login__settings:
+  cluster: "{{ primacy_cluster }}"
+  issuers: "{{ iam_login__issuers.stdout | from_json }}"
+  principals: "{{ iam_login__principals }}"
+  keys_endpoint_url: "{{ (primacy_endpoint_urls | default({}, true)).sts_oidc | default('', true) }}"
