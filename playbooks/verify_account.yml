@@ -8,7 +8,9 @@
   gather_facts: false
   vars_prompt:
     - name: verify_account_confirm
-      prompt: This creates a VPC and two nano instances for about five minutes (less than 0.01 USD), then deletes them. Type yes to continue
+      prompt: >-
+        This creates a VPC, two nano instances and an IAM role for about five minutes (less than 0.01 USD), then deletes them. Type yes to
+        continue
       private: false
   tasks:
     - name: Check the confirmation
@@ -36,8 +38,8 @@
 
     - name: Report the results
       ansible.builtin.debug:
-        msg: "{{ 'as assumed' if item.as_assumed else 'different' }}: {{ item.behaviour }} ({{ item.found }}){{
-          '' if item.as_assumed else '. This means: ' ~ item.means }}."
+        msg: "{{ 'not tried' if item.as_assumed is none else 'as assumed' if item.as_assumed else 'different' }}: {{ item.behaviour }} ({{
+          item.found }}){{ '. This means: ' ~ item.means if item.as_assumed is false else '' }}."
       loop: "{{ verify_account_told.stdout | from_json }}"
       loop_control: {label: "{{ item.behaviour }}"}
 
@@ -46,9 +48,9 @@
         that: verify_account_different | length == 0
         quiet: true
         fail_msg: >-
-          AccountDiffers: {{ verify_account_different | length }} of {{ verify_account_told.stdout | from_json | length }} behaviours
+          AccountDiffers: {{ verify_account_different | length }} of {{ verify_account_tried | length }} behaviours
           differ from what Primacy assumes: {{ verify_account_different | join('; ') }}. The test resources were deleted. HINT: the output
           above explains each difference.
       vars:
-        verify_account_different: >-
-          {{ verify_account_told.stdout | from_json | rejectattr('as_assumed') | map(attribute='behaviour') }}
+        verify_account_different: "{{ verify_account_tried | rejectattr('as_assumed') | map(attribute='behaviour') }}"
+        verify_account_tried: "{{ verify_account_told.stdout | from_json | rejectattr('as_assumed', 'none') }}"

@@ -1,1 +1,1 @@
-"""Tests on a real AWS account what Primacy assumes about EC2."""
+"""Tests on a real AWS account what Primacy assumes about EC2 and STS."""

@@ -1,7 +1,8 @@
-"""Test Primacy's assumptions about EC2 on a real account, in a temporary VPC.
+"""Test Primacy's assumptions about EC2 and STS on a real account, with a temporary VPC and IAM role.
 
 Usage: verify_account REGION ZONE IMAGE_OWNER IMAGE_NAME [NODE_TYPE]
-Prints [{"behaviour", "as_assumed", "found", "means"}…]. Leftovers of a killed run are removed first.
+Prints [{"behaviour", "as_assumed", "found", "means"}…]; `as_assumed` is null if it was not tried.
+Leftovers of a killed run are removed first.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ import sys
 import boto3
 
 from primacy.controller import images
+from primacy.verify_account import iam_tokens
 from primacy.verify_account.behaviours import look
 from primacy.verify_account.stage import Stage
 
@@ -29,7 +31,7 @@ def main() -> None:
         found = look(stage)
     finally:
         stage.clear()
-    json.dump(found, sys.stdout)
+    json.dump(found + iam_tokens.look(boto3.Session(region_name=region)), sys.stdout)
 
 
 if __name__ == "__main__":

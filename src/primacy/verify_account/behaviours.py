@@ -26,19 +26,19 @@ def look(stage: Stage) -> list[dict[str, object]]:
     missing = _answer(ec2.replace_route, **to_machine)
     ec2.create_route(**to_machine)
     return [
-        _told(
+        result(
             "ReplaceRoute refuses to replace a route that does not exist",
             "InvalidRoute.NotFound" in missing or "no route defined" in missing,
             missing,
             "agents cannot create a virtual IP's missing route: create it once with aws ec2 create-route",
         ),
-        _told(
+        result(
             "CreateRoute refuses a route that is there already",
             "RouteAlreadyExists" in (again := _answer(ec2.create_route, **to_machine)),
             again,
             "two agents that create the same route at once both believe for a few seconds that it is theirs",
         ),
-        _told(
+        result(
             "ReplaceRoute answers a dry run",
             "DryRunOperation" in (dry := _answer(ec2.replace_route, **to_machine, DryRun=True)),
             dry,
@@ -56,7 +56,7 @@ def _shown_soon(stage: Stage, route: dict[str, str]) -> dict[str, object]:
     took_s = wait("the changed route", lambda: _route(stage).get("GatewayId") == stage.gateway, 0.2)
     stage.ec2.replace_route(**route, NetworkInterfaceId=stage.interface)
     wait("the route to the instance", lambda: _route(stage).get("NetworkInterfaceId") == stage.interface, 0.2)
-    return _told(
+    return result(
         f"a changed route is visible within {SHOWN_WITHIN_S:g} s",
         took_s <= SHOWN_WITHIN_S,
         f"after {took_s:.1f} s",
@@ -72,7 +72,7 @@ def _connection_is_reset(stage: Stage) -> dict[str, object]:
     with contextlib.suppress(TimeoutError):  # the other tests can still run
         wait("the client's report", reported, within_s=REPORTED_WITHIN_S)
     found = reported()
-    return _told(
+    return result(
         "the segment that resets a dead primary's connections passes security groups",
         found == connection_reset.RESET,
         found or "the client reported nothing",
@@ -90,7 +90,7 @@ def _acl_shown_soon(stage: Stage) -> dict[str, object]:
     association = link()["NetworkAclAssociationId"]
     stage.ec2.replace_network_acl_association(AssociationId=association, NetworkAclId=stage.acl)
     took_s = wait("the changed network ACL", lambda: link()["NetworkAclId"] == stage.acl, 0.2)
-    return _told(
+    return result(
         f"a subnet's changed network ACL is visible within {SHOWN_WITHIN_S:g} s",
         took_s <= SHOWN_WITHIN_S,
         f"after {took_s:.1f} s",
@@ -106,14 +106,14 @@ def _stopped(stage: Stage) -> list[dict[str, object]]:
     time.sleep(SHOWN_WITHIN_S)  # the delay is part of the test: EC2 must show the state by then
     state = _route(stage).get("State", "")
     return [
-        _told(
+        result(
             f"a force-stopped instance is `stopped` within {STOPPED_WITHIN_S:g} s",
             took_s <= STOPPED_WITHIN_S,
             f"after {took_s:.0f} s",
             "a failover with fencing by `stop-instance` waits that long: raise timeout_s of primacy_fencing"
             f" above {took_s:.0f}, or fencing times out",
         ),
-        _told(
+        result(
             "a route to a stopped instance is a `blackhole`",
             state == "blackhole",
             f"it is {state!r}",
@@ -135,5 +135,5 @@ def _answer(call: Callable[..., object], **wish: object) -> str:
     return "it was done"
 
 
-def _told(behaviour: str, as_assumed: bool, found: str, means: str) -> dict[str, object]:
+def result(behaviour: str, as_assumed: bool | None, found: str, means: str) -> dict[str, object]:
     return {"behaviour": behaviour, "as_assumed": as_assumed, "found": found, "means": means}
