@@ -44,6 +44,7 @@ from ec2_lab.api import (
     simulator,
     stale_reads,
     volume_lag,
+    web_identity,
 )
 from ec2_lab.api.answers import Answer, Refused, refusal
 from ec2_lab.api.calls import Call
@@ -210,7 +211,8 @@ class ApiFrontend:
     def _answer(self, call: Call, environ: dict[str, Any]) -> Answer:
         try:
             self.faults.before(call)
-            _check_endpoint(call)
+            if call.action != web_identity.GET_KEYS:  # they are public
+                _check_endpoint(call)
             if call.service == "ec2" and call.action in _INSTANCE_STATE and call.from_controller:
                 self.engine.wait_ended(set(call.listed("InstanceId")), self.patience_s)
             # Separate locks, so that neither lease renewals nor route changes wait for other services.
@@ -235,7 +237,7 @@ class ApiFrontend:
         if call.service != "ec2":
             if call.service == "iam" and call.action == "SimulatePrincipalPolicy":
                 return simulator.simulate(call, self.iam.organization), []
-            answer = self.quotas.answer(call) or self._ask_moto(environ)
+            answer = web_identity.answer(call) or self.quotas.answer(call) or self._ask_moto(environ)
             # CloudFormation and Auto Scaling also change EC2 state, though rarely.
             changes = call.service in ("cloudformation", "autoscaling") and not call.action.startswith(_READS)
             return answer, self.engine.follow(call) if changes else []

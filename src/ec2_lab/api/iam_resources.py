@@ -29,7 +29,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from ec2_lab.api import ACCOUNT, REGION
+from ec2_lab.api import ACCOUNT, REGION, web_identity
 from ec2_lab.api.calls import Call
 from ec2_lab.api.policies import Request
 from ec2_lab.model import MONITORING_ADDRESSES
@@ -63,6 +63,8 @@ def requests(call: Call, ec2: Any) -> list[Request]:
     service = _PREFIX.get(call.service, call.service)
     if f"{service}:{call.action}" == _FREE:
         return []
+    if call.action == web_identity.GET_TOKEN:
+        return web_identity.requests(call)
     if call.service == "dynamodb":
         return list(_of_dynamodb(call))
     if call.service == "ec2":
