@@ -66,3 +66,7 @@
     - name: Set up the monitor
       ansible.builtin.include_role:
         name: monitor
+
+    - name: Set up or remove the verifier of IAM logins
+      ansible.builtin.include_role:
+        name: iam_login

@@ -106,7 +106,7 @@ FEATURES = {
             "major_upgrade", "major upgrades of PostgreSQL", "**/test_upgrad*.py **/test_switch_version.py"
         ),
         Feature("secrets", "Secrets Manager and rotation", "secrets"),
-        Feature("logins", "IAM, Kerberos and LDAP logins, and auditing", "logins"),
+        Feature("logins", "IAM, Kerberos and LDAP logins, and auditing", "logins", "iam_login"),
         Feature("doctor", "failoverctl doctor, and the errors that it reports", "errors"),
         Feature(
             "monitoring",
@@ -126,5 +126,5 @@ FEATURES = {
 SCENARIOS = (
     *("preflight", "cluster_secrets", "provision", "file_set", "host_base", "nat_instance", "postgresql"),
     *("failover_agent", "monitor", "prewarm", "backup", "pgbouncer", "pgpool", "pool_watch", "pacemaker"),
-    *("app_host", "exporters", "prometheus", "default", "teardown"),
+    *("iam_login", "app_host", "exporters", "prometheus", "default", "teardown"),
 )

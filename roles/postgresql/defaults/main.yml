@@ -30,6 +30,9 @@ postgresql_backup_commands: "{{ primacy_backup_commands }}"
 # Applied on every node: additional settings by name, and additional pg_hba.conf entries.
 postgresql_settings: {}
 postgresql_hba_entries: []
+# Roles that log in with a token of STS (docs/how-to/iam-logins.md).
+postgresql_iam_logins: []
+postgresql_iam_issuers: {}
 # Directories outside the data volume that the server may write to.
 postgresql_writable_paths: []
 # Debian packages of extensions, on every node.

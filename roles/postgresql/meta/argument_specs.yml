@@ -80,6 +80,16 @@ argument_specs:
           address: {type: raw, description: "A network or host, or a list of them. Omit it for local."}
           method: {type: str, default: scram-sha-256, description: "The authentication method."}
           options: {type: raw, description: "Options of the authentication method."}
+      postgresql_iam_logins:
+        type: list
+        elements: dict
+        description: Roles that log in with a token of STS instead of a password. Needs PostgreSQL 14 or later; poolers refuse them.
+        options:
+          role: {type: str, required: true, description: "A role of `postgresql_roles`, with `LOGIN` and without a password."}
+          principals: {type: raw, required: true, description: "ARNs of the IAM roles and users that may log in; `*` matches any text."}
+          databases: {type: raw, description: "A database, or a list of them. Default: all."}
+          networks: {type: raw, description: "A network, or a list of them. Default: the client networks."}
+      postgresql_iam_issuers: {type: dict, description: "The issuer's URL by account ID, for principals of other AWS accounts."}
       postgresql_writable_paths:
         type: list
         elements: str

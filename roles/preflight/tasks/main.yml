@@ -34,3 +34,9 @@
 - name: Check the AWS account
   ansible.builtin.include_tasks: account.yml
   when: preflight_asks_the_account | bool
+
+- name: Check that the accounts of IAM logins issue tokens
+  ansible.builtin.include_role:
+    name: iam_login
+    tasks_from: issuers
+  when: preflight_asks_the_account | bool and postgresql_iam_logins | default([], true) | length > 0

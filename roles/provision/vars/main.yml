@@ -151,7 +151,8 @@ provision_all_groups:
 
 # The security group allows every network that pg_hba.conf allows.
 provision_client_networks: >-
-  {{ provision_client_cidrs + provision_hba_entries | primacy.primacy.hba_networks }}
+  {{ provision_client_cidrs + provision_hba_entries | primacy.primacy.hba_networks
+  + postgresql_iam_logins | default([]) | primacy.primacy.iam_networks }}
 
 provision_fencing_method: "{{ provision_fencing.method | default('none') }}"
 

@@ -15,6 +15,7 @@ from primacy.cli.ctl import ctl, psql
 from primacy.cli.history import history
 from primacy.cli.logs import logs
 from primacy.cli.prometheus import prometheus
+from primacy.cli.token import token
 from primacy.drill.command import drill
 from primacy.page.command import page
 
@@ -41,6 +42,7 @@ def main(context: click.Context, inventory: tuple[Path, ...]) -> None:
 main.add_command(page)
 main.add_command(ctl)
 main.add_command(psql)
+main.add_command(token)
 main.add_command(logs)
 main.add_command(completion)
 main.add_command(drill)

@@ -24,6 +24,7 @@ BACKUP_UNIT = SYSTEMD / "primacy-backup.service"
 BACKUP_TIMER = SYSTEMD / "primacy-backup.timer"
 AGENT_CONFIG = Path("/etc/primacy/postgresql/agent.conf")
 OUR_TIMERS = ("failover-backup.timer", "failover-backup-ledger.timer", "failover-schedule.timer")
+IAM_VERIFIER = "failover-iam-login.service"
 OURS = (
     SYSTEMD / "failover-gate.service",
     SYSTEMD / "failover-drain.service",
@@ -42,6 +43,11 @@ OURS = (
     Path("/etc/failover-monitor"),
     Path("/var/lib/failover-monitor"),
     Path("/var/lib/failover-monitor.started-with"),
+    Path("/etc/failover-iam-login.json"),
+    Path("/var/lib/failover-iam-login"),
+    Path("/var/lib/failover-iam-login.started-with"),
+    Path("/var/lib/private/failover-iam-login"),
+    SYSTEMD / IAM_VERIFIER,
     SYSTEMD / "failover-monitor.service",
     SYSTEMD / "failover-schedule.service",
     SYSTEMD / "failover-schedule.service.d",
@@ -131,7 +137,7 @@ class Steps:
         for unit in ("failover-agent.service", "failover-gate.service"):
             if (SYSTEMD / unit).exists():
                 self._run("systemctl", "disable", unit)
-        for unit in (*OUR_TIMERS, "failover-monitor.service", "failover-drain.service"):
+        for unit in (*OUR_TIMERS, "failover-monitor.service", "failover-drain.service", IAM_VERIFIER):
             if (SYSTEMD / unit).exists():
                 self._run("systemctl", "disable", "--now", unit)
         for path in OURS:

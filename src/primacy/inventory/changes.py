@@ -42,7 +42,7 @@ _APPLIED = """
     postgresql_min_wal_size postgresql_wal_keep_size postgresql_max_slot_wal_keep_size postgresql_wal_level
     postgresql_replay_delay_min postgresql_archive_command postgresql_restore_command postgresql_settings
     postgresql_hba_entries postgresql_writable_paths postgresql_extension_packages postgresql_roles
-    postgresql_extensions postgresql_max_wal_size
+    postgresql_extensions postgresql_max_wal_size postgresql_iam_logins postgresql_iam_issuers
     primacy_pgdg primacy_pgdg_url primacy_pgdg_key primacy_pgdg_fingerprint
     app_host_tcp_retries2 cluster_secrets_renew_days
     host_base_packages host_base_time_servers host_base_journal_max host_base_sysctls host_base_masked_units

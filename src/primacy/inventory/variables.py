@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from . import Refused, conf, databases, events, hba, monitoring, pooling, roles
+from . import Refused, conf, databases, events, hba, iam_logins, monitoring, pooling, roles
 
 Specs = Mapping[str, Mapping[str, Any]]  # from the roles' meta/argument_specs.yml, by variable
 
@@ -24,6 +24,7 @@ _NO_SUCH = re.compile(
 _MAY_BE_EMPTY = re.compile(
     r"(postgresql|pgpool|pgbouncer)_settings|postgresql_(roles|databases|extensions|hba_entries|writable_paths|extension_packages)"
     r"|primacy_(endpoint_urls|mode|backup)|failover_agent_nofailover|postgresql_adopt_stop"
+    r"|postgresql_iam_(logins|issuers)"
 )
 # The roles compare these with "", which a null is not. Those of the backups are read only if backups are on.
 _NEVER_NULL = re.compile(r"primacy_(cluster|region|vpc_cidr|vpc_id|vip_writer|kms_key|app_\w+)")
@@ -54,6 +55,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
         lambda: roles.declared(declared),
         lambda: databases.declared(values.get("postgresql_databases"), version),
         lambda: hba.lines(values.get("postgresql_hba_entries"), declared),
+        lambda: iam_logins.check(values),
         lambda: events.check(values),
         lambda: monitoring.check(values),
         lambda: conf.lines(values.get("postgresql_settings")),
