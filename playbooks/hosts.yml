@@ -111,13 +111,20 @@
       when: restore_cluster | default('') != '' and inventory_hostname == postgresql_adopt_host and not ansible_check_mode
 
     - name: Record that no node requires certificates for replication any longer
-      ansible.builtin.file:
-        path: "{{ primacy_certificates_marker }}"
-        state: absent
-      delegate_to: localhost
-      become: false
-      run_once: true # noqa: run-once[task]
       when: primacy_replicates_by_certificate and primacy_replication_auth != 'certificate' and groups['db'] is subset(groups['up'])
+      block:
+        - name: Delete the marker
+          ansible.builtin.file:
+            path: "{{ primacy_certificates_marker }}"
+            state: absent
+          delegate_to: localhost
+          become: false
+          run_once: true # noqa: run-once[task]
+
+        - name: Store the deletion
+          ansible.builtin.include_role:
+            name: cluster_secrets
+            tasks_from: store
 
 - name: Set up the agents
   ansible.builtin.import_playbook: internal/agents.yml

@@ -45,7 +45,7 @@
       ansible.builtin.include_role: &step
         name: cluster_secrets
         tasks_from: authority_step
-      vars: {cluster_secrets__step: trust}
+      vars: {cluster_secrets__authority_step: trust}
       when: rotate_authority | default(false) | bool
 
 - name: Have every host trust both authorities
@@ -73,7 +73,7 @@
 
         - name: Replace ca.key
           ansible.builtin.include_role: *step
-          vars: {cluster_secrets__step: sign}
+          vars: {cluster_secrets__authority_step: sign}
 
 - name: Make new keys
   hosts: *hosts
@@ -106,7 +106,7 @@
   tasks:
     - name: Remove the old authority from ca.crt
       ansible.builtin.include_role: *step
-      vars: {cluster_secrets__step: drop}
+      vars: {cluster_secrets__authority_step: drop}
       when: rotate_authority | default(false) | bool
 
 - name: Have every host trust only the new authority
@@ -134,5 +134,5 @@
   tasks:
     - name: Record that the authority has been replaced
       ansible.builtin.include_role: *step
-      vars: {cluster_secrets__step: finish}
+      vars: {cluster_secrets__authority_step: finish}
       when: rotate_authority | default(false) | bool

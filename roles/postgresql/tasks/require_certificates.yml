@@ -43,6 +43,12 @@
       become: false
       run_once: true # noqa: run-once[task]
 
+    - name: Store the record
+      ansible.builtin.include_role:
+        name: cluster_secrets
+        tasks_from: store
+      when: primacy_secrets == 'secrets-manager'
+
     - name: Write pg_hba.conf and pg_ident.conf
       ansible.builtin.include_tasks: settings.yml
 

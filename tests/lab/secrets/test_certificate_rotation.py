@@ -21,10 +21,10 @@ TLS = "/etc/primacy/tls"
 # Logs in with the ca.crt of before the rotation until it is told to stop, and records each refusal.
 CLIENT = """
 import os, sys, time, psycopg
-with open(f"/var/tmp/logins-{sys.argv[1]}", "w", buffering=1) as out:
-    while not os.path.exists("/var/tmp/stop-logins"):
+with open(f"/root/logins-{sys.argv[1]}", "w", buffering=1) as out:
+    while not os.path.exists("/root/stop-logins"):
         try:
-            psycopg.connect(service=sys.argv[1], sslrootcert="/var/tmp/old-ca.crt", connect_timeout=20).close()
+            psycopg.connect(service=sys.argv[1], sslrootcert="/root/old-ca.crt", connect_timeout=9).close()
             print("ok", file=out)
         except psycopg.Error as error:
             print(time.strftime("%T"), repr(error), file=out)
@@ -57,7 +57,7 @@ def test_replication_moves_to_certificates_without_a_failover(cluster, tmp_path)
 
 def test_an_interrupted_rotation_of_the_authority_is_completed_and_refuses_no_login(cluster, tmp_path):
     before, (old,) = cluster.wait_until_healthy(3), authorities(cluster, "db1")
-    cluster.lab.execute(cluster.app, "cp", "/etc/primacy/ca.crt", "/var/tmp/old-ca.crt")
+    cluster.lab.execute(cluster.app, "cp", "/etc/primacy/ca.crt", "/root/old-ca.crt")
     for service in SERVICES:
         cluster.lab.execute(
             cluster.app, "systemd-run", "--setenv=HOME=/root", "python3", "-c", CLIENT, service
@@ -75,14 +75,14 @@ def test_an_interrupted_rotation_of_the_authority_is_completed_and_refuses_no_lo
         )
     trusted = authorities(cluster, "db1")
     cluster.play("rotate_certificates.yml", SPEC, print, tmp_path / "2", *AUTHORITY)
-    cluster.lab.execute(cluster.app, "touch", "/var/tmp/stop-logins")
+    cluster.lab.execute(cluster.app, "touch", "/root/stop-logins")
 
     assert (len(trusted), trusted[0]) == (2, old)
     assert all(authorities(cluster, node) == trusted[1:] for node in cluster.nodes())
     assert authorities(cluster, cluster.app, "/etc/primacy/ca.crt") == trusted[1:]
     assert cluster.wait_until_healthy(3)["epoch"] == before["epoch"]
     for service in SERVICES:
-        logins = cluster.lab.execute(cluster.app, "cat", f"/var/tmp/logins-{service}").splitlines()
+        logins = cluster.lab.execute(cluster.app, "cat", f"/root/logins-{service}").splitlines()
         assert set(logins) == {"ok"}, service
         print(service, len(logins), "logins")
 
