@@ -14,7 +14,6 @@ Prints `changed`, and `chained` if clients can keep the old ca.crt, as JSON.
 from __future__ import annotations
 
 import json
-import os
 import sys
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -23,6 +22,8 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
+
+from primacy.secret_store.directory import write
 
 CLOCK_SKEW = timedelta(hours=1)  # by which a host's or client's clock may be behind the controller's
 PEM = serialization.Encoding.PEM
@@ -34,22 +35,6 @@ class Authority:
     certificate: x509.Certificate
     key: ec.EllipticCurvePrivateKey
     chain: bytes
-
-
-def write(path: Path, content: bytes) -> None:
-    """Write the file atomically and durably, readable only by its owner."""
-    half = path.with_name(f".{path.name}.half")
-    half.unlink(missing_ok=True)
-    with os.fdopen(os.open(half, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-        file.write(content)
-        file.flush()
-        os.fsync(file.fileno())
-    half.replace(path)
-    folder = os.open(path.parent, os.O_RDONLY)
-    try:
-        os.fsync(folder)
-    finally:
-        os.close(folder)
 
 
 def new_key(path: Path) -> ec.EllipticCurvePrivateKey:
