@@ -10,6 +10,13 @@
   changed_when: false
   check_mode: false
 
+- name: Refuse password rotation with a PgBouncer that keeps a copy of the secrets
+  ansible.builtin.fail:
+    msg: >-
+      RotationRefused: a role has rotate_days, but PgBouncer {{ pgbouncer__version.stdout_lines[0] }} would not learn its new
+      passwords. HINT: use Debian 13, which has PgBouncer 1.24, or pgpool-II, or remove rotate_days.
+  when: not pgbouncer__has_auth_dbname and primacy_rotated_roles | length > 0
+
 # A new cluster may have no primary yet; playbooks/pool_passwords.yml runs this again.
 - name: Create the role and the function for auth_query on the primary
   ansible.builtin.command:

@@ -55,13 +55,50 @@ def lines(
 
     Raises Refused for entries that PostgreSQL cannot parse, and for replication by a role that cannot use it.
     """
-    found = [str(rule) for rule in rules(entries, poolers)]
+    found = [str(rule) for rule in rules(with_logins(entries, declared), poolers)]
     by_name = {role["name"]: role for role in roles.declared(declared)}
     for entry in entries or ():
         if "replication" in names(entry["database"]) and entry.get("method") != "reject":
             for user in names(entry["user"]):
                 _check_replication(entry, user.strip('"'), by_name)
     return found
+
+
+def with_logins(entries: Sequence[Entry] | None, declared: Sequence[Entry] | None) -> list[Entry]:
+    """Extend the entries that match a role with `rotate_days` to its two login roles. Raises Refused."""
+    found = list(entries or ())
+    for role in roles.declared(declared):
+        if role["logins"]:
+            rules(found)  # refuses malformed entries
+            found = [each for entry in found for each in _with_logins(entry, role["name"], role["logins"])]
+    return found
+
+
+def _with_logins(entry: Entry, role: str, logins: Sequence[str]) -> Iterator[Entry]:
+    """`all`, `+group` and `samerole` need no change, because the login roles are members of the role."""
+    users, quoted = names(entry["user"]), [_in_quotes(login) for login in logins]
+    is_named = _in_quotes(role) in users or (role in users and role != "all" and role[0] not in "+@")
+    same_user = "sameuser" in names(entry["database"])
+    is_matched = is_named or "all" in users or f"+{role}" in users
+    for user in () if is_matched else users:
+        if user[0] == "@" or (user[0] == "+" and same_user) or _tells_apart(user, role, logins):
+            what = f"may treat the role '{role}', which has rotate_days, unlike its login roles"
+            raise _refused(entry, what, f"list the roles by name instead of {user}.")
+    yield {**entry, "user": users + quoted} if is_named else entry
+    if same_user and is_matched:
+        yield {**entry, "database": [_in_quotes(role)], "user": quoted}
+
+
+def _tells_apart(user: str, role: str, logins: Sequence[str]) -> bool:
+    """True if `user` is a regular expression that may match only some of the role and its login roles."""
+    pattern = user.strip('"')
+    if not pattern.startswith("/"):
+        return False
+    try:
+        matches = {re.search(pattern[1:], name) is None for name in (role, *logins)}
+    except re.error:
+        return True
+    return len(matches) > 1 or "[:" in pattern  # Python has no POSIX character classes
 
 
 def networks(entries: Sequence[Entry] | None) -> list[str]:
@@ -128,7 +165,7 @@ def _check_replication(entry: Entry, user: str, declared: Mapping[str, Any]) -> 
         hint = "declare a role for it: {name: backup, password_file: backup, attributes: REPLICATION}."
         raise _refused(entry, f"is for {user}, which is reserved for the cluster's nodes", hint)
     flags = declared[user]["flags"] if user in declared else {"LOGIN": True, "REPLICATION": True}
-    if not flags["LOGIN"]:
+    if not flags["LOGIN"] and not declared[user]["logins"]:
         hint = f"give the role '{user}' a password_file, or the attribute LOGIN."
         raise _refused(entry, f"is for the role '{user}', which cannot log in", hint)
     if not (flags["REPLICATION"] or flags["SUPERUSER"]):

@@ -8,23 +8,28 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from . import Refused
-from .names import name, role_name
+from .names import LONGEST, name, role_name
 
 # These attributes are removed unless declared.
 EXACT = ("SUPERUSER", "CREATEDB", "CREATEROLE", "REPLICATION", "BYPASSRLS")
 FLAGS = (*EXACT, "INHERIT", "LOGIN")
-KEYS = ("name", "password_file", "attributes", "member_of")
+KEYS = ("name", "password_file", "attributes", "member_of", "rotate_days")
+LOGIN_SUFFIXES = ("_a", "_b")  # of a rotated role's two login roles
 _WORD = re.compile(
     r"[\s,]*(?:VALID\s+UNTIL\s+'([^']*)'|CONNECTION\s+LIMIT\s+(-?\d+)|([^\s,]+))[\s,]*", re.IGNORECASE
 )
 
 
 def declared(roles: Sequence[Mapping[str, Any]] | None) -> list[dict[str, Any]]:
-    """Return {name, flags, connection_limit, valid_until, member_of, password_file} each. Raises Refused."""
+    """Return each role with its attributes parsed, and its `logins` if it is rotated. Raises Refused."""
     found = [_role(role) for role in roles or ()]
     for position, role in enumerate(found):
         if role["name"] in {other["name"] for other in found[:position]}:
             raise Refused("RoleRefused", f"postgresql_roles names '{role['name']}' twice.", "leave one out.")
+        for other in found:
+            if other["name"] in role["logins"]:
+                what = f"the role '{other['name']}' is declared, but rotate_days of '{role['name']}' needs its name."
+                raise Refused("RotationRefused", what, "rename it, or leave it out.")
     return found
 
 
@@ -50,7 +55,24 @@ def _role(role: Mapping[str, Any]) -> dict[str, Any]:
         "connection_limit": said["connection_limit"],
         "valid_until": said["valid_until"],
         "member_of": None if groups is None else [name(group, "role", "RoleRefused") for group in groups],
+        **_rotation(text, role),
     }
+
+
+def _rotation(text: str, role: Mapping[str, Any]) -> dict[str, Any]:
+    days = role.get("rotate_days")
+    if days is None:
+        return {"rotate_days": None, "logins": []}
+    logins = [text + suffix for suffix in LOGIN_SUFFIXES]
+    if not re.fullmatch(r"[1-9][0-9]{0,3}", str(days)):
+        what, hint = f"has rotate_days '{days}'", "write whole days from 1 to 9999, or remove the key."
+    elif role.get("password_file") is None:
+        what, hint = "has rotate_days but no password_file", "add one, for the secret's first password."
+    elif len(logins[0].encode()) > LONGEST:
+        what, hint = "has rotate_days, and a name too long for its login roles", f"use {LONGEST - 2} bytes."
+    else:
+        return {"rotate_days": int(days), "logins": logins}
+    raise Refused("RotationRefused", f"the role '{text}' {what}.", hint)
 
 
 def _attributes(role: str, value: object) -> dict[str, Any]:

@@ -1,0 +1,87 @@
+"""The settings that the role `rotation` writes, and the results that each run leaves for the monitor."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+
+from failover_agent.adapters.linux.files import write_durably
+
+PATH = Path("/etc/primacy/rotation.json")
+RESULTS = Path("/var/lib/primacy-rotation/results.json")
+
+
+class RotationFailed(Exception):
+    """A step failed. The current password still works, and the next run repeats the step."""
+
+
+@dataclass(frozen=True, slots=True)
+class Role:
+    name: str
+    logins: Sequence[str]  # the two login roles
+    secret: str  # its name in Secrets Manager
+    rotate_days: int
+
+
+@dataclass(frozen=True, slots=True)
+class Endpoint:
+    name: str
+    host: str
+    port: int
+
+
+@dataclass(frozen=True, slots=True)
+class Settings:
+    roles: Sequence[Role]
+    region: str
+    endpoints: Sequence[Endpoint]  # where a new password is tried before it is published
+    standbys: Sequence[str]  # the nodes that may serve readers: all but the delayed ones
+    endpoint_url: str = ""
+    ca: str = "/etc/primacy/tls/ca.crt"
+    agent: str = "/run/postgresql/.failover-agent"
+    results: str = str(RESULTS)
+    postgres_socket: str = "/run/postgresql"
+    postgres_port: int = 5432
+    postgres_version: int = 17
+    replay_timeout_s: float = 30.0
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    """The outcome of the last run for one role."""
+
+    failing_since: float = 0.0  # or since when the rotation is due, if that is earlier
+    why: str = ""
+    published: str = ""  # the version that this node last made current
+    published_at: float = 0.0
+
+
+@dataclass(frozen=True, slots=True)
+class Results:
+    ran_at: float = 0.0
+    roles: Mapping[str, Result] = field(default_factory=dict)
+
+    @classmethod
+    def read(cls, path: Path) -> Results:
+        """Return the saved results, which are empty if the file is missing or damaged."""
+        try:
+            plain = json.loads(path.read_text())
+            return cls(plain["ran_at"], {name: Result(**each) for name, each in plain["roles"].items()})
+        except (OSError, ValueError, TypeError, KeyError):
+            return cls()
+
+    def write(self, path: Path) -> None:
+        write_durably(path, json.dumps(asdict(self)), mode=0o644)
+
+
+def load(path: Path) -> Settings:
+    """Read the settings file. Raises RotationFailed."""
+    try:
+        plain = json.loads(path.read_text())
+        plain["roles"] = [Role(**role) for role in plain["roles"]]
+        plain["endpoints"] = [Endpoint(**endpoint) for endpoint in plain["endpoints"]]
+        return Settings(**plain)
+    except (OSError, ValueError, TypeError, KeyError) as error:
+        raise RotationFailed(f"cannot read {path}: {error}. Run site.yml") from error
