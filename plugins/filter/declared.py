@@ -12,6 +12,7 @@ from ansible_collections.primacy.primacy.src.primacy.inventory import (
     databases,
     hba,
     roles,
+    rotation,
     sizes,
 )
 
@@ -38,6 +39,8 @@ class FilterModule:
             "databases_declared": _named(databases.declared),
             "databases_locales": _named(databases.locales),
             "roles_declared": _named(roles.declared),
+            "roles_rotated": _named(rotation.rotated),
+            "hba_with_logins": _named(hba.with_logins),
             "pg_size": sizes.size,
             "hba_lines": _named(hba.lines),
             "hba_networks": _named(hba.networks),

@@ -126,5 +126,5 @@ FEATURES = {
 SCENARIOS = (
     *("preflight", "cluster_secrets", "provision", "file_set", "host_base", "nat_instance", "postgresql"),
     *("failover_agent", "monitor", "prewarm", "backup", "pgbouncer", "pgpool", "pool_watch", "pacemaker"),
-    *("app_host", "exporters", "prometheus", "default", "teardown"),
+    *("rotation", "app_host", "exporters", "prometheus", "default", "teardown"),
 )

@@ -15,6 +15,7 @@ from primacy.cli.ctl import ctl, psql
 from primacy.cli.history import history
 from primacy.cli.logs import logs
 from primacy.cli.prometheus import prometheus
+from primacy.cli.rotate import rotate
 from primacy.drill.command import drill
 from primacy.page.command import page
 
@@ -47,3 +48,4 @@ main.add_command(drill)
 main.add_command(bundle)
 main.add_command(history)
 main.add_command(prometheus)
+main.add_command(rotate)

@@ -23,7 +23,12 @@ BACKUP_PROGRAM = Path("/usr/local/bin/primacy-backup")
 BACKUP_UNIT = SYSTEMD / "primacy-backup.service"
 BACKUP_TIMER = SYSTEMD / "primacy-backup.timer"
 AGENT_CONFIG = Path("/etc/primacy/postgresql/agent.conf")
-OUR_TIMERS = ("failover-backup.timer", "failover-backup-ledger.timer", "failover-schedule.timer")
+OUR_TIMERS = (
+    "failover-backup.timer",
+    "failover-backup-ledger.timer",
+    "failover-schedule.timer",
+    "failover-rotation.timer",
+)
 OURS = (
     SYSTEMD / "failover-gate.service",
     SYSTEMD / "failover-drain.service",
@@ -45,6 +50,9 @@ OURS = (
     SYSTEMD / "failover-monitor.service",
     SYSTEMD / "failover-schedule.service",
     SYSTEMD / "failover-schedule.service.d",
+    SYSTEMD / "failover-rotation.service",
+    Path("/etc/primacy/rotation.json"),
+    Path("/var/lib/primacy-rotation"),
     SYSTEMD / "failover-agent.service",
     SYSTEMD / "failover-backup.service",
     SYSTEMD / "failover-backup-ledger.service",

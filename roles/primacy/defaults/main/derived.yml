@@ -28,6 +28,7 @@ primacy_pool_watch_roles: >-
 primacy_password_files: >-
   {{ (postgresql_roles | default([], true) + primacy_pool_watch_roles) | selectattr('password_file', 'defined')
   | map(attribute='password_file') | select | list }}
+primacy_rotated_roles: "{{ postgresql_roles | default([]) | primacy.primacy.roles_rotated }}"
 # With backups, pgBackRest archives WAL. Without --foreground, `timeout` would start its own process group and outlive the permission that
 # the agent grants first (roles/postgresql).
 primacy_backup_commands: >-

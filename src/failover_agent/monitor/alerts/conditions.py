@@ -43,6 +43,7 @@ class Seen:
     scheduled: Json | None = None  # the answer of `/scheduled`
     drills: Json | None = None  # empty unless drills are scheduled
     updates: Json | None = None  # empty until the host's first check for updates
+    rotations: Json | None = None  # empty on a standby, and if no password is rotated
 
 
 @dataclass(frozen=True, slots=True)

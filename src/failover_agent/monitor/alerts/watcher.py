@@ -17,7 +17,7 @@ from typing import TypeVar
 from failover_agent.adapters.linux.files import write_durably
 from failover_agent.backup import settings as backup_settings
 from failover_agent.monitor import updates
-from failover_agent.monitor.alerts import backups, database, drills, metrics, tracking
+from failover_agent.monitor.alerts import backups, database, drills, metrics, rotations, tracking
 from failover_agent.monitor.alerts.conditions import LOGINS_WINDOW_S, NEAR_MISSES_WINDOW_S, Json, Seen
 from failover_agent.monitor.alerts.table import ALERTS
 from failover_agent.monitor.alerts.tracking import Active
@@ -47,6 +47,7 @@ class Watcher:
         volumes = {"data": config.postgres.data_mount, "root": config.state_dir}
         self._database = database.Database(partial(monitor.connect, "failover-monitor alerts"), volumes)
         self._drills = drills.Drills(monitor.notes)
+        self._rotations = rotations.Rotations()
         self._active = self._load()
         self._saved = _keys(self._active)
         self._agent_up = True
@@ -183,6 +184,7 @@ class Watcher:
             scheduled=self._guarded("reading the schedule", lambda: monitor.get("/scheduled", cached=1)),
             drills=self._drills.facts,
             updates=updates.read(self._updates_dir),
+            rotations=self._guarded("reading rotations", lambda: self._rotations.read(agent, now)),
         )
 
     def _own_backups(self, agent: Mapping[str, float] | None) -> Json | None:
