@@ -13,6 +13,7 @@ from ansible_collections.primacy.primacy.src.primacy.inventory import (
     hba,
     roles,
     rotation,
+    secret_store,
     sizes,
 )
 
@@ -41,6 +42,7 @@ class FilterModule:
             "roles_declared": _named(roles.declared),
             "roles_rotated": _named(rotation.rotated),
             "hba_with_logins": _named(hba.with_logins),
+            "roles_published": secret_store.published,
             "pg_size": sizes.size,
             "hba_lines": _named(hba.lines),
             "hba_networks": _named(hba.networks),
