@@ -19,6 +19,7 @@ NAME = "failover-rotation"
 COMMENT = "Primacy rotates this login of the role "
 CONNECT_TIMEOUT_S = 10
 POLL_S = 0.1
+OLDEST_VERSION = 13  # its options suit every version, so the settings survive a major upgrade
 FLAGS = ("SUPERUSER", "CREATEDB", "CREATEROLE", "REPLICATION", "BYPASSRLS")
 ATTRIBUTES = """
 SELECT rolsuper, rolcreatedb, rolcreaterole, rolreplication, rolbypassrls, rolconnlimit,
@@ -52,7 +53,7 @@ def connect(settings: Settings) -> psycopg.Connection[Any]:
         user="postgres",
         dbname="postgres",
         application_name=NAME,
-        options=session.unprivileged(settings.postgres_version, more),
+        options=session.unprivileged(OLDEST_VERSION, more),
         connect_timeout=CONNECT_TIMEOUT_S,
         autocommit=True,
     )

@@ -44,7 +44,6 @@ class Settings:
     results: str = str(RESULTS)
     postgres_socket: str = "/run/postgresql"
     postgres_port: int = 5432
-    postgres_version: int = 17
     replay_timeout_s: float = 30.0
 
 

@@ -28,7 +28,7 @@ def declared(roles: Sequence[Mapping[str, Any]] | None) -> list[dict[str, Any]]:
             raise Refused("RoleRefused", f"postgresql_roles names '{role['name']}' twice.", "leave one out.")
         for other in found:
             if other["name"] in role["logins"]:
-                what = f"the role '{other['name']}' is declared, but rotate_days of '{role['name']}' needs its name."
+                what = f"the role '{other['name']}' has the name of a login role of '{role['name']}'."
                 raise Refused("RotationRefused", what, "rename it, or leave it out.")
     return found
 

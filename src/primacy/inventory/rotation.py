@@ -24,6 +24,6 @@ def check(values: Mapping[str, Any]) -> None:
         if values.get("primacy_secrets") != "secrets-manager":
             raise Refused(
                 "RotationRefused",
-                f"the role '{role['name']}' has rotate_days, but applications could not read its new passwords.",
+                f"the role '{role['name']}' has rotate_days, but no secret to publish its passwords in.",
                 "set primacy_secrets: secrets-manager, or remove rotate_days.",
             )

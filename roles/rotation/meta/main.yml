@@ -1,0 +1,9 @@
+---
+galaxy_info:
+  role_name: rotation
+  author: The Primacy developers
+  description: Rotates the passwords of roles with rotate_days
+  license: PostgreSQL
+  min_ansible_version: "2.17"
+  platforms: [{name: Debian, versions: [trixie]}]
+dependencies: [{role: primacy}, {role: file_set}]

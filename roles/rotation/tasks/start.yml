@@ -1,0 +1,26 @@
+---
+- name: Start the rotation's timer
+  ansible.builtin.systemd_service:
+    name: failover-rotation.timer
+    enabled: true
+    state: started
+    daemon_reload: "{{ rotation__files is changed }}"
+
+# The nodes' new IAM permissions may take some seconds to apply.
+- name: Create the login roles on the primary, and rotate the passwords that are due
+  ansible.builtin.command: runuser -u postgres -- /opt/failover-agent/current/venv/bin/python -I -m failover_agent.rotation --timer
+  register: rotation__run
+  changed_when: "'event=password-' in rotation__run.stdout"
+  until: rotation__run.rc == 0
+  retries: 3
+  delay: 5
+
+- name: Report the roles whose original password still works
+  ansible.builtin.debug:
+    msg: >-
+      OriginalLoginOpen: {{ rotation__open | join(', ') }} can still log in with a password that is never rotated. HINT: once all
+      clients read the secret, add `attributes: NOLOGIN` to the role (docs/how-to/rotation.md).
+  run_once: true
+  when: rotation__open | length > 0
+  vars:
+    rotation__open: "{{ primacy_rotated_roles | selectattr('keeps_login') | map(attribute='name') | list }}"

@@ -1,0 +1,98 @@
+"""`primacy rotate`: new application passwords, host certificates, or a new certificate authority."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import click
+
+from primacy.cli.choose import STATUS_TIMEOUT_S, choose
+from primacy.cli.connection import Cluster
+from primacy.cli.ctl import AS_POSTGRES
+from primacy.cli.errors import Failure, Interrupted
+from primacy.cli.text import printable
+
+SETTINGS = "/etc/primacy/rotation.json"
+PROGRAM = (*AS_POSTGRES, "/opt/failover-agent/current/venv/bin/python", "-I", "-m", "failover_agent.rotation")
+TIMEOUT_S = 600.0
+PLAYBOOK = Path(__file__).parents[3] / "playbooks/rotate_certificates.yml"  # in a checkout
+REPLACES = {
+    "certificates": "the keys and certificates of all nodes and poolers",
+    "authority": "the certificate authority, and the keys and certificates of all nodes and poolers",
+}
+AGAIN = "The current passwords still work. Remove the cause, and run this again."
+
+
+@click.command()
+@click.argument("what", type=click.Choice(["passwords", *REPLACES]), default="passwords")
+@click.option("--role", "roles", multiple=True, metavar="NAME", help="Rotate only this role's password.")
+@click.option("--yes", is_flag=True, help="Rotate. Without it, only show what would be done.")
+@click.pass_obj
+def rotate(cluster: Cluster, what: str, roles: Sequence[str], yes: bool) -> None:
+    """Rotate the passwords of the roles with rotate_days, the hosts' certificates, or their authority."""
+    if what == "passwords":
+        _passwords(cluster, roles, yes)
+    elif roles:
+        raise click.UsageError("--role applies only to passwords.")
+    else:
+        _certificates(cluster, what, yes)
+    if not yes:
+        click.echo("Nothing was changed. Add --yes to rotate.")
+
+
+def _passwords(cluster: Cluster, roles: Sequence[str], yes: bool) -> None:
+    choice = choose(cluster, patience_s=STATUS_TIMEOUT_S)
+    if choice.why_not_primary:
+        raise Failure(choice.why_not_primary, hint="See `primacy ctl status`.")
+    if not cluster.run(choice.node, ["test", "-e", SETTINGS]).ok:
+        raise Failure("no role has rotate_days", hint="Set it in postgresql_roles, and run site.yml.")
+    argv = [*PROGRAM, "--now" if yes else "--plan", *(f"--role={role}" for role in roles)]
+    try:
+        done = cluster.run(choice.node, argv, TIMEOUT_S)
+    except Interrupted as lost:
+        lost.hint = "The primary finishes an interrupted rotation. `primacy rotate` shows the current logins."
+        raise
+    for line in done.stdout.splitlines() if yes or not done.ok else _described(json.loads(done.stdout)):
+        click.echo(printable(line))
+    if not done.ok:
+        raise Failure(done.stderr.strip() or f"the rotation failed on {done.host}", hint=AGAIN)
+
+
+def _described(plans: Sequence[Mapping[str, Any]]) -> Iterator[str]:
+    for plan in plans:
+        due = _time(plan["due_at"]) if plan["due_at"] else "now"
+        yield f"{plan['role']}: {plan['current']} since {_time(plan['rotated_at'])}; due {due}."
+        yield f"  Would give {plan['next']} a new password and publish it. {plan['current']} keeps working."
+        if plan["replaces_previous"]:
+            yield f"  Clients that still log in as {plan['next']} would be refused."
+        if plan["last_failure"]:
+            yield f"  The last run failed: {plan['last_failure']}"
+
+
+def _time(at: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(at))
+
+
+def _certificates(cluster: Cluster, what: str, yes: bool) -> None:
+    name = cluster.name  # refuses an inventory without nodes, for which a playbook would succeed
+    program = shutil.which("ansible-playbook", path=str(Path(sys.executable).parent)) or "ansible-playbook"
+    command = [
+        program,
+        str(PLAYBOOK) if PLAYBOOK.is_file() else f"primacy.primacy.{PLAYBOOK.stem}",
+        *(f"--inventory={source}" for source in cluster.inventory),
+        *(["-e", "rotate_authority=true"] if what == "authority" else []),
+    ]
+    if not yes:
+        click.echo(printable(f"Would replace {REPLACES[what]} of the cluster {name}, by running:"))
+        click.echo(printable(f"  {shlex.join(command)}"))
+    elif status := subprocess.run(command, stdin=subprocess.DEVNULL).returncode:
+        hint = "Remove the cause that it names, and run this again: every step can be repeated."
+        raise Failure(f"{PLAYBOOK.name} failed with status {status}", hint=hint)

@@ -1,0 +1,31 @@
+"""`primacy rotate certificates` runs the playbook only with --yes, and fails if it does."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from click.testing import CliRunner
+
+from primacy.cli.rotate import rotate
+
+
+@pytest.mark.parametrize(
+    ("words", "status", "expected"),
+    [
+        (["authority"], 0, (0, None)),
+        (["certificates", "--yes"], 0, (0, ["--inventory=mine"])),
+        (["authority", "--yes"], 2, (1, ["--inventory=mine", "-e", "rotate_authority=true"])),
+    ],
+)
+def test_the_playbook_decides_the_exit_status(tmp_path: Path, monkeypatch, words, status, expected) -> None:
+    program, called = tmp_path / "ansible-playbook", tmp_path / "called"
+    program.write_text(f'#!/bin/sh\nshift; echo "$@" > {called}; exit {status}\n')
+    program.chmod(0o755)
+    monkeypatch.setattr(sys, "executable", str(tmp_path / "python"))
+
+    done = CliRunner().invoke(rotate, words, obj=SimpleNamespace(name="c", inventory=("mine",)))
+
+    assert (done.exit_code, called.read_text().split() if called.exists() else None) == expected

@@ -1,0 +1,77 @@
+"""A rotated role's rules reach its login roles, what cannot work is refused, and the monitor notices."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from failover_agent.monitor.alerts.rotations import Rotations
+from failover_agent.rotation.settings import Result, Results
+from primacy.inventory import Refused, hba, pooler_hba, rotation
+
+APP = {"name": "app", "password_file": "app", "rotate_days": 30}
+REJECT = {"database": "all", "address": "10.1.0.0/16", "method": "reject"}
+
+
+@pytest.mark.parametrize(
+    ("entry", "expected"),
+    [
+        ({"user": "other, app"}, [("all", 'other,app,"app_a","app_b"')]),
+        ({"user": ['"app"']}, [("all", '"app","app_a","app_b"')]),
+        *(({"user": user}, [("all", user)]) for user in ("other", "all", "+app", "+group", "/^app", "/^x")),
+        ({"user": "all", "database": "sameuser"}, [("sameuser", "all"), ('"app"', '"app_a","app_b"')]),
+    ],
+)
+def test_an_entry_for_the_role_reaches_both_logins(entry: dict[str, object], expected: object) -> None:
+    found = hba.rules(hba.with_logins([REJECT | entry], [APP]))
+
+    assert [(",".join(rule.databases), ",".join(rule.users)) for rule in found] == expected
+
+
+@pytest.mark.parametrize("pooler", ["pgpool", "pgbouncer"])
+def test_a_pooler_rejects_the_logins_where_it_rejects_the_role(pooler: str) -> None:
+    lines = pooler_hba.lines(hba.with_logins([REJECT | {"user": "app"}], [APP]), pooler, ["10.0.0.0/8"])
+
+    assert 'hostssl  all  "app","app_a","app_b"  10.1.0.0/16  reject' in lines
+
+
+@pytest.mark.parametrize(
+    "entry", [{"user": "@file"}, {"user": "/^app$"}, {"user": "+g", "database": "sameuser"}]
+)
+def test_an_entry_that_may_miss_the_logins_is_refused_only_with_rotation(entry: dict[str, str]) -> None:
+    assert hba.lines([REJECT | entry], [APP | {"rotate_days": None}])
+    with pytest.raises(Refused, match="HbaEntryRefused"):
+        hba.lines([REJECT | entry], [APP])
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        {"primacy_secrets": "folder"},
+        *({"postgresql_roles": [APP | {"rotate_days": days}]} for days in (0, -1, 1.5, True, "30d")),
+        {"postgresql_roles": [APP | {"password_file": None}]},
+        {"postgresql_roles": [APP | {"name": "x" * 62}]},
+        {"postgresql_roles": [{"name": "app_b"}, APP]},
+    ],
+)
+def test_a_rotation_that_cannot_work_is_refused(values: dict[str, object]) -> None:
+    good = {"primacy_secrets": "secrets-manager", "postgresql_roles": [APP]}
+    rotation.check(good)
+
+    with pytest.raises(Refused, match="RotationRefused"):
+        rotation.check(good | values)
+
+
+def test_the_monitor_expects_the_timer_from_when_the_node_serves(tmp_path: Path) -> None:
+    rotations, serving = Rotations(tmp_path / "settings", tmp_path / "results"), {"primacy_serving": 1.0}
+    assert rotations.read(serving, 10) == {}
+    (tmp_path / "settings").touch()
+    assert (rotations.read({"primacy_serving": 0}, 20), rotations.read(None, 30)) == ({}, None)
+    assert [rotations.read(serving, now) for now in (40, 100)] == [
+        {"silent_s": s, "failing": {}} for s in (0, 60)
+    ]
+
+    Results(105, {"app": Result(90, "why"), "fine": Result()}).write(tmp_path / "results")
+
+    assert rotations.read(serving, 110) == {"silent_s": 5, "failing": {"app": (90, "why")}}
