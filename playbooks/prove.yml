@@ -75,6 +75,14 @@
 - name: Update the passwords in the poolers
   ansible.builtin.import_playbook: pool_passwords.yml
 
+- name: Set up or stop password rotation
+  hosts: db:&up
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  roles:
+    - role: rotation
+
 - name: Apply the replication mode
   hosts: prove_primary
   any_errors_fatal: true
@@ -114,7 +122,9 @@
       delay: 1
       failed_when: prove_writer.stdout != 'f'
       # Check mode creates no roles, so a client could not log in to a new cluster.
-      when: not ansible_check_mode
+      when:
+        - not ansible_check_mode
+        - primacy_app_user not in primacy_rotated_roles | rejectattr('keeps_login') | map(attribute='name')
 
 - name: Record the cluster on the controller
   hosts: localhost

@@ -18,7 +18,9 @@
       | map('extract', provision_subnet_ids) | list }}
     vpc_endpoint_security_groups: ["{{ provision_group_ids.api }}"]
     tags: "{{ provision_tags | combine({'Name': provision_cluster ~ '-' ~ item}) }}"
-  loop: "{{ ['ec2'] + (['monitoring', 'logs'] if primacy_has_cloudwatch else []) + (['sns'] if primacy_sns_topic else []) }}"
+  loop: >-
+    {{ ['ec2'] + (['monitoring', 'logs'] if primacy_has_cloudwatch else []) + (['sns'] if primacy_sns_topic else [])
+    + (['secretsmanager'] if primacy_rotated_roles else []) }}
   when: >-
     ['com.amazonaws', provision_region, item] | join('.')
     not in provision_interface_endpoints.vpc_endpoints | map(attribute='service_name')

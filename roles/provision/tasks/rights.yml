@@ -24,6 +24,15 @@
     policy_json: "{{ lookup('ansible.builtin.template', 'node-policy.json.j2') }}"
     state: present
 
+- name: Allow the nodes to rotate exactly the secrets of roles with rotate_days
+  amazon.aws.iam_policy:
+    iam_type: role
+    iam_name: "{{ provision_cluster }}-db"
+    policy_name: rotation
+    policy_json: "{{ lookup('ansible.builtin.template', 'rotation-policy.json.j2') if primacy_rotated_roles else omit }}"
+    state: "{{ 'present' if primacy_rotated_roles else 'absent' }}"
+  when: primacy_secrets | default('') == 'secrets-manager'
+
 - name: Create the instance profile
   amazon.aws.iam_instance_profile:
     name: "{{ provision_cluster }}-db"

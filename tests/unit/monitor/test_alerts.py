@@ -44,6 +44,7 @@ HEALTHY = Seen(
         "primacy_reaches_ec2": 1,
     },
     near_misses=0,
+    rotations={},
     pool={},
     postgres={
         "standby": True,
@@ -126,6 +127,11 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("scheduled-switchover-failed", scheduled("missed", 23), scheduled("missed", 25)),
     ("drill-overdue", drilled(99, 16), drilled(99, 14)),
     ("drill-overdue", drilled(16, 99), drilled(14, 99)),
+    ("rotation-overdue", *(replace(HEALTHY, rotations={"silent_s": s}) for s in (1201, 1200))),
+    (
+        "rotation-overdue",
+        *(replace(HEALTHY, rotations={"failing": {"app": (NOW - h * 3600, "why")}}) for h in (7, 5)),
+    ),
     ("security-updates-overdue", due(security_days=8), due(security_days=6)),
     ("package-lists-outdated", due(lists_days=4), due(lists_days=2)),
     ("package-lists-outdated", due(lists_days=None, first_days=4), due(lists_days=None, first_days=2)),

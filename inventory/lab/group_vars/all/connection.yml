@@ -28,6 +28,7 @@ primacy_endpoint_urls:
   monitoring: http://203.0.113.40
   logs: http://203.0.113.41
   sns: http://203.0.113.42
+  secretsmanager: http://203.0.113.10
   s3: https://203.0.113.30
 primacy_s3_ca_file: /etc/ssl/certs/ec2-lab-s3.pem
 
