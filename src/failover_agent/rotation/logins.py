@@ -119,9 +119,9 @@ class Logins:
                     change = f"ALTER ROLE {{}} {words} CONNECTION LIMIT {limit:d} VALID UNTIL {{}}"
                     self._do(change, Identifier(login), Literal(until))
                 seen = self._settings(login)
-                for key in wanted.keys() | seen.keys():
-                    if wanted.get(key) != seen.get(key):
-                        self._set(login, *key, wanted.get(key))
+                for database, name in wanted.keys() | seen.keys():
+                    if (value := wanted.get((database, name))) != seen.get((database, name)):
+                        self._set(login, database, name, value)
 
     def set_password(self, login: str, password: str | None) -> bool:
         """Set or remove a password, and return whether it differed. The server sees only its verifier."""
