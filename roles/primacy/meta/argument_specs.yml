@@ -243,7 +243,7 @@ argument_specs:
         description: The directory on the controller that holds the cluster's passwords, keys and certificates.
       primacy_endpoint_urls:
         type: dict
-        description: "The API endpoints that the nodes use: `ec2`, `dynamodb`, `s3`, `sns`, `monitoring`, `logs`, `secretsmanager`. Empty: AWS's."
+        description: "The nodes' endpoints: `ec2`, `dynamodb`, `s3`, `sns`, `monitoring`, `logs`, `secretsmanager`. Empty: AWS's."
       primacy_s3_ca_file:
         type: str
         default: empty
