@@ -4,7 +4,6 @@
 - name: Write or remove the rotation's settings and units
   file_set:
     entries:
-      - {path: /var/lib/primacy-rotation, state: "{{ 'directory' if rotation__is_on else 'absent' }}", owner: postgres, group: postgres}
       - path: /etc/primacy/rotation.json
         state: "{{ rotation__state }}"
         content: "{{ rotation__settings | to_nice_json if rotation__is_on else '' }}\n"
@@ -23,6 +22,6 @@
 - name: Stop rotating passwords
   ansible.builtin.shell: |
     rm -f /etc/systemd/system/timers.target.wants/failover-rotation.timer
-    systemctl stop 'failover-rotation.*' && systemctl daemon-reload
+    systemctl stop 'failover-rotation.*' && systemctl daemon-reload && rm -rf /var/lib/primacy-rotation
   changed_when: true
   when: not rotation__is_on and rotation__files is changed

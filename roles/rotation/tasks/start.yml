@@ -1,4 +1,9 @@
 ---
+- name: Create the directory for the rotation's results
+  file_set:
+    entries:
+      - {path: /var/lib/primacy-rotation, state: directory, owner: postgres, group: postgres}
+
 - name: Start the rotation's timer
   ansible.builtin.systemd_service:
     name: failover-rotation.timer
