@@ -264,7 +264,8 @@ argument_specs:
       primacy_endpoint_urls:
         type: dict
         description: >-
-          The API endpoints that the nodes use: `ec2`, `dynamodb`, `s3`, `sns`, `monitoring`, `logs`, `sts_oidc`. Empty: the AWS defaults.
+          The API endpoints that the nodes use: `ec2`, `dynamodb`, `s3`, `sns`, `monitoring`, `logs`, `secretsmanager`, `sts_oidc`.
+          Empty: the AWS defaults.
       primacy_s3_ca_file:
         type: str
         default: empty

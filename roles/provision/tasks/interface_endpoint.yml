@@ -20,7 +20,8 @@
     tags: "{{ provision_tags | combine({'Name': provision_cluster ~ '-' ~ item}) }}"
   loop: >-
     {{ ['ec2'] + (['monitoring', 'logs'] if primacy_has_cloudwatch else []) + (['sns'] if primacy_sns_topic else [])
-    + (['sts', 'sts-oidc'] if postgresql_iam_logins | default([]) else []) }}
+    + (['sts', 'sts-oidc'] if postgresql_iam_logins | default([]) else [])
+    + (['secretsmanager'] if primacy_rotated_roles else []) }}
   when: >-
     ['com.amazonaws', provision_region, item] | join('.')
     not in provision_interface_endpoints.vpc_endpoints | map(attribute='service_name')

@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from . import Refused, conf, databases, events, hba, iam_logins, monitoring, pooling, roles, secret_store
+from . import Refused, conf, databases, events, hba, iam_logins, monitoring, pooling, roles, rotation, secret_store
 
 Specs = Mapping[str, Mapping[str, Any]]  # from the roles' meta/argument_specs.yml, by variable
 
@@ -56,6 +56,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
         lambda: databases.declared(values.get("postgresql_databases"), version),
         lambda: hba.lines(values.get("postgresql_hba_entries"), declared),
         lambda: iam_logins.check(values),
+        lambda: rotation.check(values),
         lambda: events.check(values),
         lambda: monitoring.check(values),
         lambda: secret_store.check(values),
