@@ -52,7 +52,6 @@ class Controller:
         recap = self.cluster.play(playbook, SPEC, print, log, "-v")
         passwords = [file.read_text().strip() for file in self.secrets.glob("passwords/*")]
         assert not any(password in log.read_text() for password in passwords)
-        print([task.splitlines()[0] for task in log.read_text().split("\nTASK ") if "\nchanged: " in task])
         return recap
 
     def primacy(self, *words: str) -> str:
@@ -85,6 +84,8 @@ def second(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Contro
 def empty_home(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     with tempfile.TemporaryDirectory() as home:  # short, because SSH's sockets lie in it
         monkeypatch.setenv("HOME", home)
+        # Ansible expands ~ by HOME in one place, and by the user database in another.
+        monkeypatch.setenv("ANSIBLE_ASYNC_DIR", f"{home}/.ansible_async")
         monkeypatch.delenv("XDG_CACHE_HOME", raising=False)
         yield
 
