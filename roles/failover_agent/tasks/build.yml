@@ -11,5 +11,5 @@
   become: false
   run_once: true
   register: failover_agent__built
-  changed_when: (failover_agent__built.stdout | from_json).built
+  changed_when: false # only a cache; installing the wheel is the change
   check_mode: false
