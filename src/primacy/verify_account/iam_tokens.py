@@ -29,7 +29,7 @@ MAY_ASK = {
     "Resource": "*",
     "Condition": {
         "ForAllValues:StringEquals": {"sts:IdentityTokenAudience": AUDIENCE},
-        "NumericLessThanEquals": {"sts:DurationSeconds": MAX_AGE_S},
+        "NumericLessThanEquals": {"sts:DurationSeconds": str(MAX_AGE_S)},
     },
 }
 
