@@ -4,8 +4,8 @@ Simulated:
 - [documented] the feature is off until it is enabled; enabling it twice is FeatureEnabled, disabling it twice
   FeatureDisabled, and a token meanwhile OutboundWebIdentityFederationDisabledException <IAM API:
   EnableOutboundWebIdentityFederation; STS API: GetWebIdentityToken>
-- [documented (code), assumed (when)] GetOutboundWebIdentityFederationInfo is FeatureDisabled while the feature
-  is off <IAM API: GetOutboundWebIdentityFederationInfo>
+- [documented (code), assumed (when)] GetOutboundWebIdentityFederationInfo is FeatureDisabled while the
+  feature is off <IAM API: GetOutboundWebIdentityFederationInfo>
 - [assumed] the issuer and its keys survive disabling the feature, and the keys never rotate
 - [documented (limits), assumed (ValidationError)] 1 to 10 audiences of up to 1,000 characters, 60 to 3,600 s
   (default 300), ES384 or RS256, up to 50 tags <STS API: GetWebIdentityToken>

@@ -18,7 +18,7 @@ from failover_agent.iam_login.settings import Settings
 MAX_BYTES = 16384
 CLOCK_SKEW_S = 30
 AWS_CLAIMS = "https://sts.amazonaws.com/"
-NOT_A_TOKEN = "the password is not a token of STS"
+NOT_A_TOKEN = "the password is not a token of STS"  # noqa: S105  # a message
 _SHAPE = re.compile(rb"[\w-]+\.[\w-]+\.[\w-]+")
 
 FindKey = Callable[[str, str], jwt.PyJWK | None]  # by issuer and key ID

@@ -8,7 +8,6 @@ import subprocess
 import sys
 import textwrap
 import time
-from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -117,14 +116,14 @@ def give_the_application_a_role(shop: Shop) -> None:
 
 
 @pytest.fixture(scope="module")
-def shop(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
+def shop(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Shop:
     made = Shop(cluster)
     made.client("iam").enable_outbound_web_identity_federation()
     give_the_application_a_role(made)
     before = cluster.wait_until_healthy(SPEC.nodes)["epoch"]
     made.play("site.yml", tmp_path_factory.mktemp("iam") / "site.log", LOGINS)
     made.epochs = before, cluster.wait_until_healthy(SPEC.nodes)["epoch"]
-    yield made
+    return made
 
 
 def test_enabling_iam_logins_causes_no_failover(shop: Shop) -> None:
