@@ -11,7 +11,12 @@
         content: "{{ lookup('ansible.builtin.template', 'primacy-postgresql.service.j2') }}"
       # Each backend reads it at login, so it needs no restart, unlike the unit's environment.
       - path: ~postgres/ldaprc
-        content: "{{ lookup('ansible.builtin.file', 'ldaprc') | replace('NETWORK_TIMEOUT', postgresql__network_timeout) }}\n"
+        content: |
+          {{ lookup('ansible.builtin.file', 'ldaprc') | replace('NETWORK_TIMEOUT', postgresql__network_timeout) }}
+          {% if postgresql_ldap_ca_file %}
+          TLS_CACERT /etc/primacy/ldap-ca.crt
+          TLS_REQCERT demand
+          {% endif %}
   register: postgresql__units
   vars:
     # With this option, Debian 12's libldap spins in a hung ldaps handshake instead of timing out.
