@@ -37,6 +37,7 @@ nav:
       - how-to/networking.md
       - how-to/pacemaker.md
       - how-to/settings-and-secrets.md
+      - how-to/directory-logins.md
       - how-to/adopt-and-remove.md
   - Concepts:
       - concepts/architecture.md

@@ -12,3 +12,6 @@
 
 - name: Set up or stop Prometheus
   ansible.builtin.import_playbook: internal/prometheus.yml
+
+- name: Verify that roles follow the LDAP groups
+  ansible.builtin.import_playbook: internal/ldap_sync.yml

@@ -30,6 +30,12 @@ postgresql_backup_commands: "{{ primacy_backup_commands }}"
 # Applied on every node: additional settings by name, and additional pg_hba.conf entries.
 postgresql_settings: {}
 postgresql_hba_entries: []
+# Kerberos and LDAP (docs/how-to/directory-logins.md).
+postgresql_kerberos_principal: ""
+postgresql_active_directory: false
+postgresql_ident_maps: []
+postgresql_ldap_ca_file: ""
+postgresql_ldap_sync: {}
 # Directories outside the data volume that the server may write to.
 postgresql_writable_paths: []
 # Debian packages of extensions, on every node.

@@ -5,3 +5,10 @@
     cmd: systemctl --quiet is-active primacy-postgresql.service || exit 0; systemctl reload primacy-postgresql.service && echo reloaded
   register: postgresql__reload
   changed_when: "'reloaded' in postgresql__reload.stdout"
+
+- name: Remove unused LDAP bind passwords
+  ansible.builtin.command:
+    cmd: find . -name 'ldapbindpasswd-*' ! -exec sh -c 'grep -qF "@${0#./}" pg_hba.conf; [ $? != 1 ]' {} ; -print -delete
+    chdir: "{{ postgresql__config_dir }}"
+  register: postgresql__unused
+  changed_when: postgresql__unused.stdout != ''

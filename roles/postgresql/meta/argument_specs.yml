@@ -80,6 +80,21 @@ argument_specs:
           address: {type: raw, description: "A network or host, or a list of them. Omit it for local."}
           method: {type: str, default: scram-sha-256, description: "The authentication method."}
           options: {type: raw, description: "Options of the authentication method."}
+      postgresql_kerberos_principal:
+        type: str
+        description: >-
+          The cluster's Kerberos principal, such as `postgres/db.example.com@EXAMPLE.COM`. Its keys are in `postgres.keytab` of the
+          secrets directory. Empty: no Kerberos.
+      postgresql_active_directory:
+        type: bool
+        description: Ignore the case of Kerberos user names, and use Active Directory's schema for `postgresql_ldap_sync`.
+      postgresql_ident_maps: {type: list, elements: dict, description: "Lines of `pg_ident.conf`, each with `map`, `system_user`, `role`."}
+      postgresql_ldap_ca_file:
+        type: str
+        description: "The LDAP directory's CA certificates: a PEM file, absolute or in the secrets directory. Empty: the system's CAs."
+      postgresql_ldap_sync:
+        type: dict
+        description: Create and disable login roles to follow [LDAP groups](../how-to/directory-logins.md#roles-that-follow-groups).
       postgresql_writable_paths:
         type: list
         elements: str

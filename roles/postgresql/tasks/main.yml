@@ -15,6 +15,9 @@
   ansible.builtin.include_tasks: locales.yml
   when: postgresql__locales | length > 0
 
+- name: Install or remove the files for Kerberos and LDAP
+  ansible.builtin.import_tasks: directory.yml
+
 - name: Install the certificates and units
   ansible.builtin.import_tasks: configure.yml
 

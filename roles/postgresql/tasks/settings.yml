@@ -7,11 +7,12 @@
   changed_when: false
   failed_when: false
   check_mode: false
+  no_log: "{{ postgresql__bind_files | length > 0 }}"
   vars:
     postgresql__wish:
       bin_dir: "{{ postgresql__bin_dir }}"
       config_dir: "{{ postgresql__config_dir }}"
-      files: "{{ postgresql__files }}"
+      files: "{{ postgresql__bind_files | combine(postgresql__files) }}"
       writable_paths: "{{ postgresql_writable_paths or [] }}"
 
 # A failure ends the play for all nodes, before any of them has the new settings.
@@ -25,10 +26,13 @@
       written. HINT: correct postgresql_settings or postgresql_hba_entries. If an extension's library is missing, add its package to
       postgresql_extension_packages.
 
+- name: Write the LDAP bind passwords
+  ansible.builtin.import_tasks: bind_passwords.yml
+
 - name: Write postgresql.conf, pg_hba.conf and pg_ident.conf
   file_set:
     entries: "{{ postgresql__settings_folder + postgresql__settings_files }}"
-  notify: Reload PostgreSQL if it is running
+  notify: [Reload PostgreSQL if it is running, Remove unused LDAP bind passwords]
   vars:
     postgresql__settings_folder:
       - {path: /var/lib/failover-agent/upgrade/prepared.json, state: absent} # files staged for an upgrade are stale now

@@ -13,3 +13,6 @@
   file_set:
     entries:
       - {path: "{{ postgresql_data_dir | dirname }}", state: directory, owner: postgres, group: postgres, mode: "0700"}
+
+- name: Write the LDAP bind passwords that the staged pg_hba.conf includes
+  ansible.builtin.import_tasks: bind_passwords.yml

@@ -43,6 +43,8 @@ _APPLIED = """
     postgresql_replay_delay_min postgresql_archive_command postgresql_restore_command postgresql_settings
     postgresql_hba_entries postgresql_writable_paths postgresql_extension_packages postgresql_roles
     postgresql_extensions postgresql_max_wal_size
+    postgresql_kerberos_principal postgresql_active_directory postgresql_ident_maps postgresql_ldap_ca_file
+    postgresql_ldap_sync
     primacy_pgdg primacy_pgdg_url primacy_pgdg_key primacy_pgdg_fingerprint
     app_host_tcp_retries2 cluster_secrets_renew_days
     host_base_packages host_base_time_servers host_base_journal_max host_base_sysctls host_base_masked_units

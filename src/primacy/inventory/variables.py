@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from . import Refused, conf, databases, events, hba, monitoring, pooling, roles
+from . import Refused, conf, databases, directory, events, hba, monitoring, pooling, roles
 
 Specs = Mapping[str, Mapping[str, Any]]  # from the roles' meta/argument_specs.yml, by variable
 
@@ -54,6 +54,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
         lambda: roles.declared(declared),
         lambda: databases.declared(values.get("postgresql_databases"), version),
         lambda: hba.lines(values.get("postgresql_hba_entries"), declared),
+        lambda: directory.check(values),
         lambda: events.check(values),
         lambda: monitoring.check(values),
         lambda: conf.lines(values.get("postgresql_settings")),

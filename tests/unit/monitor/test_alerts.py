@@ -36,6 +36,7 @@ HEALTHY = Seen(
     me="db2",
     status=STATUS,
     cluster=STATUS,
+    ldap_sync="",
     agents={"db1": True, "db2": True, "db3": True},
     agent={
         "primacy_fsync_waits_seconds": 0,
@@ -129,6 +130,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("security-updates-overdue", due(security_days=8), due(security_days=6)),
     ("package-lists-outdated", due(lists_days=4), due(lists_days=2)),
     ("package-lists-outdated", due(lists_days=None, first_days=4), due(lists_days=None, first_days=2)),
+    ("ldap-sync-failing", replace(HEALTHY, ldap_sync="Timed out"), HEALTHY),
     ("split-brain", member("db3", state="running"), member("db3", state="not serving")),
     ("commits-hang", but("status", sync=SYNC | {"commits_hang_for": ["db3"]}), but("status", sync=None)),
     ("commits-hang", *(but("status", sync=SYNC | {"longest_wait_s": s}) for s in (31, 30))),

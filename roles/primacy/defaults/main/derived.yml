@@ -34,6 +34,8 @@ primacy_backup_commands: >-
   {{ {'archive': 'timeout --foreground -k 5 300 pgbackrest --stanza=' ~ primacy_cluster ~ ' archive-push "%p"',
   'restore': 'timeout --foreground -k 5 120 pgbackrest --stanza=' ~ primacy_cluster ~ ' archive-get %f "%p"'}
   if primacy_backup | default(false) | bool else {} }}
+# The host name in the Kerberos principal, as a list of one or none. Clients verify it in the nodes' certificates.
+primacy_kerberos_names: "{{ postgresql_kerberos_principal | default('', true) | regex_findall('/(.+)@') }}"
 primacy_members: >-
   {%- set members = [] -%}
   {%- for name in groups['db'] | default([]) | sort -%}

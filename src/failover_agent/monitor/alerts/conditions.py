@@ -43,6 +43,7 @@ class Seen:
     scheduled: Json | None = None  # the answer of `/scheduled`
     drills: Json | None = None  # empty unless drills are scheduled
     updates: Json | None = None  # empty until the host's first check for updates
+    ldap_sync: str | None = None  # the problems of its last run; empty if none
 
 
 @dataclass(frozen=True, slots=True)

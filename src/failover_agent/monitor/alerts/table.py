@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from failover_agent.monitor.alerts import conditions, pending_updates
+from failover_agent.monitor.alerts import conditions, ldap_sync, pending_updates
 from failover_agent.monitor.alerts.alert import Alert
 
 __all__ = ["ALERTS", "RUNBOOK", "Alert"]
@@ -385,4 +385,4 @@ _TABLE = (
         shared=True,
     ),
 )
-ALERTS = {alert.name: alert for alert in (*_TABLE, *pending_updates.ALERTS)}
+ALERTS = {alert.name: alert for alert in (*_TABLE, *pending_updates.ALERTS, ldap_sync.ALERT)}

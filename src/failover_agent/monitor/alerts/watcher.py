@@ -17,7 +17,7 @@ from typing import TypeVar
 from failover_agent.adapters.linux.files import write_durably
 from failover_agent.backup import settings as backup_settings
 from failover_agent.monitor import updates
-from failover_agent.monitor.alerts import backups, database, drills, metrics, tracking
+from failover_agent.monitor.alerts import backups, database, drills, ldap_sync, metrics, tracking
 from failover_agent.monitor.alerts.conditions import LOGINS_WINDOW_S, NEAR_MISSES_WINDOW_S, Json, Seen
 from failover_agent.monitor.alerts.table import ALERTS
 from failover_agent.monitor.alerts.tracking import Active
@@ -183,6 +183,7 @@ class Watcher:
             scheduled=self._guarded("reading the schedule", lambda: monitor.get("/scheduled", cached=1)),
             drills=self._drills.facts,
             updates=updates.read(self._updates_dir),
+            ldap_sync=ldap_sync.read(),
         )
 
     def _own_backups(self, agent: Mapping[str, float] | None) -> Json | None:
