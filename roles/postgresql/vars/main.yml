@@ -46,7 +46,8 @@ postgresql__held: "{{ postgresql__packages + ['postgresql-common'] }}"
 postgresql__mount_unit: "{{ postgresql_data_mount | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.mount"
 postgresql__files:
   postgresql.conf: "{{ lookup('ansible.builtin.template', 'postgresql.conf.j2') }}"
-  pg_hba.conf: "{{ lookup('ansible.builtin.template', 'pg_hba.conf.j2') | primacy.primacy.hba_for_directory(postgresql_kerberos_principal) }}"
+  pg_hba.conf: >-
+    {{ lookup('ansible.builtin.template', 'pg_hba.conf.j2') | primacy.primacy.hba_for_directory(postgresql_kerberos_principal) }}
   pg_ident.conf: "{{ lookup('ansible.builtin.template', 'pg_ident.conf.j2') }}"
 # pg_hba.conf includes these, so they are written before it.
 postgresql__bind_files: "{{ postgresql_hba_entries | primacy.primacy.ldap_bind_files }}"
