@@ -233,13 +233,11 @@ def connect(settings: Settings) -> psycopg.Connection[Any]:
     return psycopg.connect(**way, **named, options=OPTIONS, connect_timeout=10)
 
 
-def sync(settings: Settings, problem_file: Path) -> list[str]:
+def sync(settings: Settings) -> list[str]:
     """Run once, and return the problems. Raises Incomplete or psycopg.Error."""
     with connect(settings) as connection:
         if connection.execute("SELECT pg_is_in_recovery()").fetchone() != (False,):
             return []
-    if not problem_file.exists():
-        problem_file.write_text("the last run has not finished")  # stays if this process is killed
     wanted, problems = search(settings)  # with no session open: the directory may hang
     with connect(settings) as connection:
         due, left_out = plan(connection, wanted, settings["declared"])
@@ -255,7 +253,7 @@ def main() -> int:
     settings = json.loads(Path(sys.argv[1]).read_text())
     problem_file = Path(settings["problem_file"])
     try:
-        problems = sync(settings, problem_file)
+        problems = sync(settings)
     except (Incomplete, psycopg.Error) as error:
         problems = [f"no role was changed: {' '.join(str(error).split())}"]
     for problem in problems:

@@ -56,7 +56,9 @@ def start_kdc(lab: Lab, host: str, users: tuple[str, ...]) -> bytes:
 
 def person(name: str) -> str:
     classes = "objectClass: person\nobjectClass: uidObject"
-    return f"dn: uid={name},{BASE}\n{classes}\ncn: {name}\nsn: x\nuserPassword: {USER_PASSWORD}\n\n"
+    return (
+        f"dn: uid={name},{BASE}\n{classes}\nuid: {name}\ncn: {name}\nsn: x\nuserPassword: {USER_PASSWORD}\n\n"
+    )
 
 
 def group(name: str, *members: str) -> str:

@@ -33,5 +33,5 @@ ALERT = Alert(
     "Read `journalctl -u primacy-ldap-sync` on the node.",
     "other-symptoms",
     failing,
-    for_s=600,
+    for_s=60,
 )
