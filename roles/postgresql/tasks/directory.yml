@@ -91,7 +91,7 @@
     daemon_reload: true
   when: postgresql_ldap_sync is truthy and not ansible_check_mode
 
-- name: Stop the LDAP sync
+- name: Stop the LDAP sync # noqa: command-instead-of-module
   ansible.builtin.shell: |
     systemctl stop 'primacy-ldap-sync.*' && systemctl daemon-reload && systemctl reset-failed 'primacy-ldap-sync.*' &&
     rm -f /etc/systemd/system/timers.target.wants/primacy-ldap-sync.timer /run/primacy-ldap-sync/problem

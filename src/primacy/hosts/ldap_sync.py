@@ -229,7 +229,7 @@ def plan(connection: Any, wanted: Wanted, declared: list[str]) -> tuple[list[Com
 
 def connect(settings: Settings) -> psycopg.Connection[Any]:
     way = {"host": settings["socket"], "port": settings["port"], "user": "postgres", "dbname": "postgres"}
-    named = {"application_name": "primacy-ldap-sync", "client_encoding": "UTF8"}
+    named: dict[str, Any] = {"application_name": "primacy-ldap-sync", "client_encoding": "UTF8"}
     return psycopg.connect(**way, **named, options=OPTIONS, connect_timeout=10)
 
 
