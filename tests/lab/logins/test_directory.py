@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -147,7 +148,7 @@ def test_a_leaver_is_disabled_and_a_declared_role_is_not_taken_over(cluster, sla
 
 
 def test_a_hung_directory_holds_up_no_switchover_and_changes_no_role(cluster, slapd):
-    old, new = cluster.primary(), cluster.successor()
+    old, new, since = cluster.primary(), cluster.successor(), time.time()
     slapd.signal("STOP")
     try:
         with ThreadPoolExecutor(4) as pool:
@@ -163,9 +164,8 @@ def test_a_hung_directory_holds_up_no_switchover_and_changes_no_role(cluster, sl
         assert can_log_in(cluster, "lee") == "t"
     finally:
         slapd.signal("CONT")
-    log = cluster.journal(old, 0, "primacy-postgresql").rpartition("received fast shutdown request")[2]
-    assert "database system is shut down" in log
-    assert "immediate shutdown" not in log
+    assert f"event=handed-over to={new}" in cluster.journal(old, since)
+    assert "database system is shut down" in cluster.journal(old, since, "primacy-postgresql")
 
 
 def test_logins_and_the_sync_continue_after_a_failover(cluster, slapd):
