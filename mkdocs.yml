@@ -41,6 +41,7 @@ nav:
       - how-to/settings-and-secrets.md
       - how-to/rotation.md
       - how-to/iam-logins.md
+      - how-to/directory-logins.md
       - how-to/adopt-and-remove.md
   - Concepts:
       - concepts/architecture.md

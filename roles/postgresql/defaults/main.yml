@@ -33,6 +33,12 @@ postgresql_hba_entries: []
 # Roles that log in with a token of STS (docs/how-to/iam-logins.md).
 postgresql_iam_logins: []
 postgresql_iam_issuers: {}
+# Kerberos and LDAP (docs/how-to/directory-logins.md).
+postgresql_kerberos_principal: ""
+postgresql_active_directory: false
+postgresql_ident_maps: []
+postgresql_ldap_ca_file: ""
+postgresql_ldap_sync: {}
 # Directories outside the data volume that the server may write to.
 postgresql_writable_paths: []
 # Debian packages of extensions, on every node.
