@@ -11,7 +11,12 @@ from typing import Any
 import yaml
 from ansible.errors import AnsibleError
 from ansible.utils.display import Display
-from ansible_collections.primacy.primacy.src.primacy.inventory import changes, differences, upgrade
+from ansible_collections.primacy.primacy.src.primacy.inventory import (
+    changes,
+    differences,
+    outdated_secrets,
+    upgrade,
+)
 from ansible_collections.primacy.primacy.src.primacy.inventory import variables as inventory
 from jinja2 import Undefined, UndefinedError
 
@@ -59,7 +64,7 @@ def aws_changes(hostvars: Variables, found: Variables, may_differ: str | list[st
 
 
 def node_changes(
-    hostvars: Variables, node: str, found: Variables | None, may_differ: str | list[str]
+    hostvars: Variables, node: str, found: Variables | None, may_differ: str | list[str], secrets_dir: str
 ) -> list[str]:
     """Return one message per setting that differs from the node's files in `found`."""
     if not found:
@@ -76,7 +81,10 @@ def node_changes(
     different = differences.on_node(wanted, {**found, "agent": agent}, node)
     if hostvars["localhost"].get("check_version_may_differ"):  # `upgrade_plan` compares these
         different = (one for one in different if one.setting not in upgrade.SETTINGS)
-    return _refusals(different, may_differ, unknown)
+    refusals = _refusals(different, may_differ, unknown)
+    if "primacy_secrets_dir" not in may_differ:
+        refusals += outdated_secrets.problems(Path(secrets_dir).expanduser(), node, found)
+    return refusals
 
 
 def upgrade_plan(wish: Variables, nodes: Variables) -> dict[str, Any]:

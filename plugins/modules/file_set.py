@@ -101,8 +101,6 @@ class FileSet:
             self._directory(path, entry)
         elif kind == "link":
             self._link(path, entry["link"])
-        elif entry.get("private_key"):
-            self._file(path, {**entry, "content": _private_key(entry["private_key"])})
         elif entry.get("content") is None:
             raise Refused("one of content, link and state is required")
         else:
@@ -212,16 +210,12 @@ def _ids(entry: dict[str, Any]) -> tuple[int, int]:
         raise Refused(f"unknown owner or group: {unknown}") from unknown
 
 
-def _private_key(given: str) -> str:
-    if not given.startswith("/"):
-        return f"{given}\n"
-    kept = _read(Path(given))
-    if kept is None:
-        raise Refused(
-            "the key that was made on this host is gone. HINT: delete this host's .key files in the secrets"
-            " directory, and run site.yml."
-        )
-    return kept.decode()
+def with_key(entry: dict[str, Any]) -> dict[str, Any]:
+    """Return the entry with its `private_key` as content. Raises OSError if the host lacks that key."""
+    given = entry.get("private_key")
+    if not given:
+        return entry
+    return {**entry, "content": Path(given).read_text() if given.startswith("/") else f"{given}\n"}
 
 
 def _read(path: Path) -> bytes | None:
@@ -249,7 +243,11 @@ def main() -> None:
         supports_check_mode=True,
     )
     files = FileSet(dry=module.check_mode)
-    for entry in module.params["entries"]:
+    try:  # first, so that no certificate is written without its key
+        entries = [with_key(entry) for entry in module.params["entries"]]
+    except OSError as error:
+        module.fail_json(msg=f"a private key cannot be read: {error.strerror}")
+    for entry in entries:
         try:
             if module.params["root"]:
                 files.settle_below(Path(module.params["root"]), entry)

@@ -28,10 +28,11 @@
   changed_when: cluster_secrets__deleted.stdout != ''
   when: cluster_secrets_keys | length > 0
   vars:
-    <<: *keys
     cluster_secrets_kept: >-
       {%- set words = [] -%}
-      {%- for key in cluster_secrets_keys.values() -%}
-      {{- words.extend(['!', '-name', (key | trim ~ '\n') | hash('sha256') ~ '.key']) -}}
+      {%- for kind in cluster_secrets_keys -%}
+      {%- set file = cluster_secrets_dir ~ '/' ~ kind ~ '/' ~ inventory_hostname ~ '.key' -%}
+      {{- words.extend(['!', '-path', lookup('ansible.builtin.file', file)] if file is file else []) -}}
       {%- endfor -%}
       {{ words }}
+    <<: *keys

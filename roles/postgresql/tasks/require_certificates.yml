@@ -17,7 +17,8 @@
       vars:
         failover_agent__awaited: "{{ groups['db'] }}"
 
-    # The reload is for an agent that died between writing primary_conninfo and its own reload.
+    # The reload is for an agent that died between writing primary_conninfo and its own reload. A delayed standby reconnects only
+    # when replay next asks for WAL, so its setting has to do.
     - name: Wait until each standby streams with its certificate
       ansible.builtin.command:
         argv:
@@ -27,7 +28,8 @@
           - --username=postgres
           - >-
             --command=SELECT pg_reload_conf() AND (NOT pg_is_in_recovery()
-            OR EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' AND conninfo LIKE '%sslcert=%'))
+            OR EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' AND conninfo LIKE '%sslcert=%')
+            OR current_setting('recovery_min_apply_delay') <> '0' AND current_setting('primary_conninfo') LIKE '%sslcert=%')
       register: postgresql__offers
       changed_when: false
       until: postgresql__offers.stdout == 't'

@@ -25,4 +25,4 @@
   vars:
     primacy__problems: >-
       {{ hostvars | primacy.primacy.node_changes(inventory_hostname, primacy__node.stdout | from_json,
-      hostvars['localhost'].check_may_differ | default([])) }}
+      hostvars['localhost'].check_may_differ | default([]), primacy_secrets_dir) }}

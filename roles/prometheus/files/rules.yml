@@ -559,3 +559,23 @@ groups:
       summary: The check for updates has not succeeded lately
       description: Read `journalctl -u primacy-updates` on the host.
       runbook: docs/how-to/runbook.md#other-symptoms
+  - alert: PrimacyRotationOverdue
+    expr: max by (cluster, node) (last_over_time(primacy_alert{name="rotation-overdue"}[5m])) == 1
+    labels:
+      name: rotation-overdue
+      severity: warning
+      source: monitor
+    annotations:
+      summary: A password rotation is overdue or keeps failing
+      description: Read `journalctl -u failover-rotation` on the primary, and check failover-rotation.timer.
+      runbook: docs/how-to/runbook.md#other-symptoms
+  - alert: PrimacyLdapSyncFailing
+    expr: max by (cluster, node) (last_over_time(primacy_alert{name="ldap-sync-failing"}[5m])) == 1
+    labels:
+      name: ldap-sync-failing
+      severity: warning
+      source: monitor
+    annotations:
+      summary: Roles do not follow the LDAP groups
+      description: Read `journalctl -u primacy-ldap-sync` on the node.
+      runbook: docs/how-to/runbook.md#other-symptoms

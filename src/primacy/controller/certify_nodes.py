@@ -6,7 +6,8 @@ Reads JSON from standard input: `folder` (the cluster's secrets), `nodes`, `repl
 fewer than renew_days left, or its addresses, issuer or instance have changed.
 
 `host_keys` ({name: {kind: public key}}) has keys that hosts have made. Each gets a certificate, and its .key
-file holds only the path on the host. Prints the files of the new certificates, as JSON.
+file holds only the path on the host. Such a rotation also reissues all other certificates, and deletes those
+of features that were turned off. Prints the files of the new certificates, as JSON.
 """
 
 from __future__ import annotations
@@ -151,7 +152,7 @@ def main() -> None:
     authority = read_authority(folder)
     for name in wish["nodes"]:
         leave_to_postgresql(folder, name)
-    made = []
+    made, host_keys = [], wish.get("host_keys", {})
     for kind, (hosts, unit) in KINDS.items():
         for name, addresses in wish.get(hosts, {}).items():
             # These must not pass for the writer or, with released agents, for a member.
@@ -165,12 +166,14 @@ def main() -> None:
             record, instance = wanted.path.with_suffix(".instance"), wish["instances"].get(name, "")
             recorded = record.read_text() if record.exists() else ""
             replaced = bool(instance and recorded and instance != recorded)
-            host_key = wish.get("host_keys", {}).get(name, {}).get(kind, "")
-            if host_key or replaced or not is_good(wanted, authority, until):
-                issue(wanted, authority, wish["days"], host_key)
+            if host_keys or replaced or not is_good(wanted, authority, until):
+                issue(wanted, authority, wish["days"], host_keys.get(name, {}).get(kind, ""))
                 made.append(f"{kind}/{name}.crt")
             if instance and instance != recorded:
                 write(record, instance.encode())
+    for unused in {f"{kind}/{name}.crt" for name in host_keys for kind in host_keys[name]} - {*made}:
+        for suffix in (".crt", ".key"):
+            (folder / unused).with_suffix(suffix).unlink(missing_ok=True)
     json.dump(made, sys.stdout)
 
 

@@ -8,6 +8,7 @@ has none.
 from __future__ import annotations
 
 import json
+import multiprocessing
 import re
 import sys
 from collections import Counter
@@ -28,6 +29,7 @@ EVERYONE = "primacy_directory"  # has no privileges; pg_hba.conf names it as +pr
 MARK = "Managed by primacy-ldap-sync"  # the comment on every role that this program created
 PAGE_SIZE = 500  # OpenLDAP's default limit; Active Directory's is 1,000
 TIMEOUT_S = 20  # for each request
+SEARCH_S = 180  # for all requests to one server
 ACCOUNT_DISABLED = 0x2  # in userAccountControl
 MEMBERS = ("member", "uniquemember")
 # Overrides what the session would inherit from postgresql.conf, the role or the database.
@@ -173,15 +175,24 @@ def _lower(attributes: Attributes) -> Attributes:
     return {name.lower(): values for name, values in attributes.items()}
 
 
+def _ask(url: str, settings: Settings) -> tuple[Wanted, list[str]]:
+    try:
+        return Directory(url, settings).wanted()
+    except ldap.LDAPError as error:
+        said = error.args[0] if error.args and isinstance(error.args[0], dict) else {}
+        raise Incomplete(f"{said.get('desc', type(error).__name__)} {said.get('info', '')}".strip()) from None
+
+
 def search(settings: Settings) -> tuple[Wanted, list[str]]:
     """Return the answer of the first server that gives a complete one. Raises Incomplete."""
     failures = []
     for url in settings["urls"]:
         try:
-            return Directory(url, settings).wanted()
-        except ldap.LDAPError as error:
-            said = error.args[0] if error.args and isinstance(error.args[0], dict) else {}
-            failures.append(f"{url}: {said.get('desc', type(error).__name__)} {said.get('info', '')}".strip())
+            # In a child process: Debian 12's libldap ignores its timeouts during the TLS handshake.
+            with multiprocessing.get_context("fork").Pool(1) as child:
+                return child.apply_async(_ask, (url, settings)).get(settings.get("search_s", SEARCH_S))
+        except multiprocessing.TimeoutError:
+            failures.append(f"{url}: timed out")
         except (Incomplete, OSError, ValueError) as error:
             failures.append(f"{url}: {error}")
     raise Incomplete("; ".join(failures))

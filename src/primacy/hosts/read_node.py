@@ -43,6 +43,8 @@ def read(root: Path, encodings: list[str]) -> dict[str, Any] | None:
         "version": version,
         "mount": mount,
         "backup": {key: conf[key] for key in ("repo1-s3-bucket", "repo1-s3-kms-key-id") if key in conf},
+        "authorities": _text(root / "etc/primacy/tls/ca.crt"),
+        "keys": [f"/{key.relative_to(root)}" for key in root.glob("etc/primacy/keys/*.key")],
         **_databases(data_dir, encodings),
     }
 

@@ -7,6 +7,10 @@ from typing import Any
 
 from . import Refused, roles
 
+# IAM allows a role 10,240 characters of inline policies, of which the agent's permissions need the rest.
+POLICY_CHARS = 5500
+ARN_CHARS = 100  # of a secret's ARN, without the role's name
+
 
 def rotated(declared: Sequence[Mapping[str, Any]] | None) -> list[dict[str, Any]]:
     """Return {name, logins, rotate_days, keeps_login} for each role with `rotate_days`. Raises Refused."""
@@ -20,7 +24,14 @@ def rotated(declared: Sequence[Mapping[str, Any]] | None) -> list[dict[str, Any]
 
 def check(values: Mapping[str, Any]) -> None:
     """Refuse a rotation that has nowhere to publish its passwords. Raises Refused."""
-    for role in rotated(values.get("postgresql_roles")):
+    found = rotated(values.get("postgresql_roles"))
+    if sum(len(role["name"]) + ARN_CHARS for role in found) > POLICY_CHARS:
+        raise Refused(
+            "RotationRefused",
+            f"{len(found)} roles have rotate_days, more than the nodes' IAM policy can name.",
+            "rotate at most 50 roles, or fewer if their names are long.",
+        )
+    for role in found:
         if values.get("primacy_secrets") != "secrets-manager":
             raise Refused(
                 "RotationRefused",

@@ -7,7 +7,20 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from . import Refused, conf, databases, directory, events, hba, iam_logins, monitoring, pooling, roles, rotation, secret_store
+from . import (
+    Refused,
+    conf,
+    databases,
+    directory,
+    events,
+    hba,
+    iam_logins,
+    monitoring,
+    pooling,
+    roles,
+    rotation,
+    secret_store,
+)
 
 Specs = Mapping[str, Mapping[str, Any]]  # from the roles' meta/argument_specs.yml, by variable
 

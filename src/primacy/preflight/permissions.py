@@ -67,7 +67,7 @@ WITH_SECRETS_MANAGER = (
     *_of("secretsmanager", "CreateSecret", "DescribeSecret", "GetSecretValue", "PutSecretValue"),
     *_of("secretsmanager", "RestoreSecret", "TagResource", "UpdateSecretVersionStage"),
     *_of("kms", "Decrypt", "GenerateDataKey"),
-    *_of("iam", "CreatePolicy", "CreatePolicyVersion", "DeletePolicyVersion"),
+    *_of("iam", "CreatePolicy", "CreatePolicyVersion", "DeletePolicyVersion", "DeleteRolePolicy"),
 )
 WITH_PARAMETERS = (*_of("ssm", "DeleteParameters", "GetParameter", "PutParameter"), *_of("kms", "Encrypt"))
 TO_DELETE_SECRETS = (*_of("secretsmanager", "DeleteSecret", "ListSecrets"), *_of("iam", "DeletePolicy"))

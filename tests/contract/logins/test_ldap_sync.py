@@ -251,3 +251,12 @@ def test_a_failed_login_logs_its_line_without_the_bind_password(world):
 
     log = (world.place / "log").read_text()
     assert ("ldapbinddn" in log, BIND_PASSWORD in log) == (True, False)
+
+
+def test_a_server_that_hangs_in_the_handshake_is_passed_over(world):
+    with socket.create_server(("127.0.0.1", 0)) as hung:
+        urls = [f"ldaps://127.0.0.1:{hung.getsockname()[1]}", world.url]
+
+        assert world.sync(ONLY_KIM, urls=urls, search_s=3) == ""
+
+    assert world.roles()["lee"] == (False, set())

@@ -14,6 +14,7 @@ from tests.support.certificates import certify
 from tests.unit.roles.programs import ROLES
 
 from primacy.controller import authority
+from primacy.inventory import outdated_secrets
 
 WISH = {"nodes": {"db1": ["10.0.0.1"]}, "replicators": {"db1": []}, "names": ["db.example.com"]}
 STEPS = ("trust", "sign", "drop", "finish")
@@ -106,11 +107,29 @@ def test_a_key_that_a_host_made_is_certified_once_and_never_copied(folder):
     script = (ROLES / "cluster_secrets/files/make_keys.sh").read_text().replace("/etc/", f"{folder}/etc/")
     made = subprocess.run(("bash", "-c", script, "-", "servers"), check=True, capture_output=True).stdout
     (kept,) = (folder / "etc/primacy/keys").iterdir()
+    keys = dict.fromkeys(("servers", "replicators"), yaml.safe_load(made)["servers"])
 
-    assert issued(folder, host_keys={"db1": yaml.safe_load(made)}) == ["servers/db1.crt"]
+    assert len(issued(folder, host_keys={"db1": keys}, replicators={})) == 3
 
     assert (folder / "servers/db1.key").read_text() == f"/{kept.relative_to(folder)}"
-    assert (issued(folder), kept.stat().st_mode & 0o777) == ([], 0o600)
+    assert (issued(folder), kept.stat().st_mode & 0o777) == (["replicators/db1.crt"], 0o600), "it was unused"
+
+
+@pytest.mark.parametrize(("steps", "refusals"), [(0, 0), (1, 0), (2, 0), (3, 1)])
+def test_a_copy_is_outdated_once_the_nodes_have_dropped_its_authority(folder, steps, refusals):
+    copy = shutil.copytree(folder, folder / "copy")
+    for step in STEPS[:steps]:
+        take(folder, step)
+    node = {"authorities": (folder / "ca.crt").read_text(), "keys": []}
+
+    assert len([*outdated_secrets.problems(copy, "db1", node)]) == refusals
+
+
+@pytest.mark.parametrize(("kept", "refusals"), [("/a.key", 0), ("/b.key", 1)])
+def test_a_copy_is_outdated_if_it_names_a_key_that_the_node_has_deleted(folder, kept, refusals):
+    (folder / "servers/db1.key").write_text("/a.key")
+
+    assert len([*outdated_secrets.problems(folder, "db1", {"authorities": "", "keys": [kept]})]) == refusals
 
 
 @pytest.mark.parametrize(

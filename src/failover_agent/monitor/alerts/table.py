@@ -385,4 +385,6 @@ _TABLE = (
         shared=True,
     ),
 )
-ALERTS = {alert.name: alert for alert in (*_TABLE, *pending_updates.ALERTS, *rotations.ALERTS, ldap_sync.ALERT)}
+ALERTS = {
+    alert.name: alert for alert in (*_TABLE, *pending_updates.ALERTS, *rotations.ALERTS, ldap_sync.ALERT)
+}
