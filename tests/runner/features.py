@@ -105,8 +105,13 @@ FEATURES = {
         Feature(
             "major_upgrade", "major upgrades of PostgreSQL", "**/test_upgrad*.py **/test_switch_version.py"
         ),
-        Feature("secrets", "Secrets Manager and rotation", "secrets"),
-        Feature("logins", "IAM, Kerberos and LDAP logins, and auditing", "logins", "iam_login"),
+        Feature("secrets", "Secrets Manager and rotation", "secrets roles/test_authority.py", "rotation"),
+        Feature(
+            "logins",
+            "IAM, Kerberos and LDAP logins, and auditing",
+            "logins inventory/test_directory.py inventory/test_audit.py",
+            "iam_login",
+        ),
         Feature("doctor", "failoverctl doctor, and the errors that it reports", "errors"),
         Feature(
             "monitoring",

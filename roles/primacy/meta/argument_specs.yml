@@ -250,7 +250,7 @@ argument_specs:
       primacy_secrets:
         type: str
         default: folder
-        choices: [folder, secrets-manager]
+        choices: [directory, secrets-manager]
         description: Where the secrets are kept. With `secrets-manager`, `primacy_secrets_dir` is a working copy.
       primacy_secrets_parameters:
         type: list

@@ -25,7 +25,7 @@ def problems(folder: Path, node: str, found: Mapping[str, Any]) -> Iterator[str]
     if gone := [str(file) for file, key in named.items() if key.startswith("/") and key not in found["keys"]]:
         yield (
             f"SecretsOutdated: {node} no longer has the keys named in {', '.join(gone)}. HINT: use the"
-            " directory of the last rotation, or delete these files and run site.yml, which makes new keys."
+            " secrets directory of the last rotation, or delete these files: site.yml then makes new keys."
         )
 
 

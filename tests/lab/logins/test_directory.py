@@ -71,17 +71,20 @@ def inventory(address: str) -> dict[str, object]:
     }
 
 
-@pytest.fixture(scope="module")
-def slapd(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Slapd:
-    """Runs on a NAT instance, whose security group admits the nodes. The KDC runs beside the clients."""
-    place, secrets = (
-        tmp_path_factory.mktemp("directory"),
-        Path(cluster.lab.environment()["PRIMACY_SECRETS_DIR"]),
-    )
+def start_servers(cluster: Cluster, place: Path) -> Slapd:
+    """Start slapd on a NAT instance, whose security group admits the nodes, and the KDC on the clients'."""
+    secrets = Path(cluster.lab.environment()["PRIMACY_SECRETS_DIR"])
     server = Slapd(cluster.lab, cluster.lab.running("nat")[0])
     (secrets / "ldap-ca.crt").write_text(server.start(place, ENTRIES).read_text())
     (secrets / "ldap-password").write_text(BIND_PASSWORD + "\n")
     (secrets / "postgres.keytab").write_bytes(start_kdc(cluster.lab, cluster.app, ("kim", "batch")))
+    return server
+
+
+@pytest.fixture(scope="module")
+def slapd(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Slapd:
+    place = tmp_path_factory.mktemp("directory")
+    server = start_servers(cluster, place)
     (place / "given.json").write_text(json.dumps(inventory(server.address)))
     cluster.play("site.yml", SPEC, print, place / "log", "-e", f"@{place}/given.json")
     return server
@@ -98,7 +101,7 @@ def log_in(cluster: Cluster, way: str, principal: str = "") -> str:
 def by_name(cluster: Cluster, encryption: str) -> str:
     lines = cluster.lab.execute(cluster.app, "cat", "/etc/postgresql-common/pg_service.conf").splitlines()
     address = lines[lines.index("[writer]") + 1].removeprefix("host=")
-    return f"host={NAME} hostaddr={address} gssencmode={encryption} sslmode=verify-ca"
+    return f"host={NAME} hostaddr={address} gssencmode={encryption} sslmode=verify-full"
 
 
 def check_logins(cluster: Cluster) -> None:

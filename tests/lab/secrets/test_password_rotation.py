@@ -1,25 +1,29 @@
-"""Clients notice no rotation of their password, directly or through either pooler."""
+"""Clients notice no rotation of their password or the authority, directly or through either pooler."""
 
 from __future__ import annotations
 
 import json
 import subprocess
 import time
+from itertools import pairwise, permutations
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
-from tests.lab.conftest import SPEC
+from tests.lab.conftest import SETTINGS, SPEC
 from tests.lab.operator.command import PRIMACY, environment
 from tests.lab.secrets.login_clients import LoginClients, logging_in
-from tests.lab.secrets.test_store import client
+from tests.lab.secrets.test_store import client, controller
 
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
+LOGINS = ("app_a", "app_b")
 ROTATED = {
     "primacy_secrets": "secrets-manager",
+    "primacy_replication_auth": "certificate",
     "postgresql_roles": [{"name": "app", "password_file": "app", "rotate_days": 30}],
     # Without its login roles in the first entry, the second would refuse them.
     "postgresql_hba_entries": [
@@ -39,7 +43,7 @@ def rotate(cluster: Cluster, *words: str) -> str:
     done = subprocess.run(
         [PRIMACY, "rotate", *words], env=environment(cluster), capture_output=True, text=True
     )
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.returncode == 0, done.stdout[-6000:] + done.stderr
     return done.stdout
 
 
@@ -53,47 +57,49 @@ def rotated(cluster: Cluster, clients: LoginClients, times: int) -> list[dict[st
     return published
 
 
-def test_ten_rotations_and_a_power_loss_refuse_no_login_outside_the_outage(
-    cluster: Cluster, tmp_path
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("pooler", ["pgpool", "pgbouncer"])
+def test_ten_rotations_a_new_authority_and_a_power_loss_refuse_no_login_outside_the_outage(
+    pooler: str, cluster: Cluster, tmp_path
 ) -> None:
-    first, began = cluster.primary(), time.time()
-    cluster.play("move_secrets.yml", SPEC, print, tmp_path / "move", "-e", json.dumps(ROTATED))
-    with logging_in(cluster, per_s=2) as early:
-        cluster.play("site.yml", SPEC, print, tmp_path / "site", "-e", json.dumps(ROTATED))
+    began, secrets = time.time(), Path(cluster.lab.environment()["PRIMACY_SECRETS_DIR"])
+    operator = controller(cluster, tmp_path, secrets)
+    operator.declare(**ROTATED, primacy_pooler=pooler, primacy_backup=True, postgresql_settings=SETTINGS)
+    cluster, before = operator.cluster, cluster.wait_until_healthy(SPEC.nodes)
+    operator.play("move_secrets.yml")
+    with logging_in(cluster, ["writer"], per_s=1) as early:
+        operator.play("site.yml")
         assert [attempt for attempt in early.attempts() if attempt.error] == []
-    published = [secret(cluster)]
+    published, authority = [secret(cluster)], (secrets / "ca.crt").read_text()
     rotate(cluster)
     assert secret(cluster) == published[0]
 
     with logging_in(cluster) as clients:
+        clients.use(published[0])
         published += rotated(cluster, clients, 5)
-        assert cluster.primary() == first
-        crashed_at = time.time()
+        assert cluster.wait_until_healthy(SPEC.nodes)["epoch"] == before["epoch"]
+        crashed_at, first = time.time(), before["holder"]
         cluster.lab.fault("crash", first)
         wait_for("another primary", lambda: cluster.primary() != first, 120)
         clients.use(published[-1])
-        served_at, second = time.time(), cluster.primary()
+        served_at = time.time()
         published += rotated(cluster, clients, 5)
+        cluster.lab.fault("start", first)
+        after = cluster.wait_until_healthy(SPEC.nodes)
+        rotate(cluster, "authority", "--yes")
         attempts = clients.attempts()
 
-    print(f"{len(attempts)} logins, outage of {served_at - crashed_at:.0f} s")
+    print(f"{len(attempts)} logins in {time.time() - attempts[0].began:.0f} s")
+    print(
+        f"{sum(bool(a.error) for a in attempts)} failed; all worked again after {served_at - crashed_at:.0f} s"
+    )
     assert [a for a in attempts if a.error and not (a.ended > crashed_at and a.began < served_at)] == []
-    assert [each["username"] for each in published] == ["app_a", "app_b"] * 5 + ["app_a"]
-    assert cluster.primary() == second
-    cluster.lab.fault("start", first)
-    cluster.wait_until_healthy(SPEC.nodes)
+    assert len({each["password"] for each in published}) == 11
+    assert {(a["username"], b["username"]) for a, b in pairwise(published)} == {*permutations(LOGINS)}
+    assert cluster.wait_until_healthy(SPEC.nodes)["epoch"] == after["epoch"] == before["epoch"] + 1
+    assert secret(cluster)["ca"].strip() == (secrets / "ca.crt").read_text().strip() != authority.strip()
     for node in cluster.nodes():
         cluster.lab.execute(node, "systemctl", "start", "failover-rotation.service", timeout_s=120)
         journal = cluster.lab.execute(node, "journalctl", "-o", "cat", f"--since=@{began:.0f}", timeout_s=120)
         assert not any(each["password"] in journal for each in published)
         assert "SCRAM-SHA-256$4096" not in journal
-
-
-def test_pgbouncer_admits_each_new_password_and_the_one_before(cluster: Cluster, tmp_path) -> None:
-    given = json.dumps(ROTATED | {"primacy_pooler": "pgbouncer"})
-    cluster.play("site.yml", SPEC, print, tmp_path / "site", "-e", given)
-
-    with logging_in(cluster) as clients:
-        rotated(cluster, clients, 4)
-
-        assert [attempt for attempt in clients.attempts() if attempt.error] == []

@@ -107,12 +107,23 @@ def logs_in_as(cluster: Cluster, published: str) -> str:
     ).strip()
 
 
-def test_a_running_cluster_moves_there_without_a_failover(cluster: Cluster, first: Controller) -> None:
-    before = cluster.wait_until_healthy(SPEC.nodes)
+@pytest.mark.smoke
+@pytest.mark.usefixtures("empty_home")
+def test_after_the_move_the_command_works_on_a_second_controller(
+    first: Controller, second: Controller
+) -> None:
     with pytest.raises(BuildFailed, match="SecretMissing"):
         first.play("site.yml")
 
     first.play("move_secrets.yml")
+
+    assert second.primacy("psql", "-Atc", "select pg_is_in_recovery()") == "f\n"
+    assert directory.read(second.secrets) == directory.read(first.secrets)
+
+
+def test_applications_get_their_logins_without_a_failover(cluster: Cluster, first: Controller) -> None:
+    before = cluster.wait_until_healthy(SPEC.nodes)
+
     first.play("site.yml")
 
     after = cluster.wait_until_healthy(SPEC.nodes)
@@ -123,12 +134,6 @@ def test_a_running_cluster_moves_there_without_a_failover(cluster: Cluster, firs
     )
     assert logs_in_as(cluster, secret["SecretString"]) == "app"
     assert logs_in_as(cluster, parameter["Parameter"]["Value"]) == "report"
-
-
-@pytest.mark.usefixtures("empty_home")
-def test_the_command_works_on_a_second_controller(first: Controller, second: Controller) -> None:
-    assert second.primacy("psql", "-Atc", "select pg_is_in_recovery()") == "f\n"
-    assert directory.read(second.secrets) == directory.read(first.secrets)
 
 
 @pytest.mark.usefixtures("empty_home")

@@ -105,10 +105,12 @@ def test_a_value_that_only_a_role_can_evaluate_is_not_taken_for_a_change(tmp_pat
         "postgresql_data_dir": "{{ postgresql_data_mount }}/data",
         "primacy_endpoints": [{"vip": "172.16.52.1", "port": "{{ primacy_pool_port }}"}],
         "postgresql_version": 18,
-        "found": {**NODE, "agent": json.dumps(agent)},
+        "found": {**NODE, "agent": json.dumps(agent), "authorities": "", "keys": []},
     }
     task = {
-        "ansible.builtin.debug": {"msg": "{{ hostvars | primacy.primacy.node_changes('db1', found, []) }}"}
+        "ansible.builtin.debug": {
+            "msg": "{{ hostvars | primacy.primacy.node_changes('db1', found, [], '/none') }}"
+        }
     }
     (tmp_path / "hosts.yml").write_text(json.dumps({"all": {"hosts": {"db1": variables}}}))
     (tmp_path / "play.yml").write_text(json.dumps([{"hosts": "db1", "gather_facts": False, "tasks": [task]}]))

@@ -104,7 +104,7 @@ def test_a_rotation_is_never_overwritten_or_left_behind(first: Controller) -> No
         ({"name": "my app"}, {}, "RoleRefused"),
         ({"rotate_days": 7}, {"primacy_secrets_parameters": ["app"]}, "ParameterRefused"),
         ({}, {"primacy_secrets_parameters": ["other"]}, "ParameterRefused"),
-        ({}, {"primacy_secrets_parameters": ["app"], "primacy_secrets": "folder"}, "ParameterRefused"),
+        ({}, {"primacy_secrets_parameters": ["app"], "primacy_secrets": "directory"}, "ParameterRefused"),
     ],
 )
 def test_what_cannot_be_published_is_refused(role: dict[str, Any], more: dict[str, Any], error: str) -> None:

@@ -3,7 +3,7 @@
 # Networks that the nodes' security group and pg_hba.conf allow to connect to PostgreSQL.
 primacy_client_cidrs: ["{{ primacy_vpc_cidr }}"]
 primacy_store_table: primacy
-primacy_secrets: folder
+primacy_secrets: directory
 primacy_secrets_parameters: []
 primacy_check_port: 0
 primacy_monitor_port: "{{ 8012 if primacy_check_port | int == 8011 else 8011 }}"
