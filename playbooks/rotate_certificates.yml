@@ -14,7 +14,7 @@
       ansible.builtin.assert:
         that: not ansible_check_mode
         quiet: true
-        fail_msg: "RotationRefused: each step depends on the one before, so --check shows nothing. HINT: run `primacy rotate` without --yes."
+        fail_msg: "RotationRefused: each step needs the one before, so --check shows nothing. HINT: run `primacy rotate` without --yes."
 
     - name: Check that every host is running
       ansible.builtin.assert:

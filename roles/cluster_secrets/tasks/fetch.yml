@@ -4,8 +4,8 @@
     that: cluster_secrets__are_stored
     quiet: true
     fail_msg: >-
-      SecretsMoved: primacy_secrets is 'directory', but {{ cluster_secrets_dir }} is a working copy of a secret in Secrets Manager, and may be
-      outdated. Nothing was changed. HINT: set primacy_secrets: secrets-manager, or move the secrets back with playbooks/move_secrets.yml.
+      SecretsMoved: primacy_secrets is 'directory', but {{ cluster_secrets_dir }} is a working copy of a secret in Secrets Manager, and may
+      be outdated. Nothing was changed. HINT: set primacy_secrets: secrets-manager, or move the secrets back with move_secrets.yml.
 
 - name: Fetch the secrets directory from Secrets Manager
   ansible.builtin.include_tasks: step.yml

@@ -133,7 +133,7 @@ def test_enabling_iam_logins_causes_no_failover(shop: Shop) -> None:
 def test_an_application_and_an_operator_log_in_directly_but_not_through_the_pooler(shop: Shop) -> None:
     for role, token in (("orders", shop.run_the_manuals_example()), ("analyst", shop.token("analyst"))):
         assert [shop.log_in(role, token, service) for service in ("writer", "reader")] == [role, role]
-        assert "pgpool is rejected" in shop.log_in(role, token, "pool")
+        assert "pool_hba.conf" in shop.log_in(role, token, "pool")
 
 
 def test_bad_tokens_are_refused_and_postgresql_logs_why(shop: Shop) -> None:

@@ -90,9 +90,7 @@ def test_ten_rotations_a_new_authority_and_a_power_loss_refuse_no_login_outside_
         attempts = clients.attempts()
 
     print(f"{len(attempts)} logins in {time.time() - attempts[0].began:.0f} s")
-    print(
-        f"{sum(bool(a.error) for a in attempts)} failed; all worked again after {served_at - crashed_at:.0f} s"
-    )
+    print(f"{sum(bool(a.error) for a in attempts)} failed; all worked after {served_at - crashed_at:.0f} s")
     assert [a for a in attempts if a.error and not (a.ended > crashed_at and a.began < served_at)] == []
     assert len({each["password"] for each in published}) == 11
     assert {(a["username"], b["username"]) for a, b in pairwise(published)} == {*permutations(LOGINS)}
