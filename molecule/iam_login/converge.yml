@@ -3,6 +3,8 @@
   hosts: db
   become: true
   gather_facts: false
+  vars:
+    postgresql_iam_logins: [{role: orders, principals: ["arn:aws:iam::123456789012:role/orders"]}]
   pre_tasks:
     - name: Enable outbound identity federation in the lab
       ansible.builtin.command:
@@ -15,4 +17,3 @@
       delegate_to: localhost
   roles:
     - role: iam_login
-      postgresql_iam_logins: [{role: orders, principals: ["arn:aws:iam::123456789012:role/orders"]}]
