@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import time
 from itertools import pairwise, permutations
@@ -51,7 +52,7 @@ def rotated(cluster: Cluster, clients: LoginClients, times: int) -> list[dict[st
     """The clients keep each login during the next rotation."""
     published = []
     for _ in range(times):
-        assert 'at="primary,pool"' in rotate(cluster, "--yes")
+        assert re.search('at="primary,(reader,)?pool"', rotate(cluster, "--yes"))
         published.append(secret(cluster))
         clients.use(published[-1])
     return published
