@@ -40,6 +40,7 @@ DAMAGED = re.compile(r"\[0(26|29|55)\]")  # pgBackRest's errors: checksum, forma
 SESSION = (
     "-c default_transaction_read_only=off -c default_transaction_isolation=read\\ committed -c role=none"
     " -c statement_timeout=0 -c lock_timeout=0 -c session_preload_libraries="
+    " -c session_replication_role=replica"  # no event triggers: pgaudit's fail without their library
 )
 SUBSCRIPTIONS = """
 SELECT subname FROM pg_subscription

@@ -24,6 +24,12 @@ SUBSCRIPTION = (
     "create subscription feed connection 'host=/nowhere dbname=source' publication news"
     " with (connect = false, slot_name = 'feed'); alter subscription feed enable"
 )
+# Fails like pgaudit's, whose library the restore does not preload.
+EVENT_TRIGGER = (
+    "create function refuse() returns event_trigger language plpgsql as $$begin raise 'not loaded'; end$$;"
+    " create event trigger audit on ddl_command_end when tag in ('ALTER SUBSCRIPTION')"
+    " execute function refuse()"
+)
 OVERFLOW = """
 do $$ begin for i in 1..70 loop
   begin insert into scratch values (i); exception when others then null; end;
@@ -35,6 +41,7 @@ end loop; end $$
 def server():
     with archived_server(bundles=True) as made:
         made.ask(SUBSCRIPTION)
+        made.ask(EVENT_TRIGGER)
         made.ask("alter system set shared_preload_libraries = 'not_installed_yet'")  # in the second backup
         yield made
 
