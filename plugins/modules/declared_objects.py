@@ -76,10 +76,10 @@ GROUPS = """
 SELECT g.rolname, b.rolname FROM pg_auth_members m JOIN pg_roles g ON g.oid = m.roleid
   JOIN pg_roles b ON b.oid = m.grantor WHERE m.member = %s::regrole
 """
-# The login roles that failover_agent.rotation has created for a role, by their comment.
+# The login roles that failover_agent.rotation has created, by their comment.
 LOGINS = """
 SELECT rolname, rolcanlogin FROM pg_roles
- WHERE shobj_description(oid, 'pg_authid') = 'Primacy rotates this login of the role ' || %s ORDER BY 1
+ WHERE starts_with(shobj_description(oid, 'pg_authid'), 'Primacy rotates this login of the role ') ORDER BY 1
 """
 
 
@@ -137,13 +137,13 @@ class Objects:
             if group not in {row[0] for row in seen}:
                 self._do(f"role {wish['name']}", SQL("GRANT {} TO {}").format(Identifier(group), role))
 
-    def logins(self, wish: dict[str, Any]) -> None:
-        """Let the role's login roles log in only while it has rotate_days. Raises psycopg.Error.
+    def logins(self, wanted: Sequence[str]) -> None:
+        """Let login roles log in only while their role is declared with rotate_days. Raises psycopg.Error.
 
         Without it, pg_hba.conf no longer restricts them as it does the role. Their passwords are left alone.
         """
-        for login, can_log_in in self._ask(LOGINS, (wish["name"],)):
-            if can_log_in != (login in wish["logins"]):
+        for login, can_log_in in self._ask(LOGINS, ()):
+            if can_log_in != (login in wanted):
                 flag = SQL("NOLOGIN" if can_log_in else "LOGIN")
                 self._do(f"role {login}", SQL("ALTER ROLE {} {}").format(Identifier(login), flag))
 
@@ -219,11 +219,11 @@ def is_password(password: str, stored: str | None) -> bool:
 
 def settle(objects: Objects, wish: dict[str, Any]) -> tuple[str, Exception] | None:
     """Apply roles, memberships and databases in that order. Returns the first failure and its cause."""
-    passwords = wish["passwords"]
+    passwords, logins = wish["passwords"], [login for role in wish["roles"] for login in role["logins"]]
     steps = [
         *(("role", r, lambda r=r: objects.role(r, passwords.get(r["name"]))) for r in wish["roles"]),
         *(("role", r, lambda r=r: objects.membership(r)) for r in wish["roles"]),
-        *(("role", r, lambda r=r: objects.logins(r)) for r in wish["roles"]),
+        ("key", {"name": "rotate_days"}, lambda: objects.logins(logins)),
         *(("database", d, lambda d=d: objects.database(d)) for d in wish["databases"]),
     ]
     for kind, each, step in steps:

@@ -112,7 +112,8 @@ class Logins:
         (attributes,) = self._ask(ATTRIBUTES, self._role.name)
         *flags, limit, until = attributes
         words = " ".join(flag if is_set else f"NO{flag}" for flag, is_set in zip(FLAGS, flags, strict=True))
-        wanted = {(None, "role"): self._role.name} | self._settings(self._role.name)
+        own = {(None, "role"): "none"} | self._settings(self._role.name)  # `none` means the role itself
+        wanted = own | {key: self._role.name for key in own if key[1] == "role" and own[key] == "none"}
         for login in self._role.logins:
             with self._connection.transaction():
                 if self._ask(ATTRIBUTES, login) != [attributes]:

@@ -299,3 +299,21 @@ def test_site_yml_keeps_the_passwords_and_ends_logins_as_declared(app: Applicati
         found.append(app.works(original, rotated))
 
     assert found == [[True, True], [False, True], [True, False]]
+
+
+def test_the_logins_of_a_role_that_is_no_longer_declared_end(app: Application, module: Any) -> None:
+    """pg_hba.conf's entries for the role no longer apply to them."""
+    original, rotated = app.login(), app.rotated()
+
+    with app.servers.superuser() as session:
+        assert f"role {rotated['username']}" in settle(module, session)
+        assert settle(module, session) == []
+
+    assert app.works(original, rotated) == [True, False]
+
+
+def test_a_role_that_is_set_to_act_as_itself_still_owns_what_its_logins_create(app: Application) -> None:
+    role = f'ALTER ROLE "{app.name}"'
+    app.servers.sql(f"{role} SET role = none; {role} IN DATABASE postgres SET role = none")
+
+    assert app.works(app.rotated()) == [True]
