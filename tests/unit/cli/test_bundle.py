@@ -10,11 +10,12 @@ import pytest
 from click.testing import CliRunner
 
 from primacy.cli.bundle import archive
-from primacy.cli.bundle.collect import Item, filtered
+from primacy.cli.bundle.collect import Item, Limits, filtered, items
 from primacy.cli.bundle.secrets import Secrets, in_directory
 from primacy.cli.bundle.server_log import allowed_part
 from primacy.cli.bundle.settings import allowed_rules, allowed_settings
 from primacy.cli.errors import Failure, Unreachable
+from primacy.cli.inventory import Host
 from primacy.cli.main import main
 
 SESSION = "[71] app@shop 10.0.0.9 psql "
@@ -165,3 +166,10 @@ def test_an_existing_file_is_replaced_only_with_a_yes(tmp_path: Path) -> None:
 
     with tarfile.open(file) as tar:
         assert (tar.getnames(), file.stat().st_mode & 0o777) == (["primacy-bundle/a"], 0o600)
+
+
+def test_the_logs_that_explain_a_refused_login_are_collected() -> None:
+    node = Host("db1", "db", "", "", "", "", (), 1)
+    names = {Path(item.name).stem for item in items(node, Limits(1, 1, 1))}
+
+    assert names >= {"failover-rotation", "failover-iam-login", "primacy-ldap-sync"}

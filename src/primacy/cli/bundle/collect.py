@@ -21,6 +21,7 @@ from primacy.cli.text import printable
 
 AT_ONCE = 4  # commands on one host, so that one that hangs on a volume does not hold up the others
 OWN_LOGS = ("failover-agent", "failover-gate", "failover-monitor", "failover-backup", "primacy-pool-watch")
+LOGIN_LOGS = ("failover-rotation", "failover-iam-login", "primacy-ldap-sync")
 OTHER_LOGS = ("pacemaker", "corosync", "corosync-qnetd", "primacy-nat")
 POOLERS = ("primacy-pgbouncer", "primacy-pgpool")  # they log statements, so only systemd's lines are kept
 POSTGRES = "primacy-postgresql"
@@ -96,7 +97,7 @@ def items(host: Host, limits: Limits) -> Iterator[Item]:
         for command in ("status", "doctor", "history"):
             yield Item(f"{command}.json", "json", ("failoverctl", command, "--json"))
         yield log(POSTGRES, "server log")
-    yield from (log(unit, "log") for unit in (*OWN_LOGS, *OTHER_LOGS))
+    yield from (log(unit, "log") for unit in (*OWN_LOGS, *LOGIN_LOGS, *OTHER_LOGS))
     yield from (log(unit, "systemd's log") for unit in POOLERS)
     yield Item("versions.txt", "text", ("sh", "-c", VERSIONS))
     yield Item("units.txt", "text", ("systemctl", "show", "--all", f"--property={STATES}", *UNITS))
