@@ -62,7 +62,8 @@ def extensions(old: PostgresPlan, new: PostgresPlan) -> Iterator[Finding]:
                     "extensions",
                     object,
                     f"stays at version {version}: PostgreSQL {new.version} has {default}, and no update path",
-                    "Install the same release of it for both versions, and update it first.",
+                    "Install the same release of it for both versions, and update it first. If it holds no"
+                    " data, like pgaudit, drop and create it after the upgrade instead.",
                 )
 
 
