@@ -249,7 +249,7 @@ argument_specs:
         description: ARN of a KMS key in that region. Set it if, and only if, `primacy_backup_kms_key` is set.
       primacy_secrets:
         type: str
-        default: folder
+        default: directory
         choices: [directory, secrets-manager]
         description: Where the secrets are kept. With `secrets-manager`, `primacy_secrets_dir` is a working copy.
       primacy_secrets_parameters:

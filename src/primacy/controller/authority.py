@@ -1,6 +1,6 @@
 """The cluster's certificate authority (CA) in the secrets directory, and the steps that replace it.
 
-usage: authority.py FOLDER DAYS trust|sign|drop|finish
+usage: authority.py DIRECTORY DAYS trust|sign|drop|finish
 
     ca.crt          the CAs that hosts trust: the old and the new one during a rotation
     ca.key          the key that signs

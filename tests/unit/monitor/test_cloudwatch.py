@@ -114,13 +114,13 @@ def test_each_step_changes_what_check_mode_announced_and_nothing_the_second_time
     report(lab, wish, Serving=1, LogDelay=0)
     topic = lab.client("sns").create_topic(Name="db")["TopicArn"]
     for name, changes, count in (
-        ("prepare", {}, 4),
-        ("prepare", {"retention_days": 7}, 2),
+        ("prepare", {}, 6),
+        ("prepare", {"retention_days": 7}, 3),
         ("watch", {}, len(ALARMS) + 1),
         ("watch", {"topic": topic}, 2),
         ("watch", {"nodes": ["db1"]}, 3),
         ("remove", {"in_use": False}, 2),
-        ("remove", {"in_use": False, "delete_logs": True}, 2),
+        ("remove", {"in_use": False, "delete_logs": True}, 3),
     ):
         announced = step(lab, name, wish, check=True, **changes)
 
