@@ -31,7 +31,8 @@ def build_with(released: Checkout) -> None:
     released.run("setup")
     environment = without_speedups(os.environ | released.lab.environment())
     site = (released.place / ".venv/bin/ansible-playbook", "playbooks/site.yml", "-i", "inventory/lab")
-    subprocess.run(site, cwd=released.place, env=environment, stdin=subprocess.DEVNULL, check=True)
+    command = (*site, *SPEC.extra_vars())
+    subprocess.run(command, cwd=released.place, env=environment, stdin=subprocess.DEVNULL, check=True)
 
 
 def test_a_released_cluster_moves_to_all_of_it_without_a_failover(tmp_path_factory) -> None:
@@ -50,6 +51,8 @@ def test_a_released_cluster_moves_to_all_of_it_without_a_failover(tmp_path_facto
             primacy_secrets="secrets-manager",
             primacy_replication_auth="certificate",
             primacy_audit=True,
+            primacy_node_count=SPEC.nodes,
+            primacy_mode=SPEC.mode,
         )
 
         with Recorder(
