@@ -12,3 +12,4 @@
     chdir: "{{ postgresql__config_dir }}"
   register: postgresql__unused
   changed_when: postgresql__unused.stdout != ''
+  when: not ansible_check_mode # a new host has no such directory yet
