@@ -14,6 +14,10 @@ EPOCH = f"max(primacy_epoch{{{CLUSTER}}} > 0)"
 TAKEOVERS = f"{EPOCH} > max(primacy_epoch{{{CLUSTER}}} offset $__interval > 0)"
 FIRING = f'ALERTS{{{CLUSTER}, alertname=~"Primacy.+", alertstate="firing"}}'
 SERVING = f"primacy_serving{{{CLUSTER}}} == 1"
+STANDBY_LEADER = (
+    f'primacy_lease_held{{{CLUSTER}}} == 1 and on (node) primacy_partner_info{{{CLUSTER}, state="standby"}}'
+)
+HEAD = f"({SERVING} or on (node) ({STANDBY_LEADER}))"
 
 
 def files() -> dict[str, str]:
@@ -43,7 +47,7 @@ def _cluster() -> str:
     )
     alerts = {"severity": "Severity", "name": "Alert", "node": "Node"}
     received = "primacy_postgres_received_bytes"
-    behind = f"scalar(max({received}{{{CLUSTER}}} and on (node) {SERVING})) - {_gauge(received)}"
+    behind = f"scalar(max({received}{{{CLUSTER}}} and on (node) {HEAD})) - {_gauge(received)}"
     return dashboard(
         "cluster",
         "Cluster",
@@ -59,6 +63,12 @@ def _cluster() -> str:
             graph("Replay lag", "s", _gauge("primacy_postgres_replay_lag_seconds")),
             graph("WAL not yet received (between scrapes)", "bytes", f"clamp_min({behind}, 0)"),
             graph("Longest wait of a commit for standbys", "s", _gauge("primacy_commit_wait_seconds")),
+        ),
+        (
+            graph("Lag of the standby cluster, if there is one", "s", _gauge("primacy_partner_lag_seconds")),
+            graph(
+                "WAL that the standby cluster has not replayed", "bytes", _gauge("primacy_partner_lag_bytes")
+            ),
         ),
         _backups(),
         (
@@ -77,7 +87,9 @@ def _summary() -> list[Json]:
     expiry = f"min(primacy_certificate_expiry_timestamp_seconds{{{CLUSTER}}}) - time()"
     good, paused = ((None, "red"), (1, "green")), {0: ("automatic", "green"), 1: ("paused", "red")}
     return [
-        stat("Primary", f"max by (node) ({SERVING})", named="{{node}}", colors=good, absent="none"),
+        stat(
+            "Primary or standby leader", f"max by (node) {HEAD}", named="{{node}}", colors=good, absent="none"
+        ),
         stat("Streaming standbys", f"sum(primacy_postgres_streaming{{{CLUSTER}}})", colors=good),
         stat("Alerts", f"count({FIRING}) or vector(0)", colors=((None, "green"), (1, "red"))),
         stat("Failover", f"max(primacy_paused{{{CLUSTER}}})", states=paused),

@@ -17,6 +17,7 @@ from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.model import NodeReport, Server, ServerState, SyncProgress
 from failover_agent.monitor import updates
 from failover_agent.monitor.alerts import metrics as joined
+from failover_agent.monitor.alerts import partner
 from failover_agent.pool_watch import waiting
 from manual.table import table
 
@@ -26,6 +27,7 @@ PAGE = """\
 The monitor's `/metrics` has all of these. [Monitoring](../how-to/monitoring.md) explains how to collect them,
 and [Alerts](alerts.md) lists the values of `primacy_alert`. A value that is unknown is absent.
 """
+PARTNER_FIELDS = ("cluster", "region", "state", *(key for key, _, _ in partner.GAUGES))
 
 
 def page() -> str:
@@ -50,6 +52,7 @@ def page() -> str:
 def _of_the_monitor() -> Iterator[core.Metric]:
     """Yield every family. Parts that need a running monitor are read from their source."""
     yield from joined.of_database({"volumes": {}, "postgres": defaultdict(int, slots=[], pending_restart=[])})
+    yield from partner.metrics(dict.fromkeys(PARTNER_FIELDS, "0") | {"witness": "reachable"})
     for path in sorted(Path(monitor.__file__).parent.rglob("*.py")):
         for node in ast.walk(ast.parse(path.read_text())):
             match node:

@@ -640,3 +640,63 @@ groups:
       summary: A migration's replication slot has little of max_slot_wal_keep_size left
       description: Raise max_slot_wal_keep_size on the side that serves the clients.
       runbook: docs/how-to/runbook.md#a-migration-is-stalled
+  - alert: PrimacyNoWritePermission
+    expr: max by (cluster) (primacy_alert{name="no-write-permission"}) == 1
+    labels:
+      name: no-write-permission
+      severity: critical
+      source: monitor
+    annotations:
+      summary: The writer reaches neither its partner nor the witness, and has stopped serving
+      description: Repair the peering or the egress. Writes resume as soon as either answers.
+      runbook: docs/how-to/runbook.md#the-partner-or-the-witness-is-unreachable
+  - alert: PrimacyWriterUnreachable
+    expr: max by (cluster) (primacy_alert{name="writer-unreachable"}) == 1
+    labels:
+      name: writer-unreachable
+      severity: critical
+      source: monitor
+    annotations:
+      summary: The standby cluster cannot reach the writer
+      description: 'Check the writer''s region and the peering. If the region is lost: `failoverctl region takeover`.'
+      runbook: docs/how-to/runbook.md#the-partner-or-the-witness-is-unreachable
+  - alert: PrimacyPartnerUnreachable
+    expr: max by (cluster) (primacy_alert{name="partner-unreachable"}) == 1
+    labels:
+      name: partner-unreachable
+      severity: warning
+      source: monitor
+    annotations:
+      summary: The writer cannot reach its standby cluster
+      description: Check the partner's instances and the peering. Until then, writes depend on the witness.
+      runbook: docs/how-to/runbook.md#the-partner-or-the-witness-is-unreachable
+  - alert: PrimacyWitnessUnreachable
+    expr: max by (cluster) (primacy_alert{name="witness-unreachable"}) == 1
+    labels:
+      name: witness-unreachable
+      severity: warning
+      source: monitor
+    annotations:
+      summary: The witness is unreachable, so no takeover is possible
+      description: Run `failoverctl doctor`, and check the egress. Until then, writes depend on the partner.
+      runbook: docs/how-to/runbook.md#the-partner-or-the-witness-is-unreachable
+  - alert: PrimacyPartnerNotStreaming
+    expr: max by (cluster) (primacy_alert{name="partner-not-streaming"}) == 1
+    labels:
+      name: partner-not-streaming
+      severity: warning
+      source: monitor
+    annotations:
+      summary: The standby cluster is not streaming from the writer
+      description: Wait if its standby leader is being rewound or cloned. Otherwise, run `failoverctl doctor` there.
+      runbook: docs/how-to/runbook.md#the-standby-cluster-lags
+  - alert: PrimacyPartnerLag
+    expr: max by (cluster) (primacy_alert{name="partner-lag"}) == 1
+    labels:
+      name: partner-lag
+      severity: warning
+      source: monitor
+    annotations:
+      summary: The standby cluster is behind the writer
+      description: Look for long queries or a slow volume on the standby leader, and check the peering.
+      runbook: docs/how-to/runbook.md#the-standby-cluster-lags

@@ -18,6 +18,7 @@ from failover_agent.backup.checks import STALE_S
 from failover_agent.cli.output import confirm, json_option, print_json, report_errors, stdout_console
 from failover_agent.cli.table import in_bytes
 from failover_agent.errors import BackupElsewhere, SnapshotRefused
+from failover_agent.monitor import pair
 from failover_agent.restore.targets import BACKUP_NAME
 
 if TYPE_CHECKING:
@@ -249,7 +250,9 @@ def _settings_of_primary(path: Path, words: str) -> Settings:
     agent = configuration.load(path)
     control_socket = agent.run_dir / "control.sock"
     if why := archive.ask(str(control_socket), "/backup")[0]:
-        raise _elsewhere(why, str(ControlClient(control_socket).cluster().get("holder") or ""), words)
+        cluster = ControlClient(control_socket).cluster()
+        writer = f"the primary of {cluster['partner']['cluster']}" if pair.is_standby_cluster(cluster) else ""
+        raise _elsewhere(why, writer or str(cluster.get("holder") or ""), words)
     return replace(known, agent=str(control_socket))
 
 

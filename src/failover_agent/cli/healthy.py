@@ -32,17 +32,29 @@ def awaited(status: Status, nodes: Sequence[str] | None) -> Sequence[str]:
     return [m["name"] for m in status["members"] if not is_parked(m)] if nodes is None else nodes
 
 
+def _of_the_holder(status: Status, states: Mapping[str, str]) -> Iterator[str]:
+    primaries = list(states.values()).count("running")
+    if (status.get("partner") or {}).get("state") != "standby":
+        if primaries != 1:
+            yield f"{primaries or 'no'} running primaries"
+        elif states.get(status["holder"]) != "running":
+            yield "the primary does not hold the lease"
+    elif primaries:
+        yield "a primary runs in the standby cluster"
+    elif [member["name"] for member in status["members"] if member.get("leader")] != [status["holder"]]:
+        yield "no standby leader"
+    elif states[status["holder"]] != "streaming":
+        yield f"the standby leader does not stream from {status['partner']['cluster']}"
+
+
 def problems(status: Status, nodes: Sequence[str] | None, routed: bool) -> Iterator[str]:
-    """Yield what is wrong with the primary, with the `awaited` nodes and with the writer's route."""
+    """Yield what is wrong with the primary or standby leader, the `awaited` nodes and the writer's route."""
     states = {member["name"]: member["state"] for member in status["members"]}
-    if (primaries := list(states.values()).count("running")) != 1:
-        yield f"{primaries or 'no'} running primaries"
-    elif states.get(status["holder"]) != "running":
-        yield "the primary does not hold the lease"
+    yield from _of_the_holder(status, states)
     for name in awaited(status, nodes):
         if states.get(name) not in HEALTHY:
             yield f"{name} {states.get(name, 'is not a member')}"
-    routed = routed and status.get("clients", True)  # else the routes are another generation's
+    routed = routed and status.get("clients", True)  # else another generation or the partner writes
     if routed and [e["target"] for e in status["endpoints"] if e["name"] == "writer"] != [status["holder"]]:
         yield "the writer endpoint is not routed to the primary"
 

@@ -21,6 +21,7 @@ from failover_agent.cli import table
 from failover_agent.cli.control import control_client
 from failover_agent.cli.output import print_json, report_errors, stdout_console
 from failover_agent.errors import AgentError, NoMonitor
+from failover_agent.monitor import pair
 from failover_agent.monitor.client import SOCKET, MonitorClient
 
 MONITOR_S = 1.0  # for all requests to the monitor together
@@ -48,8 +49,8 @@ def status(path: Path, watch: bool, interval_s: float | None, as_json: bool) -> 
     """Show the primary, the standbys and their lag, the endpoints' routes, and any problems.
 
     `lag` is the WAL that a standby has yet to receive, and `replay lag` the WAL that it has yet to apply. The
-    last backup, pending updates and restarts, a scheduled switchover and the autoscaler's plan are shown only
-    if the monitor runs.
+    last backup, pending updates and restarts, a scheduled switchover, the autoscaler's plan and the partner's
+    lag in seconds are shown only if the monitor runs.
     """
     control = control_client(path)
     if watch or interval_s:
@@ -76,6 +77,7 @@ def full_status(control: ControlClient) -> dict[str, Any]:
         member["certificate_days_left"] = {kind: round((at - now) / 86400, 1) for kind, at in expiry.items()}
     planned = scheduled.get("switchover")
     return cluster | {
+        "partner": pair.with_lag(cluster, database.get("nodes", {})),
         "replicas": replicas or None,
         "backups_enabled": backups.get("enabled"),
         "last_backup_at": (backups.get("last") or {}).get("ended"),

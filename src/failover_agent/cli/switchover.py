@@ -16,6 +16,7 @@ from failover_agent.cli.orders import operator, reason_option
 from failover_agent.cli.output import confirm, json_option, print_json, report_errors
 from failover_agent.cli.table import duration
 from failover_agent.errors import ScheduleRefused
+from failover_agent.monitor import pair
 from failover_agent.restore import times
 
 TIMER = Path("/etc/systemd/system/timers.target.wants/failover-schedule.timer")
@@ -55,6 +56,7 @@ def switchover(
 
     Client sessions are terminated. The command first lists any logical replication slots that would be lost.
     In quorum mode it also waits up to 8 s until a standby could replace the new primary, and warns otherwise.
+    In a standby cluster it moves the standby leader; `region switchover` changes which cluster writes.
 
     A scheduled switchover starts within about a minute after TIME, on the node that is the primary then.
     While failover is paused or no standby can take over, it waits; after 5 minutes it is given up.
@@ -83,9 +85,11 @@ def switchover(
 def _now(control: ControlClient, target: str, reason: str, yes: bool) -> tuple[dict[str, Any], str]:
     cluster = control.cluster()
     _warn_of_slots(cluster["members"], target)
+    follows = pair.is_standby_cluster(cluster)
     if not yes:
         holder, successor = cluster.get("holder") or "no primary", target or "the best standby"
-        confirm(f"Switch over from {holder} to {successor}? This ends all client sessions", "a switchover")
+        effect = "This only moves the standby leader" if follows else "This ends all client sessions"
+        confirm(f"Switch over from {holder} to {successor}? {effect}", "a switchover")
     outcome = control.order("switchover", to=target, by=operator(), reason=reason)
     if outcome.get("replaceable") is False:  # an older agent does not say
         click.echo(
@@ -93,7 +97,7 @@ def _now(control: ControlClient, target: str, reason: str, yes: bool) -> tuple[d
             " `failoverctl status` shows when one has",
             err=True,
         )
-    outage = outcome.get("outage_s")
+    outage = None if follows else outcome.get("outage_s")
     took = f", {float(outage):.2f} s without a primary" if isinstance(outage, int | float) else ""
     return outcome, f"{outcome.get('from')} → {outcome.get('target')}{took}"
 

@@ -11,6 +11,7 @@ from rich.table import Table
 
 from failover_agent.cli import replicas
 from failover_agent.cli.healthy import HEALTHY, is_parked
+from failover_agent.monitor import pair
 from failover_agent.schedule import describe
 
 CERTIFICATE_WARNING_DAYS = 30
@@ -24,7 +25,7 @@ def show(cluster: dict[str, Any], console: Console) -> None:
         f"cluster [bold]{cluster['cluster']}[/], mode {cluster['mode']}, epoch {cluster['epoch']},"
         f" lease held by [bold]{holder}[/]{_written_by(cluster.get('lease'))}"
     )
-    if line := generation_line(cluster):
+    for line in filter(None, (generation_line(cluster), *partner_lines(cluster.get("partner")))):
         console.print(line)
     if cluster.get("paused"):
         console.print(f"[yellow]failover has been paused since {cluster.get('paused_since')}[/]")
@@ -39,7 +40,7 @@ def show(cluster: dict[str, Any], console: Console) -> None:
     console.print(_members(cluster["members"]))
     for line in replicas.lines(cluster["replicas"], time.time()) if cluster.get("replicas") else ():
         console.print(line)
-    console.print(_endpoints(cluster["endpoints"]))
+    console.print(_endpoints(cluster["endpoints"], pair.is_standby_cluster(cluster)))
     if zones := cluster.get("way_out", {}).get("zones"):
         console.print(_egresses(zones))
     elif kind := EGRESS.get(cluster.get("way_out", {}).get("kind", "")):
@@ -64,17 +65,44 @@ def show(cluster: dict[str, Any], console: Console) -> None:
 def generation_line(cluster: dict[str, Any]) -> str:
     """Say which generation this is and whether it has the clients; nothing for a first and only one."""
     number, other = cluster.get("generation", 1), cluster.get("other_generation")
-    if not cluster.get("clients", True):
+    if not cluster.get("clients", True) and not cluster.get("partner"):
         return f"[yellow]generation {number} does not have the clients: only its standbys admit readers[/]"
     if other:
         return f"generation {number} has the clients; generation {other} also exists"
     return f"generation {number}" if number > 1 else ""
 
 
+def partner_lines(partner: dict[str, Any] | None) -> list[str]:
+    """Describe this cluster's part in its pair, the replication between the two, and the witness."""
+    if not partner:
+        return []
+    other = f"[bold]{partner['cluster']}[/] in {partner['region']}"
+    if partner["state"] in ("unattached", "detached"):
+        return [f"[yellow]{partner['state']}[/]: no replication with the partner {other}"]
+    role = {
+        "writer": f"writer in term {partner['term']}; its standby cluster is {other}",
+        "standby": f"standby cluster of {other}, which writes in term {partner['term']}",
+    }.get(partner["state"], f"[yellow]{partner['state']}[/] from {other}, in term {partner['term']}")
+    parts = []
+    if not partner["reachable"]:
+        lasting = f" for {duration(partner['silent_s'])}" if partner["silent_s"] else ""
+        parts.append(f"[red]{partner['cluster']} is unreachable{lasting}[/]")
+    if partner["streaming"] is not None:
+        parts.append("[green]streaming[/]" if partner["streaming"] else "[red]not streaming[/]")
+    lags = [in_bytes(partner["lag_bytes"])] if partner["lag_bytes"] is not None else []
+    lags += [f"{partner['lag_s']:.2f} s"] if partner.get("lag_s") is not None else []
+    parts += [f"lag {' and '.join(lags)}"] if lags else []
+    witness = {"none": "no witness", "reachable": "witness reachable"}
+    parts.append(witness.get(partner["witness"], "[red]witness unreachable[/]"))
+    return [role, f"between the regions: {', '.join(parts)}"]
+
+
 def upkeep_line(cluster: dict[str, Any], now: float) -> str:
     """Describe the age of the last backup and the first certificate to expire, as far as they are known."""
     parts = []
-    if ended := cluster.get("last_backup_at"):
+    if cluster.get("backups_enabled") and pair.is_standby_cluster(cluster):
+        parts.append(f"backups are taken in {cluster['partner']['cluster']}")
+    elif ended := cluster.get("last_backup_at"):
         parts.append(f"last backup {duration(now - ended)} ago")
     elif cluster.get("backups_enabled"):
         parts.append("no backup is known yet")
@@ -137,6 +165,8 @@ def certificate_lines(members: list[dict[str, Any]], now: float) -> list[str]:
 def sync_line(cluster: dict[str, Any]) -> str:
     """Describe which standbys must acknowledge a commit, and whether that is in effect."""
     sync = cluster.get("sync")
+    if pair.is_standby_cluster(cluster):
+        return "a standby cluster has no commits: the mode applies once it is the writer"
     if not sync:
         return "commits wait for no standby: a failover may lose the latest commits"
     who = f"any {sync['k']} of {', '.join(sync['members'])}" if sync["k"] else "no standby: none is available"
@@ -196,10 +226,11 @@ def _members(members: list[dict[str, Any]]) -> Table:
     for member in members:
         state = str(member["state"])
         colour = "green" if state in HEALTHY else "dim" if is_parked(member) else "yellow"
+        role = "replica" if member.get("replica") else "standby leader" if member.get("leader") else ""
         table.add_row(
             str(member["name"]),
             str(member["az"]),
-            "replica" if member.get("replica") else str(member["role"]),
+            role or str(member["role"]),
             f"[{colour}]{state}[/]{_late(member)}{', [yellow]drained[/]' if member.get('drained') else ''}",
             in_bytes(member.get("lag_bytes")),
             in_bytes(member.get("replay_lag_bytes")),
@@ -219,11 +250,14 @@ def _written_by(lease: dict[str, Any] | None) -> str:
     return f", written by agent {lease['agent']}" if lease and lease.get("agent") else ""
 
 
-def _endpoints(endpoints: list[dict[str, Any]]) -> Table:
+def _endpoints(endpoints: list[dict[str, Any]], follows: bool) -> Table:
     """Build a table with one row per endpoint and route target, listing the zones routed there."""
     table = Table("endpoint", "vip", "port", "routed to", "from", "reason", box=None, pad_edge=False)
     for endpoint in endpoints:
         who = [str(endpoint["name"]), str(endpoint["vip"]), str(endpoint["port"])]
+        if follows and endpoint["leads_to"] == "primary":
+            table.add_row(*who, "-", "-", "unused in a standby cluster")
+            continue
         zones = endpoint.get("zones") or []
         ways: dict[tuple[str, str], list[str]] = {}
         for zone in zones:

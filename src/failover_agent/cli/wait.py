@@ -10,6 +10,7 @@ from failover_agent.cli import healthy as health
 from failover_agent.cli.control import control_client
 from failover_agent.cli.output import json_option, print_json, report_errors
 from failover_agent.errors import AgentError, ClusterNotWhole
+from failover_agent.monitor import pair
 
 
 @click.command()
@@ -29,7 +30,10 @@ from failover_agent.errors import AgentError, ClusterNotWhole
 def wait(
     path: Path, healthy: bool, nodes: tuple[str, ...], routed: bool, timeout: float, as_json: bool
 ) -> None:
-    """Wait until the cluster has one running primary. The exit status is 1 if the time runs out."""
+    """Wait until the cluster has one running primary. The exit status is 1 if the time runs out.
+
+    A standby cluster has a standby leader instead, which must stream from the writer.
+    """
     if healthy and nodes:
         raise click.UsageError("--healthy waits for every node. Use either --healthy or --node.")
     control = control_client(path)
@@ -45,14 +49,15 @@ def wait(
     status, found = health.wait(read, None if healthy else nodes, routed, timeout)
     if not status:
         raise errors[0]
+    head = "standby leader" if pair.is_standby_cluster(status) else "primary"
     if found:
         raise ClusterNotWhole.about(
             f"the cluster after {timeout:g} s",
             value=", ".join(found),
-            expected="one primary and streaming standbys",
+            expected=f"one {head} and streaming standbys",
             hint=ClusterNotWhole.remedy,
         )
     if as_json:
         print_json(status)
     else:
-        click.echo(f"{status['holder']} is the primary")
+        click.echo(f"{status['holder']} is the {head}")

@@ -23,6 +23,7 @@ from failover_agent.drill.plan import KINDS, Plan, check_unattended, refused
 from failover_agent.drill.report import Report, drill_id
 from failover_agent.drill.writer import check_unpublished
 from failover_agent.errors import AgentError, DrillFailed
+from failover_agent.monitor import pair
 
 SCHEDULE = "the schedule"
 kind_argument = click.argument("kind", type=click.Choice(KINDS))
@@ -170,7 +171,7 @@ def scheduled(window: str) -> None:
     """Begin or join this window's switchover drill. `timer` runs this on every node."""
     now = time.time()
     node = _node()
-    if node.config.me.replica:
+    if node.config.me.replica or pair.is_standby_cluster(node.status()):
         return
     if (opened_at := parse_weekly_window(window).opened_at(now)) is not None and node.notes.claim_window(
         opened_at

@@ -9,6 +9,7 @@ from typing import Any
 from failover_agent.cli.healthy import problems
 from failover_agent.core.failover.fencing import Fencing
 from failover_agent.errors import DrillRefused
+from failover_agent.monitor import pair
 
 Json = Mapping[str, Any]
 
@@ -44,6 +45,9 @@ def unhealthy(status: Json) -> Iterator[str]:
 
 def plan(kind: str, status: Json, dry_run: Json, fencing: Fencing, ttl_s: float) -> Plan:
     """Return the plan, given the output of `status` and `switchover --dry-run`. Raises DrillRefused."""
+    if pair.is_standby_cluster(status):
+        value, writer = f"{status['cluster']} is a standby cluster", status["partner"]["cluster"]
+        raise refused(kind, value, "the cluster that writes", f"Run the drill in {writer}.")
     if not status.get("clients", True):
         value = f"generation {status['generation']} does not have the clients"
         raise refused(kind, value, "the generation that serves", "Run the drill in the other generation.")

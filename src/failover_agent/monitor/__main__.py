@@ -80,7 +80,7 @@ def run_until_stopped(stopping: threading.Event, program: Path) -> int:
 def start(monitor: Monitor) -> HttpServers:
     """Start the parts and the listeners. Raises CannotListen."""
     config = monitor.config
-    monitor.route("/status", lambda _: {"node": config.node, "at": time.time(), "status": monitor.status()})
+    monitor.route("/status", lambda _: {"node": config.node, "at": time.time(), "status": _status(monitor)})
     for part in PARTS:
         importlib.import_module(f"{__package__}.{part}").start(monitor)
     monitor.every("journal", RESTART_JOURNALCTL_S, monitor.follower.follow)
@@ -89,6 +89,14 @@ def start(monitor: Monitor) -> HttpServers:
     address = config.address_of(config.node)
     listeners.open_https(address, config.port, ca=tls.ca, cert=tls.cert, key=tls.key, idle_s=IDLE_S)
     return listeners
+
+
+def _status(monitor: Monitor) -> dict[str, object] | None:
+    """Return the agent's status, with the partner's lag in seconds."""
+    status = monitor.status()
+    if status and status.get("partner"):
+        return status | {"partner": monitor.get("/partner") or status["partner"]}
+    return status
 
 
 if __name__ == "__main__":

@@ -34,6 +34,7 @@ class Wish:
     region: str
     cluster: str
     check: bool = False  # Ansible's check mode
+    has_partner: bool = False
     retention_days: int = 30
     topic: str = ""
     nodes: Sequence[str] = ()
@@ -74,7 +75,7 @@ class CloudWatch:
                 tags = [{"Key": "primacy:cluster", "Value": wish.cluster}]
                 self._cloudwatch.put_metric_alarm(**alarm, Tags=tags)
         arns = [alarm["AlarmArn"] for _, alarm in sorted(self._found_alarms().items())]
-        body = dashboard(wish.cluster, wish.region, sorted(wish.nodes), arns)
+        body = dashboard(wish.cluster, wish.region, sorted(wish.nodes), arns, wish.has_partner)
         if self._found_dashboard() != body and self._changes(f"put {self._dashboard}"):
             put = self._cloudwatch.put_dashboard(
                 DashboardName=self._dashboard, DashboardBody=json.dumps(body)

@@ -68,6 +68,7 @@ _GRAPHS = {
     "Transaction ID age": ("TransactionIdAge",),
     "Delay of the logs": ("LogDelay",),
 }
+_OF_PAIR = {"Lag of the standby cluster": ("PartnerLag",)}
 _QUERIES = {
     "agent": ("The agents' decisions and problems", "/event=(decision|phase|trouble)/"),
     "postgresql": ("PostgreSQL's errors", "/(ERROR|FATAL|PANIC):/"),
@@ -101,10 +102,12 @@ def alarms(cluster: str, topic: str) -> list[Json]:
     ]
 
 
-def dashboard(cluster: str, region: str, nodes: Sequence[str], alarm_arns: Sequence[str]) -> Json:
+def dashboard(
+    cluster: str, region: str, nodes: Sequence[str], alarm_arns: Sequence[str], has_partner: bool = False
+) -> Json:
     """Return the dashboard's body. CloudWatch places widgets without coordinates in their order."""
     widgets = [_widget("alarm", GRID_WIDTH, 3, title=f"Alarms of {cluster}", alarms=list(alarm_arns))]
-    for title, metrics in _GRAPHS.items():
+    for title, metrics in (_GRAPHS | (_OF_PAIR if has_partner else {})).items():
         lines = [line for metric in metrics for line in _lines(metric, cluster, nodes)]
         stat = "Minimum" if "Serving" in metrics else "Maximum"  # or a failover would not show
         graph = {"view": "timeSeries", "stat": stat, "period": 60, "yAxis": {"left": {"min": 0}}}
@@ -124,4 +127,4 @@ def _widget(kind: str, width: int, height: int, **properties: object) -> Json:
 
 def _lines(metric: str, cluster: str, nodes: Sequence[str]) -> list[list[object]]:
     line = [names.NAMESPACE, metric, "Cluster", cluster]
-    return [[*line]] if metric in names.OF_CLUSTER else [[*line, "Node", n, {"label": n}] for n in nodes]
+    return [[*line, "Node", n, {"label": n}] for n in nodes] if metric in names.OF_NODE else [[*line]]

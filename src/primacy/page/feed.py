@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from failover_agent.monitor import pair
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure, NoMonitor, Unreachable
 
@@ -210,7 +211,7 @@ class Feed:
         """Run failoverctl on a node without a monitor. That costs a process, so one node does if it can."""
         with self._changed:
             last = self._answers["status"]
-            serving = last.value and any(member["state"] == "running" for member in last.value["members"])
+            serving = pair.head(last.value)
             if serving and last.node != node and time.time() - last.at < FRESH_S:
                 return Contact(time.time())
         result = self._cluster.run(node, ["failoverctl", "status", "--json"], timeout_s=TIMEOUT_S)

@@ -104,6 +104,25 @@ def test_slots_ages_connections_and_pending_restarts_follow_the_server(servers: 
     database.close()
 
 
+def test_both_ends_of_the_partners_slot_measure_its_lag_and_an_idle_writer_has_none(servers: Servers) -> None:
+    writer, leader = servers.database(PRIMARY), servers.database(STANDBY)
+    assert fresh(writer)["partner_lag_s"] is None
+    servers.sql(PRIMARY, "SELECT pg_create_physical_replication_slot('primacy_partner')")
+    servers.sql(STANDBY, "ALTER SYSTEM SET primary_slot_name = primacy_partner", "SELECT pg_reload_conf()")
+
+    def lags() -> list[Any]:
+        return [fresh(writer)["partner_lag_s"], fresh(leader)["upstream_lag_s"]]
+
+    until(lambda: lags() == [0, 0])
+    servers.sql(STANDBY, "SELECT pg_wal_replay_pause()")
+    servers.sql(PRIMARY, "CREATE TABLE far ()")
+    until(lambda: servers.sql(PRIMARY, "INSERT INTO far DEFAULT VALUES") or min(x or 0 for x in lags()) > 1)
+    servers.sql(STANDBY, "SELECT pg_wal_replay_resume()")
+    until(lambda: lags() == [0, 0])
+    writer.close()
+    leader.close()
+
+
 def test_a_delayed_standby_has_a_lag_and_tells_its_delay(servers: Servers) -> None:
     database = servers.database(STANDBY)
     servers.sql(STANDBY, "ALTER SYSTEM SET recovery_min_apply_delay = '90min'", "SELECT pg_reload_conf()")

@@ -14,6 +14,7 @@ from playwright.sync_api import Browser, Page, expect
 from primacy.page.command import page as command
 from primacy.page.feed import Feed
 from primacy.page.server import serving
+from tests.support import pair_status
 from tests.support.browser import chromium, opened
 
 from .page_nodes import Nodes
@@ -60,6 +61,21 @@ def test_the_page_shows_every_section_and_names_and_sql_as_text(browser: Browser
             waiters = page.locator(f".chains{' > li > ul' * depth} > li > .session strong")
             expect(waiters).to_have_text([f"pid {pid}" for pid in pids])
         check_that_markup_is_text(page)
+
+
+def test_a_standby_cluster_is_shown_as_healthy_with_its_writer_and_its_lag(browser: Browser) -> None:
+    nodes = Nodes()
+    with showing(browser, nodes) as page:
+        expect(page.locator("[data-node=db1]")).to_be_visible()
+        expect(page.locator("#partner")).to_be_hidden()
+
+        status = pair_status.status("standby", lag_bytes=2048, lag_s=0.25, witness="unreachable")
+        nodes.views = {node.name: status for node in nodes.nodes}
+
+        expect(page.locator("#title .good")).to_have_text("db1 is standby leader, 2 of 2 nodes healthy")
+        expect(page.locator("#partner")).to_contain_text(re.compile("of far in eu-west-1.*2.0 kiB, 0.25 s"))
+        expect(page.locator("#partner .critical")).to_have_text("witness unreachable")
+        expect(page.locator("#backups")).to_contain_text("Backups are taken in far")
 
 
 @pytest.mark.slow

@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 from rich.console import Console
+from tests.support import pair_status
 from tests.support.one_agent import OneAgent, one_agent
 
 from failover_agent.cli import status, table
@@ -99,3 +100,38 @@ def test_watch_outlasts_the_agent_and_ends_when_its_reader_leaves(agent: OneAgen
         watch.stdout.close()
 
         assert watch.stderr.read() == ""
+
+
+@pytest.mark.parametrize(
+    ("state", "lag_s", "parts"),
+    [
+        (
+            "writer",
+            0.25,
+            ["writer in term 3", "far in eu-west-1", "streaming, lag 2.0 kiB and 0.25 s", "3 h ago"],
+        ),
+        (
+            "standby",
+            0.5,
+            ["standby cluster of far", "standby leader", "unused in", "backups are taken in far"],
+        ),
+    ],
+)
+def test_status_shows_the_partner_with_the_lag_that_the_holder_measured(
+    agent: OneAgent,
+    monitor: OneAgent,
+    monkeypatch: pytest.MonkeyPatch,
+    state: str,
+    lag_s: float,
+    parts: list[str],
+) -> None:
+    monkeypatch.setattr(status, "MONITOR_S", 60)
+    agent.answers["/cluster"] = lambda _: pair_status.status(state, lag_bytes=2048)
+    facts = {"db1": {"partner_lag_s": 0.25, "upstream_lag_s": 0.5}, "db2": {"upstream_lag_s": 9}}
+    monitor.answers["/database"] = lambda _: {"nodes": {name: {"postgres": f} for name, f in facts.items()}}
+
+    told, text = json.loads(agent.hears("status", "--json").stdout), agent.hears("status").stdout
+
+    assert told["partner"]["lag_s"] == lag_s
+    assert [part for part in parts if part not in text] == []
+    assert "generation" not in text

@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from tests.support import pair_status
 from tests.support.one_agent import OneAgent
 
 from failover_agent.cli import healthy
@@ -41,6 +42,21 @@ def status(holder="db1", routed_to="db1", **states):
 )
 def test_a_healthy_cluster_has_one_primary_and_the_awaited_nodes_stream(seen, nodes, routed, is_healthy):
     assert (healthy.wait(lambda _: seen, nodes, routed, timeout_s=0)[1] == []) is is_healthy
+
+
+@pytest.mark.parametrize(
+    ("seen", "wrong"),
+    [
+        (pair_status.status("standby"), []),
+        (pair_status.status("writer", reachable=False, streaming=False), []),
+        (pair_status.status("standby") | {"holder": ""}, ["no standby leader"]),
+        (pair_status.status("standby", "not streaming"), ["the standby leader does not stream from far"]),
+        (pair_status.status("standby", "running"), ["a primary runs in the standby cluster"]),
+        (pair_status.status("taking over"), ["no running primaries"]),
+    ],
+)
+def test_a_standby_cluster_is_healthy_while_its_leader_streams_and_a_writer_without_its_partner(seen, wrong):
+    assert list(healthy.problems(seen, ["db2"], routed=True)) == wrong
 
 
 def test_it_outlasts_an_agent_that_restarts_and_a_standby_that_rejoins():

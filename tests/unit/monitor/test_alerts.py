@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from tests.support import pair_status as pairs
 
 from failover_agent.monitor.alerts import thresholds
 from failover_agent.monitor.alerts.conditions import DAY_S, HOUR_S, Json, Seen
@@ -48,6 +49,7 @@ HEALTHY = Seen(
     rotations={},
     storage={},
     migration={},
+    partner={},
     autoscaling={},
     pool={},
     postgres={
@@ -130,9 +132,29 @@ def scaled(failing: bool = False, **changes: object) -> Seen:
     return replace(HEALTHY, autoscaling=plan | {"replicas": replicas} | changes)
 
 
+def paired(state: str, **changes: object) -> Seen:
+    return replace(HEALTHY, partner=pairs.partner(state) | {"lag_s": 0} | changes)
+
+
+def follows(base: Seen = HEALTHY, leader: str = "db1") -> Seen:
+    standby = but("status", base, partner=pairs.partner("standby"), sync=None)
+    led = member(leader, member("db1", standby, state="streaming"), leader=True)
+    return replace(led, partner=paired("standby").partner, backups={})
+
+
 CASES: list[tuple[str, Seen, Seen]] = [
     ("no-primary", member("db1", state="not serving"), member("db3", state="stopped")),
     ("no-primary", but("agents", NOTHING_KNOWN, db1=False, db3=False), replace(HEALTHY, status=None)),
+    ("no-primary", member("db1", follows(), leader=False), member("db1", follows(), state="not streaming")),
+    ("no-primary", but("status", follows(), partner=pairs.partner("taking over")), follows()),
+    ("standby-not-streaming", *(member("db2", follows(leader=n), state="stopped") for n in ("db1", "db2"))),
+    ("drill-overdue", drilled(99, 16), follows(drilled(99, 16))),
+    ("no-write-permission", paired("writer", permission_s=0), paired("writer", permission_s=0.1)),
+    ("writer-unreachable", paired("standby", reachable=False), paired("writer", reachable=False)),
+    ("partner-unreachable", paired("writer", reachable=False), paired("detached", reachable=False)),
+    ("witness-unreachable", paired("standby", witness="unreachable"), paired("standby", witness="none")),
+    ("partner-not-streaming", paired("writer", streaming=False), paired("unattached", streaming=False)),
+    ("partner-lag", paired("standby", lag_s=31), paired("standby", lag_s=30)),
     ("events-not-delivered", replace(HEALTHY, failing_targets=["slack"]), HEALTHY),
     ("scheduled-switchover-failed", scheduled("failed"), scheduled("started")),
     ("scheduled-switchover-failed", scheduled("missed"), scheduled("cancelled")),
@@ -253,8 +275,9 @@ def test_unknown_never_clears_an_alert(name: str, trouble: Seen, harmless: Seen)
     assert still.stale == (name != "agent-down")
 
 
-def test_a_healthy_cluster_has_no_finding_and_nothing_unknown() -> None:
-    assert [name for name, alert in ALERTS.items() if alert.check(HEALTHY, {}) != []] == []
+@pytest.mark.parametrize("seen", [HEALTHY, paired("writer"), follows(), follows(leader="db2")])
+def test_a_healthy_cluster_has_no_finding_and_nothing_unknown(seen: Seen) -> None:
+    assert [name for name, alert in ALERTS.items() if alert.check(seen, {}) != []] == []
 
 
 def test_unknown_raises_only_that_the_agent_is_down() -> None:

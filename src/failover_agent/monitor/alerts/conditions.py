@@ -12,6 +12,7 @@ from typing import Any
 
 from failover_agent import schedule
 from failover_agent.core.replication.slots import PREFIX
+from failover_agent.monitor import pair
 
 Json = Mapping[str, Any]
 HOUR_S, DAY_S = 3600.0, 86400.0
@@ -49,6 +50,7 @@ class Seen:
     ldap_sync: str | None = None  # the problems of its last run; empty if none
     storage: Json | None = None  # empty without storage autoscaling
     migration: Json | None = None  # empty on a standby, and without a migration
+    partner: Json | None = None  # of `cluster`, with `lag_s`; empty without a partner
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,12 +83,13 @@ def no_primary(seen: Seen, _: float) -> Findings:
         all_down = all(up is False or (not up and name in seen.replicas) for name, up in seen.agents.items())
         return [Finding("", "no node's agent is running")] if all_down else None
     states = ", ".join(f"{m['name']}: {m['state']}" for m in seen.cluster["members"])
-    return [] if _serving(seen.cluster) else [Finding("", states)]
+    lacks = "the standby cluster has no standby leader; " if pair.is_standby_cluster(seen.cluster) else ""
+    return [] if pair.head(seen.cluster) else [Finding("", lacks + states)]
 
 
 @needs("cluster")
 def split_brain(_seen: Seen, cluster: Json, _: float) -> Findings:
-    serving = _serving(cluster)
+    serving = [member["name"] for member in cluster["members"] if member["state"] == "running"]
     return [Finding("", f"{' and '.join(serving)} are serving")] if len(serving) > 1 else []
 
 
@@ -139,7 +142,9 @@ def standby_not_streaming(seen: Seen, status: Json, _: float) -> Findings:
     state = _mine(seen, status)["state"]
     if state in ("running", "streaming", "delayed") or seen.me in seen.replicas:  # the autoscaler reports it
         return []
-    return [Finding(seen.me, f"its state is `{state}`")] if _serving(status) else None
+    if pair.standby_leader(status) == seen.me:  # `partner-not-streaming` reports it
+        return []
+    return [Finding(seen.me, f"its state is `{state}`")] if pair.head(status) else None
 
 
 @needs("postgres")
@@ -359,7 +364,8 @@ def scheduled_switchover_failed(seen: Seen, scheduled: Json, _: float) -> Findin
 
 @needs("drills")
 def drill_overdue(seen: Seen, drills: Json, days: float) -> Findings:
-    age_s = seen.now - max(drills["scheduled_at"], drills["passed_at"]) if drills else 0
+    is_due = drills and not pair.is_standby_cluster(seen.cluster)
+    age_s = seen.now - max(drills["scheduled_at"], drills["passed_at"]) if is_due else 0
     return [Finding("", f"no drill has passed for {duration(age_s)}")] if age_s > days * DAY_S else []
 
 
@@ -385,10 +391,6 @@ def _here(seen: Seen, holds: bool, detail: str) -> Findings:
 def _mine(seen: Seen, status: Json) -> Json:
     members: list[Json] = status["members"]
     return next(member for member in members if member["name"] == seen.me)
-
-
-def _serving(status: Json) -> list[str]:
-    return [member["name"] for member in status["members"] if member["state"] == "running"]
 
 
 def _problems(status: Json, *errors: str) -> list[Json]:

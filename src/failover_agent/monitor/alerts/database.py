@@ -20,6 +20,7 @@ OUTDATED_S = 60.0
 
 # It reads only shared memory and pg_database, so no user's lock blocks it. `synced` is new in PostgreSQL 17.
 # A database whose DROP was interrupted (-2) is never vacuumed, and PostgreSQL ignores its age.
+# `upstream` is the sender's end of WAL, so it includes what is still under way.
 _FACTS = """
 WITH databases AS (SELECT * FROM pg_database WHERE datconnlimit <> -2), wal AS (
   SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END AS lsn
@@ -28,6 +29,11 @@ SELECT json_build_object(
   'standby', pg_is_in_recovery(),
   'replayed', lsn - '0/0',
   'received', greatest(lsn, pg_last_wal_receive_lsn()) - '0/0',
+  'upstream', (SELECT latest_end_lsn - '0/0' FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+  'partner_lag_s', (
+    SELECT CASE WHEN replay_lsn >= pg_current_wal_flush_lsn() THEN 0 ELSE extract(epoch FROM replay_lag) END
+    FROM pg_stat_replication JOIN pg_replication_slots ON active_pid = pid
+    WHERE slot_name = 'primacy_partner' AND NOT pg_is_in_recovery()),
   'commit_age_s', extract(epoch FROM now() - pg_last_xact_replay_timestamp()),
   'replay_delay_s', extract(epoch FROM current_setting('recovery_min_apply_delay')::interval),
   'connections', (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'),
@@ -82,7 +88,7 @@ class Database:
     def __init__(self, connect: Callable[[], psycopg.Connection[Any]], volumes: Mapping[str, Path]) -> None:
         self._connect, self._volumes = connect, volumes
         self._session: psycopg.Connection[Any] | None = None
-        self._lag = ReplayLag()
+        self._lag, self._upstream_lag = ReplayLag(), ReplayLag()
         self._latest: Json = {"at": 0.0, "postgres": None, "volumes": {}}
 
     def facts(self) -> Json:
@@ -112,11 +118,17 @@ class Database:
                 facts = self._query()
         facts = facts or self._query()
         received, replayed, commit_age_s = (facts.pop(k) for k in ("received", "replayed", "commit_age_s"))
+        upstream, facts["upstream_lag_s"] = facts.pop("upstream"), None
         if not facts["standby"]:
-            self._lag = ReplayLag()
+            self._lag, self._upstream_lag = ReplayLag(), ReplayLag()
             return facts | {"replay_lag_s": None, "replay_lag_bytes": None, "replay_delay_s": 0}
-        delayed = facts["replay_delay_s"] > 0
-        lag_s = self._lag.seconds(time.monotonic(), received, replayed, commit_age_s, delayed)
+        now, delayed = time.monotonic(), facts["replay_delay_s"] > 0
+        if upstream is not None:
+            behind_s = self._upstream_lag.seconds(
+                now, max(upstream, received), replayed, commit_age_s, delayed
+            )
+            facts["upstream_lag_s"] = round(behind_s, 3)
+        lag_s = self._lag.seconds(now, received, replayed, commit_age_s, delayed)
         return facts | {"replay_lag_s": round(lag_s, 1), "replay_lag_bytes": received - replayed}
 
     def _query(self) -> dict[str, Any]:

@@ -6,6 +6,7 @@ from failover_agent.monitor.alerts import (
     conditions,
     ldap_sync,
     migration,
+    partner,
     pending_updates,
     replicas,
     rotations,
@@ -393,6 +394,6 @@ _TABLE = (
         shared=True,
     ),
 )
-_FEATURES = (pending_updates, rotations, ldap_sync, storage, replicas, migration)
+_FEATURES = (pending_updates, rotations, ldap_sync, storage, replicas, migration, partner)
 ALERTS: dict[str, Alert] = {alert.name: alert for alert in _TABLE}
 ALERTS |= {alert.name: alert for feature in _FEATURES for alert in feature.ALERTS}

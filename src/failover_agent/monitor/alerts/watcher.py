@@ -16,7 +16,7 @@ from typing import TypeVar
 
 from failover_agent.adapters.linux.files import write_durably
 from failover_agent.backup import settings as backup_settings
-from failover_agent.monitor import updates
+from failover_agent.monitor import pair, updates
 from failover_agent.monitor.alerts import (
     backups,
     database,
@@ -24,6 +24,7 @@ from failover_agent.monitor.alerts import (
     ldap_sync,
     metrics,
     migration,
+    partner,
     rotations,
     storage,
     tracking,
@@ -60,7 +61,7 @@ class Watcher:
         self._rotations = rotations.Rotations()
         self._active = self._load()
         self._saved = _keys(self._active)
-        self._agent_up = True
+        self._agent_up, self._is_paired = True, False
         self._checked_at = self._backups_seen_at = time.monotonic()
         self._near_misses: deque[tuple[float, float]] = deque()  # time and count
         self._peers: dict[str, Json | None] = {m.name: None for m in config.members if m.name != self._me}
@@ -73,9 +74,13 @@ class Watcher:
         monitor.route("/database", self.database)
         monitor.route("/backups", self.backups)
         monitor.route("/updates", self.updates)
+        monitor.route("/partner", lambda _: self.partner(monitor.status()))
         monitor.route("/metrics", lambda _: self.metrics())
         monitor.collectors.append(lambda: metrics.of_alerts(self._raised()))
         monitor.collectors.append(lambda: metrics.of_database(self._database.facts()))
+        monitor.collectors.append(
+            lambda: partner.metrics(self.partner(monitor.status()) if self._is_paired else None)
+        )
         monitor.every("database facts", database.EVERY_S, self._database.read)
         monitor.every("drill reports", drills.EVERY_S, self._drills.read)
         for name in self._peers:
@@ -101,6 +106,7 @@ class Watcher:
         before, now = _keys(self._active), time.monotonic()
         self._active = tracking.advance(self._active, findings, seen.now, now - self._checked_at)
         self._checked_at, self._agent_up = now, seen.status is not None
+        self._is_paired = bool(seen.partner)
         after = _keys(self._active)
         for event, keys in (("alert-raised", after - before), ("alert-cleared", before - after)):
             for name, node, subject in sorted(keys):
@@ -132,6 +138,13 @@ class Watcher:
 
     def database(self, query: Mapping[str, str]) -> Json:
         return {"nodes": {name: r and r["database"] for name, r in self._reports(query).items()}}
+
+    def partner(self, status: Json | None) -> Json | None:
+        """Return the status's partner with its lag: empty without one, None without a status."""
+        if status is None:
+            return None
+        facts = {name: report and report["database"] for name, report in self._peers.items()}
+        return pair.with_lag(status, facts | {self._me: self._database.facts()}) or {}
 
     def backups(self, query: Mapping[str, str]) -> Json:
         records = {name: report and report["backups"] for name, report in self._reports(query).items()}
@@ -174,11 +187,12 @@ class Watcher:
         status, agent = monitor.status(), metrics.values(metrics.parse(monitor.agent_metrics()))
         agents = {name: None if r is None else bool(r["agent_up"]) for name, r in self._peers.items()}
         borrowed = (monitor.ask(name, "/status") for name, answers in agents.items() if answers)
+        cluster = status or next((a["status"] for a in borrowed if a and a["status"]), None)
         return Seen(
             now=now,
             me=self._me,
             status=status,
-            cluster=status or next((a["status"] for a in borrowed if a and a["status"]), None),
+            cluster=cluster,
             agents=agents | {self._me: status is not None},
             replicas=monitor.config.replicas,
             agent=agent,
@@ -201,11 +215,12 @@ class Watcher:
             ldap_sync=ldap_sync.read(),
             storage=self._guarded("reading storage autoscaling", storage.read),
             migration=self._guarded("reading the migration", migration.read),
+            partner=self.partner(cluster),
         )
 
     def _own_backups(self, agent: Mapping[str, float] | None) -> Json | None:
         """Return the record. On a new primary it is unknown until the backup timer has run."""
-        enabled = backup_settings.PATH.exists()
+        enabled = backup_settings.PATH.exists() and not pair.is_standby_cluster(self._monitor.status())
         record = backups.read(self._backup_dir) if enabled else {}
         if not record and enabled and agent and agent["primacy_serving"]:
             return None

@@ -12,6 +12,7 @@ from botocore.exceptions import ClientError
 from prometheus_client.core import Metric
 
 from failover_agent.adapters.aws.client import code_of
+from failover_agent.monitor import pair
 from failover_agent.monitor.alerts.conditions import Json
 from failover_agent.monitor.cloudwatch import names
 
@@ -24,14 +25,15 @@ _COPIED = {
     "ArchiveDelay": "primacy_archive_waits_seconds",
     "LongestLockWait": "primacy_lock_wait_longest_seconds",
     "TransactionIdAge": "primacy_postgres_xid_age",
+    "PartnerLag": "primacy_partner_lag_seconds",
 }
 
 Values = Mapping[str, float | None]  # None is unknown, and is not sent
 
 
 def serving(status: Json | None) -> bool:
-    """Tell whether this node's agent sees a primary, so that no single node's silence looks like none."""
-    return status is not None and any(member["state"] == "running" for member in status["members"])
+    """True if this node's agent sees a primary or standby leader, so that no one node's silence counts."""
+    return bool(pair.head(status))
 
 
 def derived(families: Iterable[Metric], alerts: Iterable[Json], now: float) -> Values:
@@ -84,6 +86,6 @@ class Sender:
             "Dimensions": names.dimensions(name, self._cluster, self._node),
             **({"Timestamp": int(at)} if time.time() - at > FRESH_S else {}),
             "Value": value,
-            "Unit": names.OF_CLUSTER.get(name) or names.OF_NODE[name],
+            "Unit": names.UNITS[name],
             "StorageResolution": 1 if name == "Serving" else 60,
         }

@@ -17,6 +17,7 @@ OF_CLUSTER = {
     "LongestLockWait": "Seconds",
     "TransactionIdAge": "Count",
 }
+OF_PAIR = {"PartnerLag": "Seconds"}  # the same, but only with a partner
 # With the dimensions Cluster and Node.
 OF_NODE = {
     "ActiveSessions": "Count",
@@ -25,6 +26,7 @@ OF_NODE = {
     "DataVolumeUsed": "Percent",
     "LogDelay": "Seconds",
 }
+UNITS = OF_CLUSTER | OF_PAIR | OF_NODE
 LOGS = {
     "postgresql": ("primacy-postgresql.service",),
     "agent": ("failover-agent.service",),
@@ -39,4 +41,4 @@ def log_group(cluster: str, log: str) -> str:
 
 def dimensions(metric: str, cluster: str, node: str = "") -> list[dict[str, str]]:
     of_cluster = [{"Name": "Cluster", "Value": cluster}]
-    return of_cluster if metric in OF_CLUSTER else [*of_cluster, {"Name": "Node", "Value": node}]
+    return [*of_cluster, {"Name": "Node", "Value": node}] if metric in OF_NODE else of_cluster

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 
+from failover_agent.monitor import pair
 from failover_agent.monitor.context import Monitor
 from failover_agent.monitor.load.activity import Activity
 from failover_agent.monitor.load.copies import Copier
@@ -26,9 +27,11 @@ def start(monitor: Monitor) -> None:
     routes = Routes(monitor, files, recorder, logins)
 
     def copy() -> None:
-        if (latest := recorder.latest()) and latest.primary:
+        if (latest := recorder.latest()) and latest.primary and not recorder.is_standby_leader:
             return
-        if (primary := (monitor.status() or {}).get("holder")) and primary != config.node:
+        status = monitor.status()
+        recorder.is_standby_leader = pair.standby_leader(status) == config.node
+        if (primary := (status or {}).get("holder")) and primary != config.node:
             copier.copy(primary, time.time())
 
     monitor.route("/load", routes.load)

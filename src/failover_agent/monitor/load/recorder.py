@@ -36,6 +36,7 @@ class Recorder:
         self._locks: Locks = {}
         self._sampled_at = self._chains_at = self._names_at = self._trimmed_at = NEVER  # monotonic
         self.recent: tuple[Sample, ...] = ()
+        self.is_standby_leader = False  # its samples count as the primary's
 
     def sample(self) -> None:
         began, now = time.monotonic(), time.time()
@@ -51,7 +52,7 @@ class Recorder:
             self._chains_at = began
             self._locks = {"node": self._node, "at": at, **self._activity.chains()}
             found = self._locks if self._locks["waiting"] else None
-        taken = Sample(self._node, primary, at, counts, found)
+        taken = Sample(self._node, primary or self.is_standby_leader, at, counts, found)
         self._unwritten.append(taken)
         self.recent, self._sampled_at = (*self.recent[1 - RECENT_S :], taken), began
         if self._logins.known is None or (self._logins.pending and began - self._names_at > STALE_S):

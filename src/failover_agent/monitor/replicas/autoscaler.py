@@ -2,6 +2,7 @@
 
 Every node measures its load. The primary saves its decision before it calls EC2, and repeats a call until
 EC2 shows its effect, so the next primary completes whatever this one began. A replica drains itself.
+In a standby cluster, the standby leader does the primary's part.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from botocore.exceptions import ClientError
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.core.replication import lsn
+from failover_agent.monitor import pair
 from failover_agent.monitor.context import Monitor
 from failover_agent.monitor.replicas import note
 from failover_agent.monitor.replicas.decision import decide
@@ -68,7 +70,7 @@ class Autoscaler:
         members = {member["name"]: member for member in status["members"]}
         if me in self._instances:
             self._follow_drain(members[me].get("drained", False))
-        elif status["holder"] == me and members[me]["state"] == "running":
+        elif status["holder"] == me == pair.head(status):
             self._lead(status, members)
 
     def _follow_drain(self, is_drained: bool) -> None:

@@ -8,7 +8,9 @@ const isOff = (member) => member.replica && member.state === "silent"; // the au
 const toneOf = (member) => (HEALTHY.includes(member.state) ? "good" : DOWN.includes(member.state) ? "critical" : "warning");
 const isHealthy = (member) => isOff(member) || (toneOf(member) === "good" && !member.alarms?.length);
 const stateOf = (member) => (member.state === "silent" ? "unreachable" : member.state);
-const primaryOf = (status) => status.members.find((member) => member.state === "running");
+const follows = (status) => status?.partner?.state === "standby";
+const headOf = (status) => status.members.find((member) => (follows(status) ? member.leader : member.state === "running"));
+const headRole = (status) => (follows(status) ? "standby leader" : "primary");
 
 function grouped(items, key) {
   const groups = new Map();
@@ -22,11 +24,11 @@ function memberCard(member, status) {
   const standby = member.role === "standby";
   const targets = status.endpoints.filter((endpoint) => Object.values(endpoint.tables ?? {}).includes(member.name));
   const card = el(
-    `.member.${member.state === "running" ? "primary" : ""}.${tone === "critical" ? "down" : ""}`,
+    `.member.${member.state === "running" || member.leader ? "primary" : ""}.${tone === "critical" ? "down" : ""}`,
     el(
       ".line",
       el("strong", member.name),
-      known && badge(standby ? "plain" : "accent", member.replica ? "replica" : member.role),
+      known && badge(standby && !member.leader ? "plain" : "accent", member.replica ? "replica" : member.leader ? "standby leader" : member.role),
       member.drained && badge("warning", "drained"),
       status.sync?.members.includes(member.name) && titled(badge(tone === "good" ? "good" : "plain", "sync"), "In the sync set: it may acknowledge commits"),
       status.fencing?.fenced?.includes(member.name) && badge("critical", "fenced"),
@@ -64,13 +66,33 @@ function topology(status) {
   const zones = grouped(status.members.filter((member) => !isOff(member)), (member) => member.az)
     .sort(([a], [b]) => a.localeCompare(b))
     .map(([az, members]) => el(".zone", el("h3", az, egress(az)), members.map((member) => memberCard(member, status))));
-  return { note: syncLine(status), body: el(".zones", zones) };
+  return { note: !follows(status) && syncLine(status), body: el(".zones", zones) };
+}
+
+function partner({ partner: other }) {
+  const where = `${other.cluster} in ${other.region}`;
+  if (["unattached", "detached"].includes(other.state)) return { note: badge("warning", other.state), body: empty(`No replication with ${where}.`) };
+  const role = { writer: `This cluster writes. Its standby cluster is ${where}.`, standby: `This is the standby cluster of ${where}.` };
+  const lag = present([other.lag_bytes != null && bytes(other.lag_bytes), other.lag_s != null && `${other.lag_s.toFixed(2)} s`]);
+  return {
+    note: [
+      !other.reachable && badge("critical", `${other.cluster} is unreachable`),
+      other.streaming != null && (other.streaming ? badge("good", "streaming") : badge("critical", "not streaming")),
+      other.permission_s != null && other.permission_s <= 0 && badge("critical", "no write permission"),
+      other.witness === "none" ? badge("plain", "no witness") : badge(other.witness === "reachable" ? "good" : "critical", `witness ${other.witness}`),
+    ],
+    body: [
+      el("p", role[other.state] ?? `This cluster is taking over from ${where}.`),
+      el("dl.facts", fact("Term", String(other.term)), fact("Lag", lag.join(", ") || "unknown"), other.holder && fact("Partner's lease", other.holder)),
+    ],
+  };
 }
 
 function endpoints(status) {
   const rows = status.endpoints.flatMap((endpoint) => {
     const zones = endpoint.zones ?? Object.entries(endpoint.tables ?? {}).map(([table_id, node]) => ({ table_id, node }));
     const who = [el("strong", endpoint.name), el("span.mono", `${endpoint.vip}:${endpoint.port}`)];
+    if (follows(status) && endpoint.leads_to === "primary") return [[...who, muted(`unused while ${status.partner.cluster} writes`), ""]];
     if (!zones.length) return [[...who, muted("unknown"), ""]];
     return grouped(zones, (zone) => `${zone.node} ${zone.because}`).map(([, routes], i) => {
       const [{ node, because }] = routes;
@@ -147,6 +169,7 @@ function restorableRange({ restorable, recent }) {
 
 function backups(found, status) {
   if (!found.enabled) return { body: empty(prose("Backups are off. Set `primacy_backup: true` in the inventory and run site.yml.")) };
+  if (follows(status)) return { body: empty(`Backups are taken in ${status.partner.cluster} while it writes.`) };
   const failed = found.failures > 0 && badge("critical", `${plural(found.failures, "backup")} failed`);
   const why = found.why && el("p.toned.critical", found.why);
   if (found.at == null) return { note: failed, body: [why, empty("The primary has not read the backup repository yet.")] };
@@ -174,7 +197,7 @@ function alertsFromStatus(status) {
   const action = "Run `primacy ctl doctor`.";
   const made = (severity, summary, detail, remedy = action) => ({ severity, summary, detail, action: remedy });
   return present([
-    !primaryOf(status) && made("critical", "No node is serving as the primary"),
+    !headOf(status) && made("critical", `No node is serving as the ${headRole(status)}`),
     status.members.filter((member) => !isOff(member) && toneOf(member) !== "good").map((member) => made("warning", `${member.name}: ${stateOf(member)}`, member.why)),
     status.members.filter((member) => member.alarms?.length).map((member) => made("critical", `${member.name}: ${member.alarms.join(", ")}`)),
     status.archive?.failing && made("warning", "WAL archiving is failing"),

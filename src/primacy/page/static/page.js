@@ -87,11 +87,11 @@ function drawAlerts() {
 function verdict(part) {
   if (data.state === "connecting") return ["plain", "connecting"];
   if (!part?.value || isStale(part)) return ["critical", "state unknown"];
-  const primary = primaryOf(part.value);
-  if (!primary) return ["critical", "no primary"];
+  const primary = headOf(part.value);
+  if (!primary) return ["critical", `no ${headRole(part.value)}`];
   const healthy = part.value.members.filter(isHealthy).length;
   const all = part.value.members.length;
-  return [healthy === all ? "good" : "warning", `${primary.name} is primary, ${healthy} of ${plural(all, "node")} healthy`];
+  return [healthy === all ? "good" : "warning", `${primary.name} is ${headRole(part.value)}, ${healthy} of ${plural(all, "node")} healthy`];
 }
 
 function drawHeader() {
@@ -150,6 +150,8 @@ function draw() {
   drawAlerts();
   drawControls();
   section("topology", parts.status, topology);
+  find("#partner").hidden = !parts.status?.value?.partner;
+  if (parts.status?.value?.partner) section("partner", parts.status, partner);
   drawLoad();
   section("top", parts[`top ${view.range} ${view.node}`], topSql);
   section("locks", parts[`locks ${view.node}`], blocking);

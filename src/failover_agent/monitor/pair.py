@@ -1,0 +1,33 @@
+"""Reads a pair of clusters from the agent's status, which has no `partner` in earlier releases. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+Json = Mapping[str, Any]
+
+
+def is_standby_cluster(status: Json | None) -> bool:
+    return ((status or {}).get("partner") or {}).get("state") == "standby"
+
+
+def standby_leader(status: Json | None) -> str:
+    """Return the standby leader's name; empty if there is none, or if this is no standby cluster."""
+    members = status["members"] if status and is_standby_cluster(status) else ()
+    return next((member["name"] for member in members if member.get("leader")), "")
+
+
+def head(status: Json | None) -> str:
+    """Return the node that the others follow: the serving primary, or the standby leader; else empty."""
+    running = (member["name"] for member in (status or {}).get("members", ()) if member["state"] == "running")
+    return next(running, standby_leader(status))
+
+
+def with_lag(status: Json, facts: Mapping[str, Json | None]) -> Json | None:
+    """Return the status's `partner` with `lag_s`, from each monitor's facts of its database."""
+    if not (partner := status.get("partner")):
+        return None
+    postgres = (facts.get(head(status)) or {}).get("postgres") or {}
+    measured = postgres.get("upstream_lag_s" if is_standby_cluster(status) else "partner_lag_s")
+    return {**partner, "lag_s": None if partner["streaming"] is False else measured}
