@@ -101,12 +101,21 @@ def _fault(region: Region, order: dict[str, Any]) -> None:
         region.s3_fault(str(order["fault"]), float(order["value"]))
     elif verb == "s3":
         region.s3(bool(order["reachable"]))
+    elif verb == "peering" and "value" in order:
+        region.peering_delay(float(order["value"]))
+    elif verb == "peering":
+        region.peering(bool(order["reachable"]))
+    elif verb == "witness":
+        region.witness(bool(order["reachable"]), order.get("region"))
+    elif verb == "region":
+        region.region(str(order["region"]), bool(order["reachable"]))
     elif verb == "cut":
         region.cut(str(host), peer, bool(order.get("one_way")))
     elif verb in HOST_VERBS:
         getattr(region, verb.replace("-", "_"))(str(host))
     else:
-        raise LabError(f"there is no fault {verb}", hint=f"choose from {', '.join(HOST_VERBS)}, cut, api, s3")
+        known = ", ".join((*HOST_VERBS, "cut", "api", "s3", "peering", "witness", "region"))
+        raise LabError(f"there is no fault {verb}", hint=f"choose from {known}")
 
 
 def call(paths: LabPaths, path: str, order: dict[str, object] | None = None) -> Any:

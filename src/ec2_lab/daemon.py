@@ -26,7 +26,16 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from ec2_lab import call_lock, control
 from ec2_lab.errors import CommandFailed
-from ec2_lab.model import API_ADDRESS, DYNAMODB_ADDRESS, METADATA_ADDRESS, MONITORING_ADDRESSES, LabPaths
+from ec2_lab.model import (
+    API_ADDRESS,
+    DYNAMODB_ADDRESS,
+    METADATA_ADDRESS,
+    MONITORING_ADDRESSES,
+    REGIONS,
+    ROUTE53_ADDRESS,
+    WITNESS_ADDRESS,
+    LabPaths,
+)
 
 if TYPE_CHECKING:
     from ec2_lab.api.app import ApiServer
@@ -34,7 +43,6 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("ec2_lab.daemon")
 
-REGION = "eu-central-1"
 API_PORT = 80
 THREADS = 32  # per listening address; a delayed response occupies one
 MONITORING_THREADS = 8
@@ -69,7 +77,7 @@ class Endpoint:
 def _fresh_endpoint(port: int) -> Endpoint:
     letters = string.ascii_uppercase + "234567"
     key = "AKIA" + "".join(secrets.choice(letters) for _ in range(16))  # AWS's format
-    return Endpoint(f"http://127.0.0.1:{port}", REGION, key, secrets.token_urlsafe(30))
+    return Endpoint(f"http://127.0.0.1:{port}", REGIONS[0], key, secrets.token_urlsafe(30))
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,7 +173,7 @@ def serve(paths: LabPaths, image_root: Path, debian: int, ready: Callable[[], No
         servers.add(call_lock.around(paths, api.wsgi), local)
         for address in (API_ADDRESS, DYNAMODB_ADDRESS):
             servers.add(api.at(address), wires.listen("internet", address, API_PORT))
-        for address in MONITORING_ADDRESSES.values():
+        for address in (*MONITORING_ADDRESSES.values(), WITNESS_ADDRESS, ROUTE53_ADDRESS):
             servers.add(api.at(address), wires.listen("internet", address, API_PORT), MONITORING_THREADS)
         servers.add(api.metadata, wires.listen("router", METADATA_ADDRESS, API_PORT))
         about = _about(paths, image_root, debian, endpoint)

@@ -28,12 +28,12 @@ import logging
 import math
 import threading
 import time
-from collections.abc import Callable, Set
+from collections.abc import Callable, Mapping, Set
 from concurrent.futures import Future
 from functools import partial
 from typing import Any
 
-from ec2_lab.api import moto_cleanup, moto_volumes, view
+from ec2_lab.api import REGION, current_region, moto_cleanup, moto_volumes, view
 from ec2_lab.api.calls import Call
 from ec2_lab.api.moto_patches import primary
 from ec2_lab.api.worker import Worker
@@ -54,12 +54,12 @@ VOLUMES_LAG_S = 2.0
 class Engine:
     """Keeps the hosts and the network in line with the API's state. `lock` guards all of moto."""
 
-    def __init__(self, backend: Any, wires: Wires, machines: Machines, lock: threading.RLock) -> None:
-        self.backend = backend
+    def __init__(self, backends: Mapping[str, Any], wires: Wires, machines: Machines) -> None:
+        self.backends = backends  # moto's EC2, by region
         self.wires = wires
         self.machines = machines
-        self.lock = lock
-        self.settled = threading.Condition(lock)  # notified whenever an instance changes its stage
+        self.lock = threading.RLock()
+        self.settled = threading.Condition(self.lock)  # notified whenever an instance changes its stage
         self.vms: dict[str, VirtualMachine] = {}
         self.plugged: set[str] = set()
         self.states_lag_s = STATES_LAG_S
@@ -69,6 +69,14 @@ class Engine:
         self._kernel = Worker("kernel")
         self._spare = Worker("volumes")
         self._applied: Any = None
+
+    @property
+    def backend(self) -> Any:
+        """EC2 in the region of the current call; in the first region, if that one runs no hosts."""
+        return self.backends.get(current_region()) or self.backends[REGION]
+
+    def _volume_ids(self) -> set[str]:
+        return {volume_id for backend in self.backends.values() for volume_id in backend.volumes}
 
     # --- after each mutating call, under the lock ---
 
@@ -99,7 +107,7 @@ class Engine:
 
     def apply(self) -> None:
         """Apply the API's network state to the kernel, and raise if that fails. Call under the lock."""
-        wanted = view.network(self.backend, self.plugged)
+        wanted = view.network(self.backends.values(), self.plugged)
         if wanted == self._applied and not self.trouble:
             return
         self._applied = wanted
@@ -156,7 +164,7 @@ class Engine:
                     attach = partial(self.machines.attach_volume, vm.instance_id, stated[volume_id])
                     waits.append(vm.worker.submit(attach))
             vm.volumes = stated
-        for volume_id in self._disks.keys() - self.backend.volumes.keys():
+        for volume_id in self._disks.keys() - self._volume_ids():
             # Use the worker that last touched it, so that a terminating host is gone by then.
             worker = self._disks.pop(volume_id)
             worker.submit(partial(self.machines.delete_volume, volume_id)).add_done_callback(_log_failure)
@@ -206,7 +214,7 @@ class Engine:
         with self.lock:
             vm.interface = view.interface(primary(vm.instance))
             prefix_length, gateway = view.addressing(primary(vm.instance))
-            spec = view.host(self.backend, vm.instance)
+            spec = view.host(vm.instance)
         netns = self.wires.plug(vm.interface, prefix_length=prefix_length, gateway=gateway)
         with self.lock:
             self.plugged.add(vm.interface.eni_id)
@@ -324,8 +332,8 @@ class Engine:
     def boot_saved(self) -> None:
         """Boot the instances that were running in the saved state, and wait until they run or fail."""
         with self.lock:
-            self._disks |= dict.fromkeys(self.backend.volumes, self._spare)
-            saved = [i for r in self.backend.reservations.values() for i in r.instances]
+            self._disks |= dict.fromkeys(self._volume_ids(), self._spare)
+            saved = [i for b in self.backends.values() for r in b.reservations.values() for i in r.instances]
             jobs = []
             for vm in [self._track(instance) for instance in saved if instance.state != "terminated"]:
                 vm.booted_at = -math.inf  # its volumes are shown at once

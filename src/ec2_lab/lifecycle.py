@@ -40,6 +40,10 @@ class VirtualMachine:
     def instance_id(self) -> str:
         return str(self.instance.id)
 
+    @property
+    def region(self) -> str:
+        return str(self.instance.ec2_backend.region_name)
+
     def move(self, stage: Stage) -> None:
         """Set the instance state, here and in moto. Call under the lock."""
         self.stage = stage

@@ -84,9 +84,14 @@ class Identities:
         known = self.issued.get(access_key)
         return f"{known.instance_id}/{known.role}" if known else access_key
 
+    def home(self, access_key: str) -> str:
+        """Return the region of the instance that has this key; empty for any other key."""
+        known = self.issued.get(access_key)
+        return self._engine.vms[known.instance_id].region if known else ""
+
     def profile(self, vm: VirtualMachine) -> Any:
         """Return the instance's moto instance profile, or None."""
-        association = self._engine.backend.iam_instance_profile_associations.get(vm.instance_id)
+        association = vm.instance.ec2_backend.iam_instance_profile_associations.get(vm.instance_id)
         return association.iam_instance_profile if association else None
 
     def credentials(self, vm: VirtualMachine, role: Any) -> Credentials:
@@ -111,7 +116,7 @@ class Identities:
             }
 
     def key_of(self, vm: VirtualMachine) -> tuple[str, str] | None:
-        pair = self._engine.backend.key_pairs.get(vm.instance.key_name or "")
+        pair = vm.instance.ec2_backend.key_pairs.get(vm.instance.key_name or "")
         return (pair.key_name, pair.public_key.strip()) if pair else None
 
 
@@ -205,7 +210,7 @@ def _meta_data(vm: VirtualMachine, profile: Any) -> Tree:
         "placement": {
             "availability-zone": instance.availability_zone,
             "availability-zone-id": eni.subnet.availability_zone_id,
-            "region": REGION,
+            "region": vm.region,
         },
         "security-groups": "\n".join(g.name for g in eni.group_set),
         "services": {"domain": "amazonaws.com", "partition": "aws"},
@@ -265,7 +270,7 @@ def _identity_document(vm: VirtualMachine) -> str:
             "instanceType": instance.instance_type,
             "pendingTime": _stamp(instance.launch_time),
             "privateIp": instance.private_ip_address,
-            "region": REGION,
+            "region": vm.region,
             "version": "2017-09-30",
         },
         indent=2,

@@ -14,14 +14,23 @@ from pathlib import Path
 METADATA_ADDRESS = "169.254.169.254"
 RESOLVER_ADDRESS = "169.254.169.253"
 
-# The region's endpoints on the lab's internet (TEST-NET-3, RFC 5737).
+REGIONS = ("eu-central-1", "eu-west-1")  # those that run hosts; the API also serves all others
+
+# The endpoints on the lab's internet (TEST-NET-3, RFC 5737). Each serves the caller's own region.
 API_ADDRESS = "203.0.113.10"  # EC2, IAM, STS, KMS and whatever has no address of its own
 DYNAMODB_ADDRESS = "203.0.113.20"
 S3_ADDRESS = "203.0.113.30"
 SERVICE_ADDRESSES = {"dynamodb": DYNAMODB_ADDRESS, "s3": S3_ADDRESS}
 # CloudWatch, CloudWatch Logs and SNS, by the name of their interface endpoint.
 MONITORING_ADDRESSES = {"monitoring": "203.0.113.40", "logs": "203.0.113.41", "sns": "203.0.113.42"}
+WITNESS_ADDRESS = "203.0.113.21"  # DynamoDB in every other region
+ROUTE53_ADDRESS = "203.0.113.50"
 S3_FAULTS = ("slow", "refuse", "errors")
+
+
+def host_name(region: str, name: str) -> str:
+    """Return the lab's name for a host: `db1` in the first region, `eu-west-1.db1` in the second."""
+    return name if region == REGIONS[0] else f"{region}.{name}"
 
 
 class Power(Enum):
@@ -46,7 +55,7 @@ class HostSpec:
     """The parameters needed to create and boot the host behind one instance."""
 
     instance_id: str
-    name: str  # the Name tag, or the instance id where there is none
+    name: str  # `host_name` of the Name tag, or the instance id where there is none
     az: str
     private_ip: str
     prefix_length: int  # of its subnet
@@ -78,6 +87,7 @@ class TargetKind(Enum):
     INTERNET = "internet"  # an internet gateway
     NAT = "nat"  # target: the public address of a NAT gateway
     SERVICE = "service"  # target: dynamodb, s3, api, logs …, through an endpoint
+    PEERING = "peering"  # target: the ID of an active VPC peering connection
     BLACKHOLE = "blackhole"  # the target is stopped or gone: packets are dropped silently
 
 
@@ -102,6 +112,7 @@ class Subnet:
     cidr: str
     table_id: str
     acl_id: str = ""
+    region: str = REGIONS[0]
 
 
 class Direction(Enum):
@@ -186,8 +197,16 @@ class Balancer:
 
 
 @dataclass(frozen=True, slots=True)
+class Peering:
+    """An active VPC peering connection."""
+
+    peering_id: str
+    vpc_ids: tuple[str, str]
+
+
+@dataclass(frozen=True, slots=True)
 class Network:
-    """The region's complete network configuration, as the API describes it."""
+    """The lab's complete network configuration, as the API describes it."""
 
     vpc_cidrs: tuple[tuple[str, tuple[str, ...]], ...] = ()  # (vpc id, its CIDRs)
     subnets: tuple[Subnet, ...] = ()
@@ -196,6 +215,16 @@ class Network:
     acls: tuple[NetworkAcl, ...] = ()
     interfaces: tuple[Interface, ...] = ()
     balancers: tuple[Balancer, ...] = ()
+    peerings: tuple[Peering, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class RegionFaults:
+    """Injected faults of the network between regions."""
+
+    peering_down: bool = False
+    round_trip_s: float = 0.0  # over a peering connection
+    without_witness: frozenset[str] = frozenset()  # regions whose hosts cannot reach WITNESS_ADDRESS
 
 
 @dataclass(frozen=True, slots=True)

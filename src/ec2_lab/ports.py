@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 from typing import Literal, Protocol
 
-from ec2_lab.model import HostSpec, Interface, Network, Power, Volume
+from ec2_lab.model import HostSpec, Interface, Network, Power, RegionFaults, Volume
 
 Place = Literal["router", "internet"]
 
@@ -91,6 +91,9 @@ class Wires(Protocol):
     def reach_s3(self, reachable: bool) -> None:
         """Allow or drop traffic to S3 only. S3 is reachable if `reach_api` also allows it."""
 
+    def disturb(self, faults: RegionFaults) -> None:
+        """Replace the faults of the network between regions."""
+
     def target_states(self, group: str) -> dict[str, str]:
         """Return the health of a target group's instances, as far as load balancers check them."""
 
@@ -143,6 +146,16 @@ class Region(Protocol):
     def s3_fault(self, kind: str, value: float) -> None:
         """Set `slow` (seconds), `refuse`, or `errors` (fraction of requests); 0 clears it."""
         ...
+
+    def peering(self, reachable: bool) -> None: ...
+
+    def peering_delay(self, round_trip_s: float) -> None: ...
+
+    def witness(self, reachable: bool, source: str | None) -> None:
+        """Allow or drop traffic to DynamoDB in other regions, from one region or from both."""
+        ...
+
+    def region(self, name: str, reachable: bool) -> None: ...
 
     def s3_caller(self, access_key: str) -> dict[str, object]:
         """Return what the S3 process needs to know about a key's owner (s3.iam.Caller)."""

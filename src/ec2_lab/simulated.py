@@ -51,6 +51,12 @@ other calls.
 Hosts reach S3 at `https://203.0.113.30`. Each lab creates its own certificate authority, which hosts find in
 `/etc/ssl/certs/ec2-lab-s3.pem`. Objects are stored on disk and are deleted with the lab.
 
+## Regions
+
+A call goes to the region that it is signed for. Hosts run in `eu-central-1` and `eu-west-1`, whose VPCs can
+be peered; other regions have only the API. Commands name a host of the second region `eu-west-1.db1`. Hosts
+reach DynamoDB in any region but their own at `http://203.0.113.21`, and Route 53 at `http://203.0.113.50`.
+
 ## Faults
 
 | `ec2-lab fault …` | effect | undone by |
@@ -72,6 +78,10 @@ Hosts reach S3 at `https://203.0.113.30`. Each lab creates its own certificate a
 | `s3 slow SECONDS` | every S3 response is delayed | `s3 slow 0` |
 | `s3 refuse on` | every S3 request fails with AccessDenied | `s3 refuse off` |
 | `s3 errors SHARE` | this fraction of S3 requests (0 to 1) fails with 503 SlowDown | `s3 errors 0` |
+| `peering down` | packets between peered VPCs are dropped | `peering up` |
+| `peering delay SECONDS` | a round trip between peered VPCs takes that long | `peering delay 0` |
+| `witness down [--from REGION]` | DynamoDB in other regions is unreachable | `witness up` |
+| `region down REGION` | its hosts lose power, and its API fails for all callers | `region up REGION` |
 
 All fault commands are idempotent. API faults affect callers inside the VPC, never the controller;
 `ec2-lab status` lists the active ones. Of the `api` faults, only `api down` affects S3. `ec2-lab history`

@@ -19,7 +19,7 @@ def client(lab: Lab, service: str = "ec2") -> Any:
     return made(
         service,
         endpoint_url=endpoint.url,
-        region_name=endpoint.region,
+        region_name=lab.region,
         aws_access_key_id=endpoint.access_key_id,
         aws_secret_access_key=endpoint.secret_access_key,
     )

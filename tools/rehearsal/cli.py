@@ -10,12 +10,14 @@ from pathlib import Path
 import click
 
 from ec2_lab.image.recipe import DEBIAN_OF
+from ec2_lab.model import REGIONS
 from failover_agent.core.model import Timings
 from rehearsal.errors import NoCluster, RehearsalError
 from rehearsal.lab import Lab
 
 HELP = {"help_option_names": ["-h", "--help"]}
 CLUSTER_LAB = os.environ.get("EC2_LAB", "primacy")
+REGION = os.environ.get("EC2_LAB_REGION", REGIONS[0])  # of ctl, play and primacy
 
 
 class Group(click.Group):
@@ -136,13 +138,13 @@ def cluster(
 @click.argument("words", nargs=-1, type=click.UNPROCESSED)
 def ctl(words: tuple[str, ...]) -> None:
     """Run failoverctl on a node of the running cluster."""
-    lab = Lab(CLUSTER_LAB)
+    lab = Lab(CLUSTER_LAB, REGION)
     if not lab.is_up():
         raise NoCluster(f"no cluster is running in the lab {lab.name}", hint="./run cluster builds one.")
     nodes = lab.running("db")
     if not nodes:
         raise NoCluster("no database node is powered on", hint="Start one with ./run lab fault start HOST.")
-    command = lab.command("exec", nodes[0], "--", "failoverctl", *words)
+    command = lab.command("exec", lab.named(nodes[0]), "--", "failoverctl", *words)
     os.execv(command[0], command)  # noqa: S606  # our own program, by path, without a shell
 
 
@@ -153,11 +155,11 @@ def play(playbook: str, words: tuple[str, ...]) -> None:
     """Run a playbook on the running cluster. Other arguments are passed to ansible-playbook."""
     from rehearsal.cluster import ROOT
 
-    lab = Lab(CLUSTER_LAB)
+    lab = Lab(CLUSTER_LAB, REGION)
     if not lab.is_up():
         raise NoCluster(f"no cluster is running in the lab {lab.name}", hint="./run cluster builds one.")
     os.chdir(ROOT)
-    command = ["ansible-playbook", f"playbooks/{playbook}", "-i", "inventory/lab", *words]
+    command = ["ansible-playbook", f"playbooks/{playbook}", "-i", lab.inventory, *words]
     os.execvpe(command[0], command, lab.environment())  # noqa: S606  # our own venv's program, without a shell
 
 
@@ -173,11 +175,11 @@ def primacy(words: tuple[str, ...]) -> None:
     """Run primacy against the running cluster."""
     from rehearsal.cluster import ROOT
 
-    lab = Lab(CLUSTER_LAB)
+    lab = Lab(CLUSTER_LAB, REGION)
     if not lab.is_up():
         raise NoCluster(f"no cluster is running in the lab {lab.name}", hint="./run cluster builds one.")
     program = str(Path(sys.executable).with_name("primacy"))
-    environment = lab.environment() | {"ANSIBLE_INVENTORY": str(ROOT / "inventory/lab")}
+    environment = lab.environment() | {"ANSIBLE_INVENTORY": str(ROOT / lab.inventory)}
     os.execve(program, [program, *words], environment)  # noqa: S606  # our own venv's program, without a shell
 
 

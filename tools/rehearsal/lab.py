@@ -13,7 +13,7 @@ from typing import IO, Any
 from ec2_lab import control, enter
 from ec2_lab.errors import LabError
 from ec2_lab.image.recipe import POSTGRES
-from ec2_lab.model import LabPaths
+from ec2_lab.model import REGIONS, LabPaths, host_name
 from rehearsal.errors import BuildFailed
 
 EC2_LAB = str(Path(sys.executable).parent / "ec2-lab")
@@ -21,7 +21,24 @@ EC2_LAB = str(Path(sys.executable).parent / "ec2-lab")
 
 @dataclass(frozen=True, slots=True)
 class Lab:
+    """One region of a lab. Its hosts are named as in their inventory, without the region."""
+
     name: str
+    region: str = REGIONS[0]
+
+    @property
+    def inventory(self) -> str:
+        return "inventory/lab" if self.region == REGIONS[0] else "inventory/lab-partner"
+
+    @property
+    def secrets(self) -> Path:
+        return LabPaths(self.name).disks / (
+            "secrets" if self.region == REGIONS[0] else f"secrets-{self.region}"
+        )
+
+    def named(self, host: str) -> str:
+        """Return the name by which `ec2-lab` knows a host. Instance IDs and addresses need no region."""
+        return host if host.startswith("i-") or host[0].isdigit() else host_name(self.region, host)
 
     def command(self, *words: str) -> list[str]:
         return [EC2_LAB, "--lab", self.name, *words]
@@ -74,7 +91,8 @@ class Lab:
 
     def hosts(self) -> list[dict[str, str]]:
         found: list[dict[str, str]] = self._ask("/hosts")
-        return found
+        ours = (host for host in found if host["az"].startswith(self.region))
+        return [host | {"name": host["name"].removeprefix(f"{self.region}.")} for host in ours]
 
     def history(self, count: int = 1000) -> list[dict[str, Any]]:
         """Return the most recent API calls, oldest first."""
@@ -92,6 +110,7 @@ class Lab:
 
     def execute(self, host: str, *argv: str, timeout_s: float = 30, check: bool = True) -> str:
         """Run a command on `host` like `ec2-lab exec`, whose startup would cost a poller half a core."""
+        host = self.named(host)
         words = ("exec", host, "--", *argv)
         try:
             command = enter.command_in(LabPaths(self.name), host, argv)
@@ -101,11 +120,11 @@ class Lab:
 
     def fault(self, verb: str, *words: str) -> None:
         """Inject a fault, as in `fault("crash", "db1")` or `fault("api", "slow", "2")`."""
-        if verb == "api":
-            self.call("fault", "api", *words)
+        if verb in ("api", "peering", "witness", "region"):
+            self.call("fault", verb, *words)
             return
         (host,) = words
-        order: dict[str, object] = {"verb": verb, "host": host}
+        order: dict[str, object] = {"verb": verb, "host": self.named(host)}
         self._ask("/fault", order)
 
     def environment(self) -> dict[str, str]:
@@ -119,8 +138,14 @@ class Lab:
             if line.startswith("export ") and "=" in line:
                 key, value = line.removeprefix("export ").split("=", 1)
                 exported[key] = value.strip("'\"")
-        secrets = {"PRIMACY_SECRETS_DIR": str(LabPaths(self.name).disks / "secrets")}
-        return {**os.environ, **exported, **secrets, "EC2_LAB": self.name}
+        here = dict.fromkeys(("AWS_REGION", "AWS_DEFAULT_REGION"), self.region)
+        return {
+            **os.environ,
+            **exported,
+            **here,
+            "PRIMACY_SECRETS_DIR": str(self.secrets),
+            "EC2_LAB": self.name,
+        }
 
     def get(self, host: str, unix_socket: str, path: str, timeout_s: float = 30) -> Any | None:
         """GET `path` from a Unix socket on `host` and return the JSON, or None if there is none.
@@ -128,7 +153,7 @@ class Lab:
         The timeout is generous, so that a node on a busy machine does not appear unreachable.
         """
         try:
-            with enter.unix_stream(LabPaths(self.name), host, unix_socket, timeout_s) as stream:
+            with enter.unix_stream(LabPaths(self.name), self.named(host), unix_socket, timeout_s) as stream:
                 stream.sendall(f"GET {path} HTTP/1.0\r\nHost: {host}\r\n\r\n".encode())
                 with stream.makefile("rb") as answer:
                     return json.loads(answer.read().partition(b"\r\n\r\n")[2])

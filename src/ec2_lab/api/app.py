@@ -5,12 +5,6 @@ operation that is atomic in AWS is atomic here, and an acknowledged route change
 stop outside the lock (see `ec2_lab.engine`).
 
 Simulated:
-- [documented] DynamoDB, S3, CloudWatch, CloudWatch Logs and SNS are served only at their own endpoints, all
-  other services at one more <AWS general reference: service endpoints>
-- [documented (text), assumed (status)] a call sent to the wrong endpoint: AuthFailure,
-  InvalidSignatureException or SignatureDoesNotMatch <SigV4: troubleshooting>
-- [documented] an unsigned call: MissingAuthenticationToken; signatures themselves are not verified
-  <AWS general reference: common errors>
 - [assumed] an action that moto does not implement: UnsupportedOperation
 - [assumed (AWS returns the current state)] RunInstances repeated with the same ClientToken returns the first
   response <EC2 API: ensuring idempotency>
@@ -37,11 +31,13 @@ from ec2_lab.api import (
     calls,
     connect_endpoints,
     console,
+    endpoints,
     faults,
     moto_patches,
     moto_state,
     rules,
     seed,
+    signed_for,
     simulator,
     stale_reads,
     volume_lag,
@@ -61,7 +57,7 @@ from ec2_lab.engine import VOLUME_DEADLINE_S, Engine
 from ec2_lab.errors import LabError
 from ec2_lab.image.recipe import DEBIAN
 from ec2_lab.metadata import Identities, metadata_app
-from ec2_lab.model import MONITORING_ADDRESSES, LabPaths
+from ec2_lab.model import MONITORING_ADDRESSES, REGIONS, LabPaths
 from ec2_lab.ports import Machines, Region, Wires
 from ec2_lab.s3 import request
 
@@ -118,9 +114,9 @@ def build(
     if paths.api_state.exists():
         quotas, tokens, earlier_calls, *alarms = moto_state.load(paths.api_state)
     else:
-        seed.fresh_region(debian)
+        seed.fresh_regions(debian)
         quotas, tokens, earlier_calls, alarms = Quotas(), {}, "", []
-    engine = Engine(seed.ec2(), wires, machines, threading.RLock())
+    engine = Engine({region: seed.ec2(region) for region in REGIONS}, wires, machines)
     history = History(paths.api_history, earlier_calls)
     identities = Identities(engine)
     front = ApiFrontend(
@@ -166,7 +162,8 @@ class ApiFrontend:
         if bound_to is None and calls.is_for_s3(environ):
             return self._forward_to_s3(environ, start_response, began)
         call = calls.read(environ, bound_to)
-        answer = self._answer(call, environ)
+        with signed_for(call.region):
+            answer = self._answer(call, environ)
         if self.faults.hits(faults.LOST_ANSWERS, call):
             answer.fault = faults.LOST_ANSWERS
         self._note(call, answer, began)
@@ -214,7 +211,7 @@ class ApiFrontend:
         try:
             self.faults.before(call)
             if call.action != web_identity.GET_KEYS:  # they are public
-                _check_endpoint(call)
+                endpoints.check(call, self.identities.home(call.access_key))
             if call.service == "ec2" and call.action in _INSTANCE_STATE and call.from_controller:
                 self.engine.wait_ended(set(call.listed("InstanceId")), self.patience_s)
             # Separate locks, so that neither lease renewals nor route changes wait for other services.
@@ -319,7 +316,7 @@ class ApiFrontend:
         """Apply a change that was acknowledged earlier. The caller never learns of a failure."""
         began = time.monotonic()
         try:
-            with self.engine.lock:
+            with self.engine.lock, signed_for(call.region):
                 answer, _ = self._change(call, environ)
         except Exception:
             log.exception("late %s %s", call.action, call.params)
@@ -368,19 +365,6 @@ def _hang_up() -> None:
     from waitress.channel import ClientDisconnected  # type: ignore[import-untyped]  # it has no stubs
 
     raise ClientDisconnected
-
-
-def _check_endpoint(call: Call) -> None:
-    if not call.access_key:
-        raise Refused("MissingAuthenticationToken", "Request is missing Authentication Token", 403)
-    own = call.service if call.service in calls.ENDPOINTS.values() else "api"
-    if call.endpoint in (own, calls.EVERYTHING):
-        return
-    serves = {"api": "ec2"}.get(call.endpoint, call.endpoint)
-    code = {"json": "InvalidSignatureException", "ec2": "AuthFailure"}.get(
-        call.protocol, "SignatureDoesNotMatch"
-    )
-    raise Refused(code, f"Credential should be scoped to correct service: '{serves}'.", 403)
 
 
 def _wait_for(waits: list[Future[Any]]) -> None:

@@ -25,7 +25,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from ec2_lab.api import ACCOUNT, REGION
+from ec2_lab.api import ACCOUNT, current_region
 from ec2_lab.api.answers import Answer, Refused
 from ec2_lab.api.calls import Call
 from ec2_lab.model import Balancer, HealthCheck, Listener, Target
@@ -73,14 +73,14 @@ def view(ec2: Any) -> tuple[Balancer, ...]:
     return tuple(
         Balancer(eni.id, balancer.dns_name, tuple(_listeners(ec2, balancer, eni.subnet.availability_zone)))
         for eni in ec2.enis.values()
-        if hasattr(eni, "balancer") and (balancer := _moto().load_balancers.get(eni.balancer))
+        if hasattr(eni, "balancer") and (balancer := _moto(ec2).load_balancers.get(eni.balancer))
     )
 
 
-def _moto() -> Any:
+def _moto(ec2: Any = None) -> Any:
     from moto.backends import get_backend
 
-    return get_backend("elbv2")[ACCOUNT][REGION]
+    return get_backend("elbv2")[ACCOUNT][ec2.region_name if ec2 else current_region()]
 
 
 def _check(call: Call) -> None:
@@ -111,7 +111,7 @@ def _complete(ec2: Any, answered: Answer) -> None:
         if eni.balancer not in moto.load_balancers:
             vars(eni).setdefault("orphaned_at", time.monotonic())
     for arn, balancer in moto.load_balancers.items():
-        name = f"{balancer.name}-{arn.rpartition('/')[2]}.elb.{REGION}.amazonaws.com".lower()
+        name = f"{balancer.name}-{arn.rpartition('/')[2]}.elb.{current_region()}.amazonaws.com".lower()
         answered.body = answered.body.replace(balancer.dns_name.encode(), name.encode())
         answered.headers = [header for header in answered.headers if header[0].lower() != "content-length"]
         balancer.dns_name = name
@@ -129,16 +129,15 @@ def _add_interface(ec2: Any, balancer: Any, subnet: Any) -> None:
         eni._group_set = []
 
 
-def _groups(balancer: Any) -> Iterator[tuple[int, Any]]:
+def _groups(moto: Any, balancer: Any) -> Iterator[tuple[int, Any]]:
     """Yield each listener's port and target group."""
-    moto = _moto()
     for listener in balancer.listeners.values():
         for arn in moto._get_target_group_arns_from(listener.default_actions[0].data)[:1]:
             yield int(listener.port), moto.target_groups[arn]
 
 
 def _listeners(ec2: Any, balancer: Any, zone: str) -> Iterator[Listener]:
-    for port, group in _groups(balancer):
+    for port, group in _groups(_moto(ec2), balancer):
         attributes = group.attributes
         crosses = attributes[CROSS_ZONE] if attributes[CROSS_ZONE] in ("true", "false") else ""
         crosses = crosses or balancer.attrs[CROSS_ZONE]

@@ -12,9 +12,19 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import parse_qsl, urlencode
 
-from ec2_lab.model import API_ADDRESS, DYNAMODB_ADDRESS, MONITORING_ADDRESSES, S3_ADDRESS
+from ec2_lab.api import route53
+from ec2_lab.model import (
+    API_ADDRESS,
+    DYNAMODB_ADDRESS,
+    MONITORING_ADDRESSES,
+    REGIONS,
+    ROUTE53_ADDRESS,
+    S3_ADDRESS,
+    WITNESS_ADDRESS,
+)
 
 ENDPOINTS = {API_ADDRESS: "api", DYNAMODB_ADDRESS: "dynamodb", S3_ADDRESS: "s3"}
+ENDPOINTS |= {WITNESS_ADDRESS: "witness", ROUTE53_ADDRESS: "route53"}
 ENDPOINTS |= {address: service for service, address in MONITORING_ADDRESSES.items()}
 EVERYTHING = "loopback"
 
@@ -36,13 +46,14 @@ class Call:
     access_key: str
     endpoint: str  # one of ENDPOINTS, or loopback for the controller, which reaches all
     json_body: dict[str, Any] = field(default_factory=dict)
+    region: str = REGIONS[0]  # the one in the signature
 
     @property
     def protocol(self) -> str:
         """The protocol for error responses: ec2, json, s3 or query."""
         if self.service in ("ec2", "s3"):
             return self.service
-        return "query" if self.params.get("Action") else "json"
+        return "query" if self.params.get("Action") or self.service == route53.SERVICE else "json"
 
     @property
     def from_controller(self) -> bool:
@@ -82,13 +93,15 @@ def read(environ: dict[str, Any], bound_to: str | None) -> Call:
         body = _unzipped(body)
     environ["wsgi.input"] = io.BytesIO(body)
     environ["CONTENT_LENGTH"] = str(len(body))
-    access_key, service = _signature(environ)
+    access_key, service, region = _signature(environ)
     target = environ.get("HTTP_X_AMZ_TARGET", "")
     params = _form(environ, body)
     if not service:
         service = "dynamodb" if target.startswith("DynamoDB") else "sts" if params.get("Action") else "s3"
     if target:
         action = target.rpartition(".")[2]
+    elif service == route53.SERVICE:
+        action, params = route53.parse(environ["REQUEST_METHOD"], environ.get("PATH_INFO", "/"))
     else:
         action = params.get("Action") or f"{environ['REQUEST_METHOD']} {environ.get('PATH_INFO', '/')}"
     return Call(
@@ -100,6 +113,7 @@ def read(environ: dict[str, Any], bound_to: str | None) -> Call:
         access_key=access_key,
         endpoint=bound_to or _endpoint(environ),
         json_body=_json(body) if target else {},
+        region=region or REGIONS[0],
     )
 
 
@@ -115,16 +129,17 @@ def put_back(environ: dict[str, Any], call: Call) -> None:
     environ["CONTENT_LENGTH"] = str(len(call.body))
 
 
-def _signature(environ: dict[str, Any]) -> tuple[str, str]:
+def _signature(environ: dict[str, Any]) -> tuple[str, str, str]:
+    """Return the access key, the service and the region."""
     signed = environ.get("HTTP_AUTHORIZATION", "")
     found = _CREDENTIAL.search(signed)
     if found:
-        return found[1], found[3].lower()
+        return found[1], found[3].lower(), found[2]
     for key, value in parse_qsl(environ.get("QUERY_STRING", "")):
         if key == "X-Amz-Credential" and value.count("/") == 4:  # a presigned URL
             parts = value.split("/")
-            return parts[0], parts[3].lower()
-    return "", ""
+            return parts[0], parts[3].lower(), parts[2]
+    return "", "", ""
 
 
 def _form(environ: dict[str, Any], body: bytes) -> dict[str, str]:

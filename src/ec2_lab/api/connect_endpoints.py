@@ -26,13 +26,12 @@ from xml.sax.saxutils import escape
 
 from moto.ec2.exceptions import EC2ClientError
 
-from ec2_lab.api import ACCOUNT, REGION
+from ec2_lab.api import ACCOUNT, current_region
 from ec2_lab.api.answers import Answer, Refused, ec2_answer
 from ec2_lab.api.calls import Call
 
 CHANGING_S, UNLISTED_S = 8.0, 1.0
 PER_REGION = 5
-_ARN = f"arn:aws:ec2:{REGION}:{ACCOUNT}:instance-connect-endpoint"
 _TAG_KEY = re.compile(r"TagSpecification\.\d+\.Tag\.\d+\.Key")
 
 
@@ -173,7 +172,7 @@ def _xml(endpoint: Endpoint) -> str:
     fields = {
         "ownerId": ACCOUNT,
         "instanceConnectEndpointId": endpoint.id,
-        "instanceConnectEndpointArn": f"{_ARN}/{endpoint.id}",
+        "instanceConnectEndpointArn": _arn(endpoint.id),
         "state": state,
         "stateMessage": endpoint.message if state == endpoint.becomes else "",
         "networkInterfaceIdSet": f"<item>{endpoint.interface}</item>" if state == "create-complete" else "",
@@ -195,3 +194,7 @@ _CALLS = {
     "DescribeInstanceConnectEndpoints": _describe,
     "DeleteInstanceConnectEndpoint": _delete,
 }
+
+
+def _arn(endpoint_id: str) -> str:
+    return f"arn:aws:ec2:{current_region()}:{ACCOUNT}:instance-connect-endpoint/{endpoint_id}"

@@ -1,4 +1,4 @@
-"""Injected API faults. They affect callers inside the VPC, never the controller.
+"""Injected API faults. They affect callers inside the VPC; only a lost region also affects the controller.
 
 Invariant: with no fault active, nothing here delays, rejects or changes a call.
 
@@ -16,6 +16,8 @@ Simulated:
   API: eventual consistency>
 - [documented (it happens)] a call takes effect but its response is lost <EC2 API: ensuring idempotency>
 - [documented (it happens), assumed (duration)] slow instance stops <EC2 user guide: instance lifecycle>
+- [assumed (it may also not respond)] a lost region answers all calls with ServiceUnavailable, except the
+  controller's to S3; Route 53's API is in us-east-1
 - [not simulated] eventually consistent DynamoDB reads: every read is strongly consistent
 """
 
@@ -26,7 +28,7 @@ import threading
 import time
 from collections.abc import Callable
 
-from ec2_lab.api.answers import throttled
+from ec2_lab.api.answers import Refused, throttled
 from ec2_lab.api.calls import Call
 from ec2_lab.api.throttle import Bucket
 from ec2_lab.errors import LabError
@@ -51,6 +53,7 @@ class ApiFaults:
         self._changed = threading.Condition()
         self._on: dict[str, float] = {}
         self._bucket = Bucket(1, 1, now())
+        self.lost_regions: frozenset[str] = frozenset()
 
     def set(self, kind: str, value: float) -> None:
         """Set a fault, or clear it with 0. Calls that are being delayed see the change at once."""
@@ -82,7 +85,9 @@ class ApiFaults:
         return 0.0 if call.from_controller else self.value(kind)
 
     def before(self, call: Call) -> None:
-        """Delay or throttle the call. The lock must not be held."""
+        """Delay, throttle or refuse the call. The lock must not be held."""
+        if call.region in self.lost_regions:
+            raise Refused("ServiceUnavailable", f"The service is unavailable in {call.region}.", 503)
         if call.from_controller:
             return
         began = self._now()

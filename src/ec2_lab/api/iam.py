@@ -28,7 +28,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ec2_lab.api import ACCOUNT, REGION
+from ec2_lab.api import ACCOUNT, current_region
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
 from ec2_lab.api.iam_resources import requests
@@ -103,12 +103,12 @@ class Authorizer:
 def _may_grant(statements: list[dict[str, Any]], key_arn: str) -> bool:
     from moto.backends import get_backend
 
-    key = get_backend("kms")[ACCOUNT][REGION].keys.get(key_arn.rpartition("/")[2])
+    key = get_backend("kms")[ACCOUNT][current_region()].keys.get(key_arn.rpartition("/")[2])
     if key is None or key.key_manager == "AWS":
         return True
     context = {
         "kms:grantisforawsresource": ("true",),
-        "kms:viaservice": (f"ec2.{REGION}.amazonaws.com",),
+        "kms:viaservice": (f"ec2.{current_region()}.amazonaws.com",),
         "kms:calleraccount": (ACCOUNT,),
     }
     own = json.loads(key.policy).get("Statement", []) if key.policy else []

@@ -29,7 +29,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from ec2_lab.api import ACCOUNT, REGION, web_identity
+from ec2_lab.api import ACCOUNT, current_region, route53, web_identity
 from ec2_lab.api.calls import Call
 from ec2_lab.api.policies import Request
 from ec2_lab.api.secrets import resources as secrets
@@ -46,7 +46,6 @@ _TRANSACTION_PARTS = {
     "ConditionCheck": "ConditionCheckItem",
     "Get": "GetItem",
 }
-_REGION: _Context = {"aws:requestedregion": (REGION,)}
 # Action → resource type, and the parameter that holds the resource IDs.
 _EC2 = {
     **dict.fromkeys(("CreateRoute", "ReplaceRoute", "DeleteRoute"), ("route-table", "RouteTableId")),
@@ -69,21 +68,27 @@ def requests(call: Call, ec2: Any) -> list[Request]:
         return web_identity.requests(call)
     if call.service == "dynamodb":
         return list(_of_dynamodb(call))
+    if call.service == route53.SERVICE:
+        return [route53.request(call.action, call.params.get("Resource", ""), call.body)]
     if call.service in secrets.SERVICES:
         return secrets.requests(call)
     if call.service == "ec2":
         return [Request(f"ec2:{call.action}", arn, context) for arn, context in _of_ec2(call, ec2)]
     if call.service in MONITORING_ADDRESSES:
         namespace = call.json_body.get("Namespace") if call.action == "PutMetricData" else None
-        context = _REGION | ({"cloudwatch:namespace": (str(namespace),)} if namespace else {})
+        context = _here() | ({"cloudwatch:namespace": (str(namespace),)} if namespace else {})
         tags = call.action.startswith(("Create", "Put")) and call.json_body.keys() & {"Tags", "tags"}
         needed = [call.action, "TagResource"] if tags else [call.action]
         return [Request(f"{service}:{one}", arn, context) for one in needed for arn in _of_monitoring(call)]
-    region = {"aws:requestedregion": ("us-east-1",)} if service == "iam" else _REGION
+    context = {"aws:requestedregion": ("us-east-1",)} if service == "iam" else _here()
     actions = [call.action]
     if call.action in _TAGGED_BY and "Tags.member.1.Key" in call.params:
         actions.append(_TAGGED_BY[call.action])
-    return [Request(f"{service}:{action}", None, region) for action in actions]
+    return [Request(f"{service}:{action}", None, context) for action in actions]
+
+
+def _here() -> _Context:
+    return {"aws:requestedregion": (current_region(),)}
 
 
 def _of_monitoring(call: Call) -> list[str | None]:
@@ -92,10 +97,13 @@ def _of_monitoring(call: Call) -> list[str | None]:
         return [call.params.get("TopicArn") or call.params.get("TargetArn")]
     if call.service == "logs":
         group, stream = asked.get("logGroupName"), asked.get("logStreamName", "")
-        return [group and f"arn:aws:logs:{REGION}:{ACCOUNT}:log-group:{group}:log-stream:{stream}"]
+        return [group and f"arn:aws:logs:{current_region()}:{ACCOUNT}:log-group:{group}:log-stream:{stream}"]
     found: list[str | None] = [
         f"arn:aws:cloudwatch:{prefix}{name}"
-        for key, prefix in (("Alarm", f"{REGION}:{ACCOUNT}:alarm:"), ("Dashboard", f":{ACCOUNT}:dashboard/"))
+        for key, prefix in (
+            ("Alarm", f"{current_region()}:{ACCOUNT}:alarm:"),
+            ("Dashboard", f":{ACCOUNT}:dashboard/"),
+        )
         for name in (asked.get(f"{key}Name"), *asked.get(f"{key}Names", []))
         if name
     ]
@@ -104,7 +112,7 @@ def _of_monitoring(call: Call) -> list[str | None]:
 
 def _of_ec2(call: Call, ec2: Any) -> Iterator[tuple[str | None, _Context]]:
     if call.action.startswith("Describe"):
-        yield "*", dict(_REGION)
+        yield "*", _here()
     elif call.action == "ReplaceNetworkAclAssociation":
         association = call.params.get("AssociationId", "")
         acls = ec2.network_acls.values()
@@ -116,17 +124,17 @@ def _of_ec2(call: Call, ec2: Any) -> Iterator[tuple[str | None, _Context]]:
         for found in call.listed(parameter) or [call.params.get(parameter, "")]:
             yield _tagged(ec2, kind, found)
     else:
-        yield None, dict(_REGION)
+        yield None, _here()
 
 
 def _tagged(ec2: Any, kind: str, resource_id: str) -> tuple[str, _Context]:
     tags = dict(ec2.tags.get(resource_id) or {})
-    context = dict(_REGION)
+    context = _here()
     for key, value in tags.items():
         context |= dict.fromkeys(
             (f"aws:resourcetag/{key}".lower(), f"ec2:resourcetag/{key}".lower()), (value,)
         )
-    return f"arn:aws:ec2:{REGION}:{ACCOUNT}:{kind}/{resource_id}", context
+    return f"arn:aws:ec2:{current_region()}:{ACCOUNT}:{kind}/{resource_id}", context
 
 
 def _of_dynamodb(call: Call) -> Iterator[Request]:
@@ -142,16 +150,18 @@ def _of_dynamodb(call: Call) -> Iterator[Request]:
 def _of_table(action: str, asked: dict[str, Any]) -> Request:
     name = str(asked.get("TableName", "")).rpartition("/")[2]
     if not name:
-        return Request(f"dynamodb:{action}", "*", _REGION)
+        return Request(f"dynamodb:{action}", "*", _here())
     keys = tuple(_leading_keys(name, asked))
-    context = {**_REGION, "dynamodb:leadingkeys": keys} if keys else dict(_REGION)
-    return Request(f"dynamodb:{action}", f"arn:aws:dynamodb:{REGION}:{ACCOUNT}:table/{name}", context)
+    context = {**_here(), "dynamodb:leadingkeys": keys} if keys else _here()
+    return Request(
+        f"dynamodb:{action}", f"arn:aws:dynamodb:{current_region()}:{ACCOUNT}:table/{name}", context
+    )
 
 
 def _leading_keys(table_name: str, asked: dict[str, Any]) -> Iterator[str]:
     from moto.backends import get_backend
 
-    table = get_backend("dynamodb")[ACCOUNT][REGION].tables.get(table_name)
+    table = get_backend("dynamodb")[ACCOUNT][current_region()].tables.get(table_name)
     key = table.hash_key_attr if table else ""
     for given in (asked.get("Key"), asked.get("Item")):
         if given:

@@ -17,7 +17,7 @@ from typing import Any
 
 from moto import backends as moto_backends
 
-from ec2_lab.api import ACCOUNT, REGION
+from ec2_lab.api import ACCOUNT, current_region
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
 
@@ -56,7 +56,7 @@ def name_by_arn(backend: Any) -> None:
 
 def find_key(name: str) -> Any | None:
     """Find a key by ID, alias or the ARN of either; None if it does not exist."""
-    kms: Any = moto_backends.get_backend("kms")[ACCOUNT][REGION]
+    kms: Any = moto_backends.get_backend("kms")[ACCOUNT][current_region()]
     alias = kms.get_alias_name(name)
     if alias.startswith("alias/"):
         return kms.keys.get(kms.get_key_id_from_alias(alias))  # creates AWS managed keys on first use

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ec2_lab.api import moto_gateways, moto_volumes
+from ec2_lab.api import moto_gateways, moto_volumes, peering
 from ec2_lab.api.calls import Call
 from ec2_lab.api.keys import name_by_arn
 
@@ -25,6 +25,7 @@ def after(call: Call, backend: Any) -> None:
     """Apply the call's missing side effects."""
     moto_gateways.after(call, backend)
     moto_volumes.after(call, backend)
+    peering.after(call, backend)
     if call.action == "RunInstances":
         for reservation in list(backend.reservations.values())[-1:]:
             for instance in reservation.instances:

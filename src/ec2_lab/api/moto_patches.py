@@ -39,7 +39,7 @@ from moto.ec2.models.network_acls import NetworkAcl
 from moto.ec2.models.route_tables import Route
 from moto.ec2.models.subnets import Subnet
 
-from ec2_lab.api import moto_gateways, moto_speed, moto_tables, moto_volumes
+from ec2_lab.api import moto_gateways, moto_speed, moto_tables, moto_volumes, peering
 
 ALIVE = ("running", "stopping", "shutting-down")
 
@@ -95,6 +95,7 @@ def apply() -> None:
     moto_tables.apply()
     moto_gateways.apply(_amend)
     moto_volumes.apply(_amend)
+    peering.apply(_amend)
     _acls_are_found_by_id()
     ec2_utils.filter_dict_attribute_mapping.update(_INSTANCE_FILTERS)
     _amend(
@@ -158,6 +159,8 @@ def _routes_know_their_target() -> None:
             eni = interface(self)
             up = bool(eni and eni.id in backend.enis and eni.instance and eni.instance.state in ALIVE)
             return "active" if up else "blackhole"
+        if self.vpc_pcx:
+            return "active" if self.vpc_pcx._status.code == "active" else "blackhole"
         if self.nat_gateway:
             return "active" if self.nat_gateway.state in moto_gateways.LIVE_STATES else "blackhole"
         if self.gateway and self.gateway.id.startswith("igw-"):

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from ec2_lab.api import view
@@ -13,7 +16,7 @@ from ec2_lab.api.iam import Authorizer
 from ec2_lab.engine import Engine
 from ec2_lab.errors import LabError, NoSuchHost
 from ec2_lab.lifecycle import Stage, VirtualMachine
-from ec2_lab.model import S3_FAULTS, Power
+from ec2_lab.model import REGIONS, S3_FAULTS, Power, RegionFaults
 
 VERB_DEADLINE_S = 90.0
 
@@ -28,6 +31,7 @@ class LabRegion:
         self._iam = iam
         self._api_reachable = self._s3_reachable = True
         self._s3_faults: dict[str, float] = {}
+        self._between = RegionFaults()
 
     def hosts(self) -> list[dict[str, str]]:
         """List the instances that are not terminated, by name, with their actual power state."""
@@ -48,7 +52,8 @@ class LabRegion:
         with self._engine.lock:
             stages = [vm.stage.value[0] for vm in self._alive()]
             counts = {stage: stages.count(stage) for stage in sorted(set(stages))}
-            vpcs, tables = len(self._engine.backend.vpcs), len(self._engine.backend.route_tables)
+            vpcs = sum(len(backend.vpcs) for backend in self._engine.backends.values())
+            tables = sum(len(backend.route_tables) for backend in self._engine.backends.values())
         return {
             "instances": counts,
             "vpcs": vpcs,
@@ -58,6 +63,10 @@ class LabRegion:
             "api_faults": self._faults.shown(),
             "s3_reachable": "yes" if self._s3_reachable else "no",
             "s3_faults": dict(self._s3_faults),
+            "peering": "down" if self._between.peering_down else "up",
+            "round_trip_s": self._between.round_trip_s,
+            "witness_down": sorted(self._between.without_witness),
+            "regions_down": sorted(self._faults.lost_regions),
             "trouble": self._engine.trouble,
         }
 
@@ -139,8 +148,39 @@ class LabRegion:
 
     def s3_caller(self, access_key: str) -> dict[str, object]:
         """Return the access key's principal and policies, and the active S3 faults."""
+        lost = sorted(self._faults.lost_regions)
         with self._engine.lock:
-            return {**self._iam.owner(access_key), "faults": self._s3_faults}
+            return {**self._iam.owner(access_key), "faults": self._s3_faults, "lost": lost}
+
+    def peering(self, reachable: bool) -> None:
+        self._disturb(replace(self._between, peering_down=not reachable))
+
+    def peering_delay(self, round_trip_s: float) -> None:
+        self._disturb(replace(self._between, round_trip_s=round_trip_s))
+
+    def witness(self, reachable: bool, source: str | None) -> None:
+        if source and source not in REGIONS:
+            raise LabError(f"no hosts run in {source}", hint=f"choose from {', '.join(REGIONS)}")
+        named, before = {source} if source else set(REGIONS), self._between.without_witness
+        self._disturb(replace(self._between, without_witness=before - named if reachable else before | named))
+
+    def _disturb(self, faults: RegionFaults) -> None:
+        self._engine.wires.disturb(faults)
+        self._between = faults
+
+    def region(self, name: str, reachable: bool) -> None:
+        """Cut or restore the power of a region's running instances, all at once, and its API."""
+        if not re.fullmatch(r"[a-z]{2}(-[a-z]+)+-\d", name):
+            raise LabError(f"{name!r} is not a region", hint=f"hosts run in {' and '.join(REGIONS)}")
+        lost = self._faults.lost_regions
+        self._faults.lost_regions = lost - {name} if reachable else lost | {name}
+        with self._engine.lock:
+            vms = [vm for vm in self._alive() if vm.region == name and vm.stage is Stage.RUNNING]
+        for vm in () if reachable else vms:
+            self._engine.wires.silence(vm.interface.eni_id)
+        job = self._power_up if reachable else self._engine.lose_power
+        for started in [vm.worker.submit(partial(job, vm)) for vm in vms]:
+            started.result(VERB_DEADLINE_S)
 
     def _power_up(self, vm: VirtualMachine) -> None:
         power = self._engine.machines.power(vm.instance_id)

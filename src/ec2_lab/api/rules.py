@@ -36,11 +36,12 @@ from typing import Any
 
 from moto.ec2.models.instance_types import INSTANCE_TYPES
 
-from ec2_lab.api import balancers, connect_endpoints, moto_gateways, moto_volumes
+from ec2_lab.api import balancers, connect_endpoints, moto_gateways, moto_volumes, peering
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
 from ec2_lab.api.keys import key_is_usable
 from ec2_lab.api.moto_patches import primary
+from ec2_lab.api.peering import vpc_networks
 
 _NO_DESTINATION = ipaddress.IPv4Network("169.254.168.0/22")
 _ADDRESS_PARAMETER = re.compile(
@@ -262,11 +263,6 @@ def _network(text: str) -> ipaddress.IPv4Network | None:
         return None
 
 
-def vpc_networks(vpc: Any) -> list[ipaddress.IPv4Network]:
-    """Return all IPv4 CIDR blocks of the VPC."""
-    return [ipaddress.IPv4Network(c["cidr_block"]) for c in vpc.get_cidr_block_association_set(ipv6=False)]
-
-
 def _instance(backend: Any, instance_id: str) -> Any:
     found = backend.get_instance_by_id(instance_id)
     if found is None:
@@ -275,8 +271,8 @@ def _instance(backend: Any, instance_id: str) -> Any:
 
 
 _RULES: dict[str, tuple[Callable[[Call, Any], None], ...]] = {
-    "CreateRoute": (_destination_is_allowed, _route_is_new, _target_exists),
-    "ReplaceRoute": (_destination_is_allowed, _target_exists),
+    "CreateRoute": (_destination_is_allowed, _route_is_new, _target_exists, peering.exists),
+    "ReplaceRoute": (_destination_is_allowed, _target_exists, peering.exists),
     "ReplaceNetworkAclAssociation": (_acl_and_association_exist,),
     "RunInstances": (
         _one_interface,
@@ -287,6 +283,7 @@ _RULES: dict[str, tuple[Callable[[Call, Any], None], ...]] = {
     ),
     "ModifyInstanceAttribute": (_type_fits_the_instance,),
     "DeleteSecurityGroup": (_group_is_unused,),
+    "CreateVpcPeeringConnection": (peering.is_the_first,),
     "CreateVolume": (key_is_usable,),
     "CreateVpcEndpoint": (_tables_reach_the_service_once, moto_gateways.dns_is_on),
     "ModifyVpcEndpoint": (_tables_reach_the_service_once,),

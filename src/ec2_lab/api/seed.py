@@ -3,6 +3,7 @@
 Simulated:
 - [documented] AMI owner 136693071363, name `debian-RELEASE-ARCH-DATE-SERIAL` for amd64 and arm64, root
   device /dev/xvda <wiki.debian.org/Cloud/AmazonEC2Image>
+- [assumed (AWS: different ones)] an AMI has the same ID in both regions
 - [not simulated] arm64 processors: every host runs the same x86-64 image
 - [documented (it can be deleted)] the account has no default VPC <VPC user guide: default VPCs>
 - [assumed] the S3 and DynamoDB prefix lists contain the lab's address for that service
@@ -12,26 +13,30 @@ from __future__ import annotations
 
 from typing import Any
 
-from ec2_lab.api import ACCOUNT, REGION, ZONES
-from ec2_lab.model import SERVICE_ADDRESSES
+from ec2_lab.api import ACCOUNT
+from ec2_lab.model import REGIONS, SERVICE_ADDRESSES
 
 DEBIAN_OWNER = "136693071363"
 IMAGE_BUILT = "20250911-2232"
 
 
-def ec2() -> Any:
+def ec2(region: str) -> Any:
     """Return moto's EC2 backend for the region."""
     from moto.backends import get_backend
 
-    return get_backend("ec2")[ACCOUNT][REGION]
+    return get_backend("ec2")[ACCOUNT][region]
 
 
-def fresh_region(debian: int) -> Any:
-    """Reset moto and create an empty region. Returns its EC2 backend."""
+def fresh_regions(debian: int) -> None:
+    """Reset moto and create the empty regions that run hosts."""
     from moto.core.base_backend import BackendDict
 
     BackendDict.reset()
-    backend = ec2()
+    for region in REGIONS:
+        _prepare(ec2(region), debian)
+
+
+def _prepare(backend: Any, debian: int) -> None:
     _remove_default_vpc(backend)
     _register_debian(backend, debian, f"ami-0d1ab0debaa0000{debian}", "amd64", "x86_64")
     _register_debian(backend, debian, f"ami-0d1ab0debaa6400{debian}", "arm64", "arm64")
@@ -40,7 +45,6 @@ def fresh_region(debian: int) -> Any:
         if service in SERVICE_ADDRESSES:
             entry = {"Cidr": f"{SERVICE_ADDRESSES[service]}/32", "Description": service}
             prefix_list.entries = {prefix_list.version: [entry]}
-    return backend
 
 
 def _remove_default_vpc(backend: Any) -> None:
@@ -73,6 +77,6 @@ def _register_debian(backend: Any, debian: int, image_id: str, port: str, archit
         image_location=f"amazon/{name}",
         root_device_type="ebs",
         root_device_name="/dev/xvda",
-        region_name=ZONES[0],
+        region_name=f"{backend.region_name}a",
     )
     backend.amis[ami.id] = ami

@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Iterator
 from typing import Any
 
-from ec2_lab.api import ACCOUNT, REGION
+from ec2_lab.api import ACCOUNT, current_region
 
 
 @contextlib.contextmanager
@@ -21,12 +21,12 @@ def instead(backend: Any) -> Iterator[None]:
     from moto.backends import get_backend
 
     regions = get_backend("ec2")[ACCOUNT]
-    true = regions[REGION]
-    regions[REGION] = backend
+    true = regions[current_region()]
+    regions[current_region()] = backend
     try:
         yield
     finally:
-        regions[REGION] = true
+        regions[current_region()] = true
 
 
 class PastStates:
@@ -43,7 +43,8 @@ class PastStates:
 
     def as_of(self, moment: float) -> Any | None:
         """Return the state at that time, or None if it has not changed since."""
-        return next((state for until, state in self._copies if until > moment), None)
+        here = ((until, state) for until, state in self._copies if state.region_name == current_region())
+        return next((state for until, state in here if until > moment), None)
 
     def forget(self) -> None:
         self._copies.clear()

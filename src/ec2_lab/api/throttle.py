@@ -5,7 +5,7 @@ Simulated:
   exceptions are in `BUCKETS` <EC2 API: request throttling>
 - [documented] unfiltered, unpaginated Describe calls get only 50, then 10/s <EC2 API: request throttling>
 - [assumed] a Describe call by ID counts as filtered
-- [documented] all callers in the account share the buckets <EC2 API: request throttling>
+- [documented] all callers in the account share a region's buckets <EC2 API: request throttling>
 - [documented (rates), assumed (a burst of 5 seconds' calls)] the CloudWatch and CloudWatch Logs actions in
   `RATES`, such as PutMetricAlarm at 3/s <CloudWatch and CloudWatch Logs user guides: service quotas>
 - [not simulated] resource token buckets, and limits of other actions and services
@@ -70,14 +70,14 @@ class Throttle:
 
     def __init__(self, now: Callable[[], float] = time.monotonic) -> None:
         self._now = now
-        self._buckets: dict[tuple[str, bool], Bucket] = {}
+        self._buckets: dict[tuple[str, str, bool], Bucket] = {}
 
     def take(self, call: Call) -> None:
         """Take a token for the call. Raises Refused if its bucket is empty."""
         if call.service != "ec2" and call.action not in RATES.get(call.service, ()):
             return
         bare = call.action in _LISTS and not _is_narrowed(call)
-        key = (call.action, bare)
+        key = (call.region, call.action, bare)
         now = self._now()
         if key not in self._buckets:
             self._buckets[key] = Bucket(*_limit(call, bare), at=now)

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import base64
 import ipaddress
-from collections.abc import Set
+from collections.abc import Iterable, Set
+from dataclasses import fields
 from typing import Any
 
-from ec2_lab.api import balancers
+from ec2_lab.api import balancers, peering
 from ec2_lab.api.moto_patches import primary
 from ec2_lab.api.moto_volumes import device_gib
-from ec2_lab.api.rules import vpc_networks
+from ec2_lab.api.peering import vpc_networks
 from ec2_lab.model import (
     API_ADDRESS,
     MONITORING_ADDRESSES,
@@ -28,15 +29,23 @@ from ec2_lab.model import (
     Subnet,
     TargetKind,
     Volume,
+    host_name,
 )
 
 
-def network(backend: Any, plugged: Set[str]) -> Network:
-    """Return the network as the API describes it. Routes point only to interfaces in `plugged`."""
+def network(backends: Iterable[Any], plugged: Set[str]) -> Network:
+    """Return the network of all regions. Routes point only to interfaces in `plugged`."""
+    parts = [_of_region(backend, plugged) for backend in backends]
+    return Network(*(sum((getattr(part, each.name) for part in parts), ()) for each in fields(Network)))
+
+
+def _of_region(backend: Any, plugged: Set[str]) -> Network:
     return Network(
         vpc_cidrs=tuple((v.id, tuple(str(c) for c in vpc_networks(v))) for v in backend.vpcs.values()),
         subnets=tuple(
-            Subnet(s.id, s.vpc_id, s.cidr_block, _table_of(backend, s), _acl_of(backend, s))
+            Subnet(
+                s.id, s.vpc_id, s.cidr_block, _table_of(backend, s), _acl_of(backend, s), backend.region_name
+            )
             for zone in backend.subnets.values()
             for s in zone.values()
         ),
@@ -61,6 +70,7 @@ def network(backend: Any, plugged: Set[str]) -> Network:
         ),
         interfaces=tuple(interface(eni) for eni in backend.enis.values()),
         balancers=balancers.view(backend),
+        peerings=tuple(peering.view(backend)),
     )
 
 
@@ -78,10 +88,10 @@ def interface(eni: Any) -> Interface:
     )
 
 
-def host(backend: Any, instance: Any) -> HostSpec:
+def host(instance: Any) -> HostSpec:
     eni = primary(instance)
     prefix_length, gateway = addressing(eni)
-    key = backend.key_pairs.get(instance.key_name or "")
+    key = instance.ec2_backend.key_pairs.get(instance.key_name or "")
     return HostSpec(
         instance_id=instance.id,
         name=name_of(instance),
@@ -113,7 +123,7 @@ def data_volumes(instance: Any) -> tuple[Volume, ...]:
 
 def name_of(instance: Any) -> str:
     tags = {tag["key"]: tag["value"] for tag in instance.get_tags()}
-    return tags.get("Name") or str(instance.id)
+    return host_name(instance.ec2_backend.region_name, tags["Name"]) if tags.get("Name") else str(instance.id)
 
 
 def _table_of(backend: Any, subnet: Any) -> str:
@@ -159,6 +169,8 @@ def _routes(backend: Any, route: Any, plugged: Set[str]) -> list[Route]:
     eni_id = route.network_interface_id
     if eni_id and eni_id in plugged and eni_id in backend.enis:
         return [Route(destination, TargetKind.INTERFACE, eni_id)]
+    if route.vpc_pcx and route.state == "active":
+        return [Route(destination, TargetKind.PEERING, route.vpc_pcx.id)]
     if route.nat_gateway and route.state == "active":
         return [Route(destination, TargetKind.NAT, str(route.nat_gateway.address_set[0].get("publicIp", "")))]
     if not eni_id and (route.gateway_id or "").startswith("igw-") and route.state == "active":

@@ -38,7 +38,7 @@ from xml.sax.saxutils import escape
 import jwt
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-from ec2_lab.api import ACCOUNT, REGION
+from ec2_lab.api import ACCOUNT, current_region
 from ec2_lab.api.answers import Answer, Refused, json_answer
 from ec2_lab.api.calls import Call
 from ec2_lab.api.policies import Request
@@ -80,7 +80,7 @@ def answer(call: Call) -> Answer | None:
 def requests(call: Call) -> list[Request]:
     """Return the IAM requests of GetWebIdentityToken."""
     context = {
-        "aws:requestedregion": [REGION],
+        "aws:requestedregion": [current_region()],
         "sts:identitytokenaudience": call.listed("Audience.member"),
         "sts:durationseconds": [call.params.get("DurationSeconds", DEFAULT_DURATION_S)],
         "sts:signingalgorithm": [call.params.get("SigningAlgorithm", "")],
@@ -145,7 +145,7 @@ def _token(call: Call) -> Answer:
     issued = int(time.time())
     expires = issued + int(duration_s)
     principal = _principal(call.access_key, expires)
-    aws = {"aws_account": ACCOUNT, "source_region": REGION, "principal_id": principal}
+    aws = {"aws_account": ACCOUNT, "source_region": current_region(), "principal_id": principal}
     claims = {
         "iss": issuer.url,
         "aud": audiences if len(audiences) > 1 else audiences[0],

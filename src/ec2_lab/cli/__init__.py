@@ -15,6 +15,7 @@ from typing import Any, NoReturn
 import click
 
 from ec2_lab.cli.api import api
+from ec2_lab.cli.regions import peering, region, witness
 from ec2_lab.cli.s3 import s3
 from ec2_lab.errors import LabError
 from ec2_lab.model import LabPaths
@@ -180,6 +181,7 @@ def status(paths: LabPaths, as_json: bool) -> None:
         return
     for key, value in found.items():
         shown = ", ".join(f"{k} {v}" for k, v in value.items()) if isinstance(value, dict) else value
+        shown = ", ".join(shown) if isinstance(shown, list) else shown
         click.echo(f"{key.replace('_', ' '):<14} {shown if shown not in ('', [], None) else '-'}")
 
 
@@ -339,5 +341,5 @@ def _host_verb(verb: str) -> None:
 
 for _verb in _MEANINGS:
     _host_verb(_verb)
-fault.add_command(api)
-fault.add_command(s3)
+for _command in (api, s3, peering, witness, region):
+    fault.add_command(_command)

@@ -56,6 +56,8 @@ class S3Frontend:
         def judged(body: bytes) -> tuple[Answer, Iterable[bytes]]:
             nonlocal caller
             caller = self._apply_faults(wanted.access_key, began)
+            if wanted.region in caller.lost:
+                raise Refused("ServiceUnavailable", f"S3 is unavailable in {wanted.region}.", 503)
             replication.refuse_other_region(wanted)
             iam.check(caller, wanted, body)
             answer, sent = self._ask_moto(environ, wanted, body)

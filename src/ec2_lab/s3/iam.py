@@ -13,7 +13,7 @@ Simulated:
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -33,6 +33,7 @@ class Caller:
     statements: tuple[Mapping[str, Any], ...] = ()
     trusted: bool = False  # the controller
     faults: Mapping[str, float] = field(default_factory=dict)  # the active S3 faults
+    lost: Sequence[str] = ()  # the regions that are down
 
     @property
     def role_arn(self) -> str:

@@ -77,7 +77,7 @@ class S3Request:
     def requests(self, body: bytes, role_arn: str) -> list[Request]:
         """Return the IAM requests that must all be allowed."""
         context: dict[str, Sequence[str]] = {
-            "aws:requestedregion": (REGION,),
+            "aws:requestedregion": (self.region or REGION,),
             "aws:securetransport": ("true" if self.secure else "false",),
             "aws:principalarn": (role_arn,),
         }

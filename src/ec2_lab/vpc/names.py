@@ -4,6 +4,7 @@ from __future__ import annotations
 
 IGW = "igw"  # to the internet, through the gateway's 1:1 NAT
 SVC = "svc"  # to the region's services, for gateway endpoints: no NAT
+DELAY = "delay"  # to the relay that delays packets between peered VPCs, and back
 VOID = "void"  # sink for packets to interfaces without a host; the forward hook drops them
 
 # TEST-NET-1 (RFC 5737): no VPC can be using it.

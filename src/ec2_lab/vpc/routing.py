@@ -17,8 +17,9 @@ import ipaddress
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from ec2_lab.model import Interface, Network, Route, Subnet, TargetKind
-from ec2_lab.vpc.names import IGW, IGW_FAR, SVC, SVC_FAR, VOID, link, mark
+from ec2_lab.model import Interface, Network, Route, RouteTable, Subnet, TargetKind
+from ec2_lab.vpc import peering
+from ec2_lab.vpc.names import DELAY, IGW, IGW_FAR, SVC, SVC_FAR, VOID, link, mark
 
 FIRST_TABLE = 1000
 BALANCER_PREF, SUBNET_PREF, VPC_PREF, ANYWHERE_PREF = 50, 100, 200, 300
@@ -50,7 +51,7 @@ class Plan:
     gateways: frozenset[str]
 
 
-def plan(network: Network, plugged: frozenset[str], numbers: TableNumbers) -> Plan:
+def plan(network: Network, plugged: frozenset[str], numbers: TableNumbers, delayed: bool = False) -> Plan:
     """Return the routing state for `network`, given the IDs of the interfaces that have a link."""
     interfaces = {i.eni_id: i for i in network.interfaces}
     subnets = {s.subnet_id: s for s in network.subnets}
@@ -67,6 +68,8 @@ def plan(network: Network, plugged: frozenset[str], numbers: TableNumbers) -> Pl
         for route in table.routes:
             if route.kind is not TargetKind.LOCAL:
                 routes[number, _destination(route)] = _target(route, interfaces, plugged)
+        for address, how in _peers(network, table, plugged, delayed):
+            routes[number, f"{address}/32"] = how
     rules = list(_rules(network, subnets, plugged, numbers))
     for eni_id in plugged & {node.eni_id for node in network.balancers}:
         through = Route("0.0.0.0/0", TargetKind.INTERFACE, eni_id)
@@ -98,6 +101,17 @@ def _addresses(
         here = here or f"dev {link(interface.eni_id)}{source}"
         found[number, f"{address}/32"] = here if interface.eni_id in plugged else f"dev {VOID}"
     return found
+
+
+def _peers(
+    network: Network, table: RouteTable, plugged: frozenset[str], delayed: bool
+) -> Iterable[tuple[str, str]]:
+    """Yield a route to each address in a peered VPC; the rest of the destination is a blackhole."""
+    for route in (each for each in table.routes if each.kind is TargetKind.PEERING):
+        for interface, address in peering.reached(network, table, route):
+            direct = f"via {interface.private_ips[0]} dev {link(interface.eni_id)} onlink"
+            if interface.eni_id in plugged:
+                yield address, f"dev {DELAY}" if delayed else direct
 
 
 def _target(route: Route, interfaces: dict[str, Interface], plugged: frozenset[str]) -> str:

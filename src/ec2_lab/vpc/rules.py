@@ -27,18 +27,28 @@ from ec2_lab.model import (
     METADATA_ADDRESS,
     MONITORING_ADDRESSES,
     RESOLVER_ADDRESS,
+    ROUTE53_ADDRESS,
     S3_ADDRESS,
+    WITNESS_ADDRESS,
     Direction,
     Network,
+    RegionFaults,
     SecurityGroup,
     SecurityRule,
     TargetKind,
 )
-from ec2_lab.vpc import acls
-from ec2_lab.vpc.names import IGW, SVC, link, mark
+from ec2_lab.vpc import acls, peering
+from ec2_lab.vpc.names import DELAY, IGW, SVC, link, mark
 
 TABLE = "vpc"
-API_ADDRESSES = (API_ADDRESS, DYNAMODB_ADDRESS, S3_ADDRESS, *MONITORING_ADDRESSES.values())
+API_ADDRESSES = (
+    API_ADDRESS,
+    DYNAMODB_ADDRESS,
+    S3_ADDRESS,
+    WITNESS_ADDRESS,
+    ROUTE53_ADDRESS,
+    *MONITORING_ADDRESSES.values(),
+)
 ALL_PORTS = (0, 65535)
 
 
@@ -52,6 +62,7 @@ class Faults:
     pairs: set[tuple[str, str]] = field(default_factory=set)  # from, to
     api_down: bool = False
     s3_down: bool = False
+    between: RegionFaults = field(default_factory=RegionFaults)
 
     @property
     def unreachable(self) -> set[str]:
@@ -62,7 +73,8 @@ class Faults:
 def ruleset(network: Network, faults: Faults) -> str:
     """Return the whole table as one transaction that replaces the previous one."""
     chains = (*_group_chains(network), *_interface_chains(network), *acls.chains(network))
-    body = "\n".join([*_sets(network, faults), *chains, acls.HOOK, _replies(network), _HOOKS])
+    across = peering.chain(network, faults.between.peering_down)
+    body = "\n".join([*_sets(network, faults), *chains, across, acls.HOOK, _replies(network), _HOOKS])
     return f"table ip {TABLE} {{}}\ndelete table ip {TABLE}\ntable ip {TABLE} {{\n{body}\n}}\n"
 
 
@@ -74,7 +86,7 @@ chain inward {{
 chain outward {{
   oifname "{IGW}" ip saddr @public_sources accept
   oifname "{IGW}" drop
-  oifname "{SVC}" accept
+  oifname {{ "{SVC}", "{DELAY}" }} accept
   goto inward
 }}
 chain faults {{
@@ -86,15 +98,18 @@ chain faults {{
   iifname . oifname @pairs drop
   ip daddr @unreachable drop
   ip saddr @unreachable drop
+  ip daddr {WITNESS_ADDRESS} ip saddr @without_witness drop
+  ip saddr {WITNESS_ADDRESS} ip daddr @without_witness drop
 }}
 chain forwarding {{
   type filter hook forward priority filter; policy drop;
   jump faults
   iifname @checked iifname . ip saddr != @owned drop
   oifname @checked oifname . ip daddr != @owned drop
+  jump peering
   jump borders
   ct state established,related accept
-  iifname "{IGW}" goto inward
+  iifname {{ "{IGW}", "{DELAY}" }} goto inward
   iifname vmap @egress
 }}
 chain to_router {{
@@ -155,6 +170,8 @@ def _sets(network: Network, faults: Faults) -> Iterator[str]:
     yield _set("muted", "ifname", quoted(faults.muted))
     yield _set("pairs", "ifname . ifname", [pair(*p) for p in faults.pairs])
     yield _set("unreachable", "ipv4_addr", faults.unreachable)
+    severed = {s.cidr for s in network.subnets if s.region in faults.between.without_witness}
+    yield _set("without_witness", "ipv4_addr; flags interval", severed)
     interfaces = network.interfaces
     yield _set("checked", "ifname", quoted(link(i.eni_id) for i in interfaces if i.source_dest_check))
     owned = [f'"{link(i.eni_id)}" . {a}' for i in interfaces for a in i.private_ips]

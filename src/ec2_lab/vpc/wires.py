@@ -21,15 +21,17 @@ from __future__ import annotations
 
 import re
 import socket
+import subprocess
+import sys
 import threading
 from dataclasses import replace
 
-from ec2_lab.errors import LabError
-from ec2_lab.model import METADATA_ADDRESS, RESOLVER_ADDRESS, Interface, LabPaths, Network
+from ec2_lab.errors import CommandFailed, LabError
+from ec2_lab.model import METADATA_ADDRESS, RESOLVER_ADDRESS, Interface, LabPaths, Network, RegionFaults
 from ec2_lab.ports import Place
-from ec2_lab.vpc import namespace, routing, rules
+from ec2_lab.vpc import namespace, peering, routing, rules
 from ec2_lab.vpc.balancers import BalancerNode
-from ec2_lab.vpc.names import IGW, IGW_FAR, IGW_ROUTER, SVC, SVC_FAR, SVC_ROUTER, VOID, link
+from ec2_lab.vpc.names import DELAY, IGW, IGW_FAR, IGW_ROUTER, SVC, SVC_FAR, SVC_ROUTER, VOID, link
 from ec2_lab.vpc.resolver import Resolver
 
 ROUTER_SYSCTLS = {
@@ -63,6 +65,7 @@ class Vpc:
         self._judged: object = None  # the inputs of the current nftables ruleset
         self._services: frozenset[str] = frozenset()
         self._balancers: dict[str, BalancerNode] = {}  # by ENI id; replaced as a whole, and read unlocked
+        self._relay: subprocess.Popen[bytes] | None = None
         self._internet = namespace.Namespace(paths.internet_netns)
         self._router = namespace.Namespace(paths.router_netns)
         self._lay_trunks()
@@ -184,11 +187,20 @@ class Vpc:
         network = self._network
         by_nat = tuple(rules.by_nat_gateway(network))
         balancers = [node.eni_id for node in network.balancers]
-        judged = (network.groups, network.interfaces, network.subnets, network.acls, by_nat, balancers)
+        across = (network.peerings, network.vpc_cidrs, self._faults.between)
+        judged = (
+            network.groups,
+            network.interfaces,
+            network.subnets,
+            network.acls,
+            by_nat,
+            balancers,
+            across,
+        )
         if judged != self._judged:
             self._router.nft(rules.ruleset(self._network, self._faults))
             self._judged = judged
-        wanted = routing.plan(self._network, frozenset(self._plugged), self._numbers)
+        wanted = routing.plan(self._network, frozenset(self._plugged), self._numbers, bool(self._relay))
         if wanted != self._planned:
             self._route(wanted)
         self._answer_services()
@@ -255,6 +267,34 @@ class Vpc:
             before, self._faults.s3_down = self._faults.unreachable, not reachable
             self._reach(before)
 
+    def disturb(self, faults: RegionFaults) -> None:
+        """Replace the faults of the network between regions."""
+        with self._lock:
+            if faults.round_trip_s != self._faults.between.round_trip_s:
+                self._stop_relay()
+                if faults.round_trip_s:
+                    self._start_relay(faults.round_trip_s / 2)
+            self._faults.between = faults
+            self._settle()
+
+    def _start_relay(self, delay_s: float) -> None:
+        """Start the relay as a process, so that API calls add no delay. It ends with the daemon."""
+        command = [sys.executable, "-m", peering.__name__, str(delay_s)]
+        relay = self._router.do(
+            lambda: subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        )
+        if not relay.stdout or not relay.stdout.readline():
+            relay.communicate()
+            raise CommandFailed("the relay did not start", hint="it needs /dev/net/tun; see daemon.log")
+        self._router.ip([f"link set {DELAY} up txqueuelen 10000"])
+        self._relay = relay
+
+    def _stop_relay(self) -> None:
+        relay, self._relay = self._relay, None
+        if relay:
+            self._settle()  # its routes go first
+            relay.communicate()
+
     def _reach(self, before: set[str]) -> None:
         now = self._faults.unreachable
         self._elements("delete", unreachable=sorted(before - now))
@@ -278,6 +318,7 @@ class Vpc:
         """Leave the namespaces and remove them all."""
         with self._lock:
             self._resolver.close()
+            self._stop_relay()
             self._follow_balancers(Network())
             for eni_id in list(self._plugged):
                 self.unplug(eni_id)

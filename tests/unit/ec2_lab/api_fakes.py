@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 
 from ec2_lab.errors import CommandFailed
-from ec2_lab.model import HostSpec, Interface, Network, Power, Volume
+from ec2_lab.model import HostSpec, Interface, Network, Power, RegionFaults, Volume
 from ec2_lab.ports import Place
 
 
@@ -18,6 +18,7 @@ class RecordingWires:
     def __init__(self) -> None:
         self.log: list[tuple[str, ...]] = []
         self.network = Network()
+        self.between = RegionFaults()
         self.fail_apply: Exception | None = None
         self.states: dict[str, str] = {}  # of load balancers' targets
 
@@ -50,6 +51,9 @@ class RecordingWires:
 
     def reach_api(self, reachable: bool) -> None:
         self.log.append(("reach_api", str(reachable)))
+
+    def disturb(self, faults: RegionFaults) -> None:
+        self.between = faults
 
     def target_states(self, group: str) -> dict[str, str]:
         self.log.append(("target_states", group))

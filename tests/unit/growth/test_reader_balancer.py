@@ -189,4 +189,6 @@ def test_a_frozen_region_keeps_its_balancer(account: Account, tmp_path: Path) ->
     moto_state.save(tmp_path / "frozen")
     moto_state.load(tmp_path / "frozen")
 
-    assert view.network(seed.ec2(), set()).balancers == account.lab.wires.network.balancers != ()
+    assert (
+        view.network([seed.ec2("eu-central-1")], set()).balancers == account.lab.wires.network.balancers != ()
+    )

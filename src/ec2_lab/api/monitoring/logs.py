@@ -16,7 +16,7 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from typing import Any
 
-from ec2_lab.api import ACCOUNT, REGION
+from ec2_lab.api import ACCOUNT, current_region
 from ec2_lab.api.answers import Answer, Refused, json_answer
 from ec2_lab.api.calls import Call
 from ec2_lab.api.monitoring import shapes
@@ -53,7 +53,7 @@ def _put(asked: dict[str, Any], now_ms: int) -> dict[str, object]:
     times = [event["timestamp"] for event in events]
     if times != sorted(times):
         raise Refused(INVALID, "Log events in a single PutLogEvents request must be in chronological order.")
-    group = get_backend("logs")[ACCOUNT][REGION].groups.get(asked["logGroupName"])
+    group = get_backend("logs")[ACCOUNT][current_region()].groups.get(asked["logGroupName"])
     if group is None or asked["logStreamName"] not in group.streams:
         lacking = "stream" if group else "group"
         raise Refused("ResourceNotFoundException", f"The specified log {lacking} does not exist.")

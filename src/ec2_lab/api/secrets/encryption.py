@@ -16,7 +16,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 
-from ec2_lab.api import ACCOUNT, REGION
+from ec2_lab.api import ACCOUNT, current_region
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
 from ec2_lab.api.iam import principal_of, statements_of
@@ -35,10 +35,10 @@ def use(call: Call, name: str | None, actions: tuple[str, ...], about: Mapping[s
     if principal is None:
         return
     context = {f"kms:encryptioncontext:{one.lower()}": (value,) for one, value in about.items()} | {
-        "kms:viaservice": (f"{call.service}.{REGION}.amazonaws.com",),
+        "kms:viaservice": (f"{call.service}.{current_region()}.amazonaws.com",),
         "kms:calleraccount": (ACCOUNT,),
         "kms:resourcealiases": tuple(key.aliases),
-        "aws:requestedregion": (REGION,),
+        "aws:requestedregion": (current_region(),),
     }
     for request in (Request(f"kms:{action}", key.arn, context) for action in actions):
         account = _by_the_key(key.policy, request, ACCOUNT, f"arn:aws:iam::{ACCOUNT}:root")

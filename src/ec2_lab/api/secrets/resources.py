@@ -20,7 +20,7 @@ from typing import Any
 
 from moto import backends as moto_backends
 
-from ec2_lab.api import ACCOUNT, REGION
+from ec2_lab.api import ACCOUNT, current_region
 from ec2_lab.api.calls import Call
 from ec2_lab.api.policies import Request
 
@@ -29,7 +29,7 @@ _TAGGED_BY = {"CreateSecret": "TagResource", "PutParameter": "AddTagsToResource"
 
 
 def backend(service: str) -> Any:
-    return moto_backends.get_backend(service)[ACCOUNT][REGION]  # type: ignore[call-overload]  # a variable
+    return moto_backends.get_backend(service)[ACCOUNT][current_region()]  # type: ignore[call-overload]  # a variable
 
 
 def secret_of(call: Call) -> Any | None:
@@ -44,7 +44,7 @@ def secret_arn(call: Call) -> str:
     name = str(call.json_body.get("SecretId") or call.json_body.get("Name") or "")
     if not name or name.startswith("arn:"):
         return name or "*"
-    return f"arn:aws:secretsmanager:{REGION}:{ACCOUNT}:secret:{name}-AbCdEf"
+    return f"arn:aws:secretsmanager:{current_region()}:{ACCOUNT}:secret:{name}-AbCdEf"
 
 
 def parameter_names(call: Call) -> list[str]:
@@ -53,13 +53,17 @@ def parameter_names(call: Call) -> list[str]:
 
 
 def parameter_arn(name: str) -> str:
-    return name if name.startswith("arn:") else f"arn:aws:ssm:{REGION}:{ACCOUNT}:parameter/{name.lstrip('/')}"
+    return (
+        name
+        if name.startswith("arn:")
+        else f"arn:aws:ssm:{current_region()}:{ACCOUNT}:parameter/{name.lstrip('/')}"
+    )
 
 
 def requests(call: Call) -> list[Request]:
     """Return the IAM requests that must all be allowed."""
     asked = call.json_body
-    context = {"aws:requestedregion": (REGION,)}
+    context = {"aws:requestedregion": (current_region(),)}
     if call.service == "ssm":
         arns = [parameter_arn(name) for name in parameter_names(call)] or ["*"]
     else:
