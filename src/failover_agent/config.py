@@ -18,6 +18,7 @@ from failover_agent.core.lease.turns import partition_key
 from failover_agent.core.model import LeadsTo, Mode, Timings
 from failover_agent.core.monitoring import liveness
 from failover_agent.core.monitoring.health import Limits
+from failover_agent.core.regions.partner import qualified
 from failover_agent.core.replication.blocked_commits import LEAVE_AFTER_S
 from failover_agent.core.timings import impossible, with_overrides
 from failover_agent.errors import ConfigRefused
@@ -30,6 +31,10 @@ NOT_YET = {"stack": ("pacemaker",)}
 
 def _address(text: str) -> str:
     return str(ipaddress.ip_address(text))
+
+
+def _network(text: str) -> str:
+    return str(ipaddress.ip_network(text))
 
 
 Address = Annotated[str, AfterValidator(_address)]
@@ -82,6 +87,24 @@ class OtherGeneration(Part):
 
     number: Annotated[int, Field(ge=1)]
     members: Annotated[tuple[MemberPart, ...], Field(min_length=1)]
+
+
+class WitnessPart(Store):
+    """The table, in a third region, that names the term (X1)."""
+
+
+class PartnerPart(Part):
+    """The cluster in another region that this one is paired with."""
+
+    cluster: Name
+    region: str
+    network: Annotated[str, AfterValidator(_network)]
+    members: Annotated[tuple[MemberPart, ...], Field(min_length=1)]
+    witness: WitnessPart | None  # None must be explicit: it gives up the guarantee of one writer
+
+    def addresses(self) -> dict[str, str]:
+        """Map the qualified names of the members that count to their addresses."""
+        return {qualified(self.cluster, m.name): m.address for m in self.members if not m.replica}
 
 
 class PostgresPart(Part):
@@ -180,6 +203,7 @@ class Config(Part):
     node: Name
     generation: Annotated[int, Field(ge=1)] = 1
     other_generation: OtherGeneration | None = None
+    partner: PartnerPart | None = None
     mode: Mode = "async"  # of a new cluster; failoverctl changes the mode of an existing one
     stack: Literal["pgpool"] = "pgpool"
     profile: Literal["fast", "balanced", "patient"] = "balanced"
@@ -226,6 +250,8 @@ class Config(Part):
             raise ValueError(
                 f"instance.id is {self.instance.id}, but members has {self.me.instance_id} for {self.node}"
             )
+        if self.partner:
+            _partner_fits(self.partner, self.cluster, both)
         if not self.counting:
             raise ValueError("members has only replicas, which never become the primary")
         if self.me.replica and self.replay_delay_min:
@@ -275,6 +301,18 @@ class Config(Part):
 def _unique(where: str, values: list[str]) -> None:
     if twice := sorted({value for value in values if values.count(value) > 1}):
         raise ValueError(f"{where} names {', '.join(twice)} twice")
+
+
+def _partner_fits(partner: PartnerPart, cluster: str, members: tuple[MemberPart, ...]) -> None:
+    """The address alone tells a partner's node from a member (X5)."""
+    if partner.cluster == cluster:
+        raise ValueError(f"partner.cluster is {cluster}, this cluster's own name")
+    _unique("partner.members", [m.name for m in partner.members])
+    network = ipaddress.ip_network(partner.network)
+    if inside := [m.address for m in members if ipaddress.ip_address(m.address) in network]:
+        raise ValueError(f"partner.network {network} contains the members' {', '.join(inside)}")
+    if outside := [m.address for m in partner.members if ipaddress.ip_address(m.address) not in network]:
+        raise ValueError(f"partner.network {network} lacks the partner's {', '.join(outside)}")
 
 
 def _nodes_fit(endpoint: EndpointPart, members: tuple[MemberPart, ...]) -> None:

@@ -86,6 +86,8 @@ def _item_for_older_agents(source: Any, handler: GetCoreSchemaHandler) -> schema
             plain.pop("stack", None)
         if item.upgrade is None:
             plain.pop("upgrade", None)
+        if item.pairing is None:
+            plain.pop("pairing", None)
         if not item.early_claimants:
             plain.pop("early_claimants", None)
         if not item.has_turns:

@@ -32,6 +32,11 @@ POINTS = {
     "clients-stopped-before-give": "the gate is closed and the sessions are ended, the lease has the clients",
     "given-before-answer": "the write that gives the clients up was sent, nobody was told",
     "taken-before-bind": "the write that takes the clients was sent, the address is not bound",
+    # a new term of a pair
+    "witness-before-lease": "the witness names a new term or the pair's end, the lease does not",
+    "stopped-before-term": "the primary has stopped for a region switchover, the term is still its own",
+    "term-before-release": "the cluster is about to begin or stop writing, the lease does not say so",
+    "term-released-before-claim": "the write that begins or ends a term was sent, nobody was told",
     # where Pacemaker decides
     "stack-switched": "the lease names the new stack, no node was notified",
     "ordered-before-done": "Pacemaker's request is recorded, but not carried out",

@@ -6,7 +6,7 @@ import fcntl
 import functools
 import os
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -40,10 +40,13 @@ from failover_agent.adapters.saved_decisions import SavedDecisions
 from failover_agent.adapters.udp.heartbeats import UdpHeartbeats
 from failover_agent.config import Config, MemberPart
 from failover_agent.core.lease.turns import partition_key
-from failover_agent.core.model import Endpoint, Member
+from failover_agent.core.model import Endpoint, Member, Unknown
+from failover_agent.core.regions.partner import is_qualified
+from failover_agent.core.regions.terms import parity_of
 from failover_agent.core.timings import REPLICAS_ASK_S
 from failover_agent.errors import AlreadyRunning, CannotListen
 from failover_agent.gate_plan import gate_plan, postgres_uid
+from failover_agent.partner_wiring import make_partner, make_partner_peers
 from failover_agent.ports import Fence, Pooler
 from failover_agent.runtime.agent import Agent, Ports, Settings
 from failover_agent.runtime.context import NoPooler
@@ -94,6 +97,7 @@ def wire(config: Config, version: str, unit: Unit | None = None) -> Wired:
         passwords=functools.partial(passwords.told, postgres_plan(config)),
         bundle=agent.upgrade_bundle,
         other_generation=[m.name for m in config.other_members],
+        partner_network=config.partner.network if config.partner else "",
     )
     return Wired(agent, HttpServers(app), peers, of_replicas, lock)
 
@@ -160,12 +164,18 @@ def make_ports(
         )
     )
     store = functools.partial(store_of, config, dynamodb)
-    postgres = LocalPostgres(postgres_plan(config), unit, clock, peers.ask_passwords)
+    far = make_partner_peers(config, clock)
+
+    def ask_passwords(name: str) -> Mapping[str, object] | Unknown:
+        return (far if far and is_qualified(name) else peers).ask_passwords(name)
+
+    postgres = LocalPostgres(postgres_plan(config), unit, clock, ask_passwords)
     return Ports(
         clock=clock,
         store=store(config.generation),
         cluster_store=store(1) if config.generation > 1 else None,
         other_generation=make_other_generation(config, clock, peers.identities, store),
+        partner=make_partner(config, far, credentials),
         gate=NftGate(gate_plan(config), clock),
         addresses=DummyAddresses(),
         routes=Ec2RouteTables(
@@ -340,6 +350,9 @@ def postgres_plan(config: Config) -> PostgresPlan:
         port=part.port,
         replication_port=part.replication_port,
         members={m.name: m.address for m in config.counting},
+        cluster=config.cluster,
+        partners=config.partner.addresses() if config.partner else {},
+        timeline_parity=parity_of(config.cluster, config.partner.cluster) if config.partner else None,
         replicas=tuple(m.name for m in config.members if m.replica),
         tls_ca=config.tls.ca,
         client_cert=config.tls.replication_cert,

@@ -29,6 +29,7 @@ from failover_agent.cli.output import (
     report_errors,
     stdout_console,
 )
+from failover_agent.cli.region import region
 from failover_agent.cli.reinit import reinit
 from failover_agent.cli.replicas import replicas
 from failover_agent.cli.restore import restore
@@ -287,6 +288,7 @@ main.add_command(reinit)
 main.add_command(replicas)
 main.add_command(restore)
 main.add_command(take_clients)
+main.add_command(region)
 main.add_command(top)
 main.add_command(upgrade)
 main.add_command(wait)

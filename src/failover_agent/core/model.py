@@ -22,11 +22,13 @@ EgressState = Literal["open", "closed", ""]  # out of the VPC; empty: not known
 LeadsTo = Literal["primary", "reader", "pool"]  # which node an endpoint is for
 
 Role = Literal["stopped", "standby", "primary"]  # that Pacemaker gives a node
+PairState = Literal["writer", "standby", "taking over", "detaching", "detached"]
 
 # Version 2 adds the synchronous modes, 3 the pause, 4 Pacemaker and 5 a major upgrade that is under way; each
 # restricts who may claim. An item uses the lowest version that can express it, so older agents keep working.
-# Version 6 says which generation has the clients.
-LEASE_SCHEMA_VERSION = TURN_SCHEMA_VERSION = 6
+# Version 6 says which generation has the clients, and 7 which of a pair of clusters writes.
+TURN_SCHEMA_VERSION = 6
+LEASE_SCHEMA_VERSION = PAIR_SCHEMA_VERSION = 7
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +82,22 @@ class SyncSet:
 
 
 @dataclass(frozen=True, slots=True)
+class Pairing:
+    """A cluster's part in a pair with a cluster in another region (X1 to X3)."""
+
+    partner: str
+    term: int  # grows with every change of the writing cluster
+    state: PairState
+    mode: Mode = "async"  # to resume as the writer
+    streamed: bool = False  # since it last wrote, so its readers see no commit that a takeover lost
+    handed_at: Fork | None = None  # a switchover gave this term to the partner: where the WAL ended
+
+    @property
+    def is_attached(self) -> bool:
+        return self.state not in ("detaching", "detached")
+
+
+@dataclass(frozen=True, slots=True)
 class LeaseItem:
     """The lease item in DynamoDB (L1). Every write is conditional and replaces the entire item."""
 
@@ -110,8 +128,11 @@ class LeaseItem:
     clients: bool = True  # False: the cluster's other generation has them, or may take them (T1)
     turn: int = 0  # in which this generation last gave or took the clients
     given_to: int = 0  # the generation that may take this turn; 0: none
+    pairing: Pairing | None = None  # None: it never had a partner
 
     def __post_init__(self) -> None:
+        if self.pairing and self.schema_version < PAIR_SCHEMA_VERSION:  # an older agent would promote
+            object.__setattr__(self, "schema_version", PAIR_SCHEMA_VERSION)
         if self.has_turns and self.schema_version < TURN_SCHEMA_VERSION:  # an older agent would serve
             object.__setattr__(self, "schema_version", TURN_SCHEMA_VERSION)
 
@@ -119,6 +140,15 @@ class LeaseItem:
     def has_turns(self) -> bool:
         """False for a first generation that has always had the clients."""
         return self.turn > 0 or not self.clients
+
+    @property
+    def follows(self) -> bool:
+        """True in a standby cluster: the holder is its standby leader, and is not promoted."""
+        return self.pairing is not None and self.pairing.state in ("standby", "taking over")
+
+    @property
+    def is_paired(self) -> bool:
+        return self.pairing is not None and self.pairing.is_attached
 
     @property
     def is_upgrading(self) -> bool:
@@ -290,6 +320,8 @@ class NodeReport:
     clients: tuple[str, ...] = ()  # at its virtual IPs, to members only (`connection_reset`)
     certificates: tuple[tuple[str, float], ...] = ()  # whose, and when it expires, in seconds since 1970
     upgrading: Upgrading | None = None  # its part in the last major upgrade
+    leads: bool = False  # it holds the lease of a standby cluster
+    partner: str = ""  # the cluster that its configuration names
 
     @property
     def accepts_writes(self) -> bool:

@@ -27,6 +27,7 @@ from failover_agent.core.model import (
     Unknown,
 )
 from failover_agent.core.monitoring.health import BALANCED, WELL, Health, Limits
+from failover_agent.core.regions.partner import PartnerView
 from failover_agent.core.replication.slots import NOTHING_TOLD, RetainedWal
 from failover_agent.core.upgrade.upgrading import Upgrading
 
@@ -110,6 +111,7 @@ class Snapshot:
     unasked_s: float = 0.0  # since the primary last asked this delayed standby to restore
     reinit_epoch: int = 0  # in which an operator asked to rebuild this standby; 0: no open request
     reinit_single_copy: bool = False  # even if the primary then has the only current copy
+    partner: PartnerView | None = None  # None: none is configured
     # These four are set only if this node or the lease knows of a major upgrade.
     upgrading: Upgrading | None = None  # this node's part in the last one
     upgrade_step_s: float = 0.0  # since its step changed, the upgrade was committed, or the agent started
@@ -158,6 +160,15 @@ class Claim:
     """Claim the lease if it still equals `seen`; with None, if there is no item."""
 
     seen: LeaseSeen | None
+    follows: bool = False  # the first item follows the partner
+
+
+@dataclass(frozen=True, slots=True)
+class ChangePair:
+    """Change this cluster's part in its pair (X2, X3)."""
+
+    step: Literal["follow", "write", "hand-over", "detach", "disable-subscriptions", "end"]
+    term: int = 0  # to follow or to write in
 
 
 @dataclass(frozen=True, slots=True)
@@ -287,6 +298,7 @@ Action = (
     | UnbindVips
     | StopPostgres
     | Claim
+    | ChangePair
     | GatherSeals
     | Release
     | Init

@@ -9,3 +9,4 @@ from failover_agent.errors.base import *
 from failover_agent.errors.cloud import *
 from failover_agent.errors.cluster import *
 from failover_agent.errors.node import *
+from failover_agent.errors.regions import *

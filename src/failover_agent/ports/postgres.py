@@ -205,6 +205,12 @@ class Postgres(Protocol):
         Raises PostgresFailed.
         """
 
+    def disable_subscriptions(self) -> int:
+        """Disable this primary's subscriptions and dissociate them from their slots; return their number.
+
+        Raises PostgresFailed.
+        """
+
     def prove_upstream(self, upstream: str, *, to_clone: bool = False) -> None:
         """Check that a standby on this node could follow the running server `upstream`.
 

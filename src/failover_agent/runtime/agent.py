@@ -8,6 +8,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from failover_agent.core.failover.promotion import PromotionStatus
@@ -42,6 +43,7 @@ from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.loop import Loop
 from failover_agent.runtime.observe import Observer
 from failover_agent.runtime.pacemaker.answers import answer
+from failover_agent.runtime.regions.answers import answer_partner, partner_status
 from failover_agent.runtime.status import cluster_status
 from failover_agent.runtime.threads import Threads, Workers
 
@@ -79,6 +81,8 @@ class Agent:
         """Restore the previous run's state and subscribe to events that cannot wait for a round."""
         self.endpoint_router.begin()
         self._undo_interrupted_start()
+        if self.context.regions:
+            self.context.regions.begin()
         self.keeper.adopt()
         self.context.readers.adopt()
         self.context.drain.adopt()
@@ -135,6 +139,10 @@ class Agent:
         if self.context.generations.other:
             watch = self.context.generations.round
             self._spawn("generations", watch, threading.Event(), lambda: generations.ROUND_S)
+        if regions := self.context.regions:
+            self._spawn("partner", regions.round, regions.waker, regions.pause_s)
+            if regions.partner.witness:
+                self._spawn("witness", regions.witness_round, threading.Event(), regions.witness_pause_s)
         self.context.ports.supervisor.ready("running")
         while not self._stopping.is_set():
             self.loop.round()
@@ -274,6 +282,8 @@ class Agent:
             archiving=self.context.slots.archiving,
             certificates=settings.certificates,
             upgrading=self.context.upgrades.part,
+            leads=self.keeper.leading_epoch() != 0,
+            partner=self.context.ports.partner.cluster if self.context.ports.partner else "",
         )
         # Needs no lock: if two requests race, either verdict will do.
         self._reader = readers.judge(self._reader, report, self.loop.seen, now)
@@ -290,10 +300,11 @@ class Agent:
 
     def cluster(self) -> dict[str, object]:
         """Return the output of `failoverctl status --json`."""
-        found = cluster_status(self.context, self.observer, self.router, self.report())
+        found = cluster_status(self.context, self.observer, self.router, mine := self.report())
         order = self.context.restores.order
         found |= {"restore": order.plain() if order else None, "rule": self.loop.rule}
         found["restart_ttl_s"] = RESTART_TTL_S  # playbooks protect an agent without it by a pause (L8)
+        found["partner"] = partner_status(self.context, self.observer.item, mine)
         return found | {"problems": [error.fields() for error in self.problems()]}
 
     def problems(self) -> tuple[AgentError, ...]:
@@ -339,7 +350,8 @@ class Agent:
 
     def grant_rejoin(self, name: str) -> bool:
         """True if node `name` may start or continue a rewind or clone: one node at a time (N5)."""
-        granted = self.context.rejoin_permit.grant(name)
+        is_rejoining = self.keeper.leading_epoch() and self.context.jobs.doing()
+        granted = not is_rejoining and self.context.rejoin_permit.grant(name)
         if not granted:
             self.wake()  # it may have to leave the sync set first, and will retry
         return granted
@@ -368,3 +380,7 @@ class Agent:
         if command.only_here and from_member:
             raise LocalOnly
         return command.give(CommandContext(self.context, order, self.loop.seen, self.observer.holder_name))
+
+    def order_from_partner(self, order: OperatorRequest) -> dict[str, object]:
+        """Answer an agent of the partner, which may only look, or ask for a switchover (X5)."""
+        return answer_partner(self.context, order, self.report, partial(self.order, from_member=True))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+
 from failover_agent.core.backup.archive import (
     TimelineHistory,
     is_of_today,
@@ -11,7 +13,7 @@ from failover_agent.core.backup.archive import (
     why_not_back_up,
     why_not_restore,
 )
-from failover_agent.core.model import Server, ServerState
+from failover_agent.core.model import NodeReport, Server, ServerState
 from failover_agent.runtime.context import AgentContext
 
 
@@ -35,7 +37,7 @@ def _why_stream(context: AgentContext, line: TimelineHistory | None, name: str, 
     standby never restores a segment of the current timeline that the primary still has: it would always find
     the next one in the archive, and never stream again.
     """
-    kept = (h.report.kept.oldest_wal for h in context.fresh_heard() if h.report.holds_lease)
+    kept = (report.kept.oldest_wal for report in _holders(context, math.inf))
     if not is_streamed(line, max(kept, default=0), name, segment_bytes):
         return ""
     always = context.settings.replay_delay_min and is_of_today(line, name)
@@ -50,6 +52,7 @@ def may_back_up(context: AgentContext) -> dict[str, object]:
     `epoch`: 0 unless this node holds the lease; a backup that started in another epoch is aborted.
     `serves`: false during a handover, which stops PostgreSQL and the backup before the lease ends.
     `clients`: false in a generation without the clients, which must not rotate the shared passwords.
+    `term`: of a cluster that has had a partner, else 0; the archive has a gap between two of its terms.
     `went_back_at`: when this node last finished an in-place restore; a full backup must follow.
     """
     mine, order = context.keeper.alone(), context.restores.order
@@ -61,9 +64,16 @@ def may_back_up(context: AgentContext) -> dict[str, object]:
     return _answer(why) | {
         "epoch": epoch,
         "serves": serves,
-        "clients": context.generations.has_clients(),
+        "clients": has_clients(context),
+        "term": item.pairing.term if (item := context.generations.item) and item.pairing else 0,
         "went_back_at": went_back_at,
     }
+
+
+def has_clients(context: AgentContext) -> bool:
+    """True unless another generation has the clients, or this is a standby cluster."""
+    item = context.generations.item
+    return context.generations.has_clients() and not (item and item.follows)
 
 
 def _answer(why: str) -> dict[str, object]:
@@ -72,11 +82,25 @@ def _answer(why: str) -> dict[str, object]:
 
 def _line(context: AgentContext) -> TimelineHistory | None:
     """Return the holder's recently reported timeline history; None unless there is exactly one holder."""
-    now, limit_s = context.ports.clock.now(), context.settings.timings.suspect_after_s
     serving = [
-        heard.report.server
-        for heard in context.fresh_heard()
-        if heard.report.holds_lease and now - heard.at <= limit_s
+        r.server for r in _holders(context, context.settings.timings.suspect_after_s) if _is_followed(r)
     ]
-    lines = [line_of(s) for s in serving if isinstance(s, Server) and s.state is ServerState.PRIMARY]
-    return lines[0] if len(lines) == 1 and context.keeper.mine() is None else None
+    lines = [line_of(s) for s in serving if isinstance(s, Server)]
+    is_standby = context.keeper.mine() is None or context.keeper.leading_epoch()
+    return lines[0] if len(lines) == 1 and is_standby else None
+
+
+def _is_followed(report: NodeReport) -> bool:
+    server = report.server
+    return isinstance(server, Server) and (
+        server.state is ServerState.PRIMARY or (report.leads and server.streaming)
+    )
+
+
+def _holders(context: AgentContext, limit_s: float) -> list[NodeReport]:
+    """Return the reports of the nodes that hold the lease; for a standby leader, the partner's."""
+    if context.regions and context.keeper.leading_epoch():
+        view = context.regions.view()
+        return [view.holder] if view.holder and view.pairing and view.pairing.state == "writer" else []
+    now = context.ports.clock.now()
+    return [h.report for h in context.fresh_heard() if h.report.holds_lease and now - h.at <= limit_s]

@@ -31,6 +31,7 @@ from failover_agent.runtime.quorum.collect_seals import SealCollector
 from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
 from failover_agent.runtime.quorum.sync_set import SyncSetManager
+from failover_agent.runtime.regions import Regions
 from failover_agent.runtime.reinit import Reinit
 from failover_agent.runtime.restores import Restores
 from failover_agent.runtime.role_maintenance import RoleMaintenance
@@ -102,6 +103,7 @@ def build_context(
         relay=relay,
         way_out=_egress(ports, settings, journal, generations.has_clients),
         generations=generations,
+        regions=_regions(ports, settings, keeper, workers, journal, wake=waker.set),
         pacemaker=pacemaker,
         pacemaker_fence=pacemaker_fence,
     )
@@ -120,6 +122,33 @@ def _generations(
     return Generations(
         settings.generation, other, keeper=keeper, clock=clock, workers=workers, journal=journal, wake=wake
     )
+
+
+def _regions(
+    ports: Ports,
+    settings: Settings,
+    keeper: LeaseKeeper,
+    workers: Workers,
+    journal: Journal,
+    *,
+    wake: Callable[[], None],
+) -> Regions | None:
+    if ports.partner is None:
+        return None
+    regions = Regions(
+        settings.cluster,
+        ports.partner,
+        keeper=keeper,
+        clock=ports.clock,
+        notes=ports.run_notes,
+        workers=workers,
+        journal=journal,
+        margin_s=settings.timings.margin_s,
+        boot_id=settings.boot_id,
+        wake=wake,
+    )
+    keeper.ask_permission_of(regions.permitted_until)
+    return regions
 
 
 def _connection_reset(ports: Ports, settings: Settings, journal: Journal) -> ConnectionReset:

@@ -59,6 +59,7 @@ from failover_agent.runtime.quorum.collect_seals import SealCollector
 from failover_agent.runtime.quorum.rejoin_permit import RejoinPermit
 from failover_agent.runtime.quorum.seals import Incarnation, Sealer
 from failover_agent.runtime.quorum.sync_set import SyncSetManager
+from failover_agent.runtime.regions import Partner, Regions
 from failover_agent.runtime.reinit import Reinit
 from failover_agent.runtime.restores import NoInPlaceRestore, Restores
 from failover_agent.runtime.role_maintenance import RoleMaintenance
@@ -104,6 +105,7 @@ class Ports:
     bundles: Bundles | None = None
     replicas: Peers | None = None  # `peers` has none of them (S11)
     other_generation: OtherGeneration | None = None
+    partner: Partner | None = None
     cluster_store: LeaseStore | None = None  # for the notes that all generations share; None: `store`
 
 
@@ -182,6 +184,7 @@ class AgentContext:
     pacemaker: PacemakerRequests
     pacemaker_fence: FenceForPacemaker
     generations: Generations
+    regions: Regions | None = None  # None: no partner is configured
     endpoints_waker: threading.Event = field(default_factory=threading.Event)  # for readers and poolers
     pending: Pending = field(default_factory=Pending)  # operator requests
     archived: LastArchived = field(default_factory=LastArchived)

@@ -14,12 +14,12 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 
+from failover_agent.core.facts.node import i_am_primary, i_lead
 from failover_agent.core.model import (
     Endpoint,
     EndpointRoutes,
     PeerReport,
     Server,
-    ServerState,
     Unknown,
     ZoneRoute,
 )
@@ -92,7 +92,8 @@ class EndpointRouter:
         if self._expects_news and self._holder:
             self._expects_news = False
             self._context.ask(self._holder)
-        epoch, now = self._context.keeper.gate.epoch_as_primary(), self._context.ports.clock.now()
+        keeper, now = self._context.keeper, self._context.ports.clock.now()
+        epoch = keeper.gate.epoch_as_primary() or keeper.leading_epoch()
         reports = {h.report.name: h for h in self._context.fresh_heard()}
         self._interfaces |= {n: h.report.interface_id for n, h in reports.items() if h.report.interface_id}
         if any(x.leads_to == "pool" for x in self.endpoints):
@@ -245,7 +246,7 @@ class EndpointRouter:
 
     def _update_fitness(self, now: float, reports: Mapping[str, PeerReport]) -> None:
         context, seen = self._context, self._seen()
-        if seen is not None and isinstance(seen.server, Server) and seen.state() is ServerState.PRIMARY:
+        if seen is not None and isinstance(seen.server, Server) and (i_am_primary(seen) or i_lead(seen)):
             since = now - 2 * self._patience_s
             self._ends = {at: end for at, end in self._ends.items() if at >= since}
             self._ends[seen.now] = seen.server.received_lsn

@@ -105,7 +105,9 @@ class Observer:
 
     def _with_its_upstream(self, seen: Snapshot) -> Snapshot:
         """Add this standby's relation to its primary: silence, wrong upstream, delay, operator requests."""
-        lease = seen.lease
+        lease, ticket = seen.lease, self._context.pending.open("region")
+        if self._context.regions:
+            seen = self._context.regions.add_to(seen, ticket.order.text("step") if ticket else "")
         return seen.but(
             may_claim_early=isinstance(lease, LeaseSeen) and self._context.sealer.may_claim_early(lease),
             waiting_for_wrong_primary_s=self._time_wrong_primary(seen),
@@ -139,7 +141,7 @@ class Observer:
         return LeaseSeen(mine.item, clock.now(), clock.now())
 
     def _standing(self, server: Server | Unknown, lease: LeaseSeen | Unknown | None) -> PromotionStatus:
-        if self._context.keeper.mine() is not None:
+        if (mine := self._context.keeper.mine()) is not None and not mine.item.follows:
             return PromotionStatus.IN_LINE  # the holder's timeline is the cluster's by definition
         self.standing = self._context.promotions.judge(server, lease)
         return self.standing

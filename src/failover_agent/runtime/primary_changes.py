@@ -80,6 +80,7 @@ class PrimaryChanges:
             if isinstance(server, Server)
             else None,
             "last_seen_at": self._wall(last_seen) if math.isfinite(last_seen) else None,
+            **({"term": item.pairing.term, "follows": item.follows} if item.pairing else {}),
         }
 
     def _last_seen(self, lease: LeaseSeen, beat_s: float) -> float:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import threading
+from collections.abc import Callable
 
+from failover_agent.core.facts.node import i_lead
 from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.model import Server, ServerState
 from failover_agent.core.snapshot import Snapshot
@@ -31,17 +34,29 @@ class RoleMaintenance:
     def round(self, seen: Snapshot) -> None:
         """Start a pass if one is due."""
         now, upstream = self._clock.now(), ""
-        if seen.mine is None:
+        if i_lead(seen) and any(report.rejoins for report in seen.fresh()):
+            self._start(now, self._make_restartpoint)
+        if seen.mine is None or i_lead(seen):
             holder = serving_holder(seen)
             upstream = holder.name if holder else ""
             if not upstream or self._follows(seen, now):
                 return
         elif seen.state() is not ServerState.PRIMARY:
             return
-        if now - self._passed_at < EVERY_S or not self._passing.acquire(blocking=False):
-            return
-        self._passed_at = now
-        self._workers.start("upkeep", lambda: self._pass(upstream))
+        self._start(now, lambda: self._pass(upstream))
+
+    def _start(self, now: float, work: Callable[[], None]) -> None:
+        if now - self._passed_at >= EVERY_S and self._passing.acquire(blocking=False):
+            self._passed_at = now
+            self._workers.start("upkeep", work)
+
+    def _make_restartpoint(self) -> None:
+        """Update a standby leader's control file, from which pg_rewind takes its timeline."""
+        try:
+            with contextlib.suppress(AgentError):  # the rewind waits for PostgreSQL's own restartpoint
+                self._postgres.checkpoint()
+        finally:
+            self._passing.release()
 
     def _follows(self, seen: Snapshot, now: float) -> bool:
         """True if the standby streams, or did until just now. A crash loop also streams briefly."""

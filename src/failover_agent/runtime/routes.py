@@ -104,7 +104,8 @@ class Routes:
         if self._context.ports.clock.now() < self._changing_until:
             pause_s = RECONCILE_S
         else:
-            pause_s = IDLE_S if self._context.keeper.gate.epoch_as_primary() else STANDBY_IDLE_S
+            keeper = self._context.keeper
+            pause_s = IDLE_S if keeper.gate.epoch_as_primary() or keeper.leading_epoch() else STANDBY_IDLE_S
         return max(self._retry_at, self._read_at + (RECONCILE_S if self._failures else pause_s))
 
     def read(self, vips: Collection[str]) -> None:

@@ -5,11 +5,14 @@ from __future__ import annotations
 import math
 import threading
 from collections.abc import Mapping
+from dataclasses import replace
 
 from failover_agent.core.backup.archiving import Archiving
+from failover_agent.core.facts.node import i_lead
 from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.failover.logical_loss import logical_slots_at_risk
 from failover_agent.core.model import PeerReport, Server, ServerState, Unknown
+from failover_agent.core.regions.partner import SLOT_OWNER
 from failover_agent.core.replication.slots import (
     NOTHING_TOLD,
     AdvanceSlot,
@@ -96,8 +99,15 @@ class SlotKeeper:
         holder = serving_holder(seen)
         theirs = holder.kept if holder else None
         silent_s = {name: seen.now - at for name, at in self._heard_at.items()}
-        names = [*(member.name for member in seen.others), *replicas_served(found, silent_s, theirs)]
-        return plan(found, () if seen.me.replica else names, holder.name if holder else "", theirs)
+        leads, item = i_lead(seen), seen.item()
+        replicas = replicas_served(replace(found, primary=found.primary or leads), silent_s, theirs)
+        names = [*(member.name for member in seen.others), *replicas]
+        if seen.partner is not None and (item is None or item.is_paired):  # also while the lease is unknown
+            far = [lsn for name, lsn in found.flushed.items() if name.startswith(f"{seen.partner.cluster}.")]
+            found = replace(found, flushed={**found.flushed, SLOT_OWNER: min(far, default=0)})
+            names += [SLOT_OWNER] if item or found.kept.of(SLOT_OWNER) else []
+        upstream = SLOT_OWNER if leads else holder.name if holder else ""
+        return plan(found, () if seen.me.replica else names, upstream, theirs, leads=leads)
 
     def _say(self, changes: tuple[Change, ...]) -> None:
         told = [_words(change) for change in changes if not isinstance(change, AdvanceSlot)]

@@ -19,6 +19,7 @@ from failover_agent.core.replication.lsn import show
 from failover_agent.core.replication.rejoin import RejoinMethod, choose_way
 from failover_agent.core.replication.slots import NOTHING_TOLD, lost_by_promotion
 from failover_agent.core.upgrade.summary import summary
+from failover_agent.runtime.archive import has_clients
 from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.endpoints import PrimaryRouter
 from failover_agent.runtime.observe import Observer
@@ -59,7 +60,7 @@ def cluster_status(
         "cluster": context.settings.cluster,
         "generation": context.settings.generation,
         "other_generation": other.number if (other := context.generations.other) else None,
-        "clients": context.generations.has_clients(),
+        "clients": has_clients(context),
         "epoch": epoch,
         "holder": holders[0] if len(holders) == 1 else observer.holder_name,
         "mode": observer.item.mode if observer.item else context.settings.mode,
@@ -143,7 +144,7 @@ def _primary_server(reports: dict[str, NodeReport | Unknown]) -> Server | None:
         for r in reports.values()
         if isinstance(r, NodeReport)
         and isinstance(r.server, Server)
-        and r.server.state is ServerState.PRIMARY
+        and (r.server.state is ServerState.PRIMARY or r.leads)
         and r.holds_lease
     ]
     return max(servers, key=lambda server: server.received_lsn, default=None)
@@ -162,6 +163,7 @@ def _member(member: Member, report: NodeReport | Unknown, primary: Server | None
         return row | {"why": report.why}
     row |= {"version": report.version, "certificates_expire_at": dict(report.certificates)} | _health(report)
     row["drained"] = report.drained
+    row |= {"leader": True} if report.leads else {}
     server = report.server
     if isinstance(server, Unknown):
         return row | {"state": report.doing or "no answer from PostgreSQL", "why": server.why}

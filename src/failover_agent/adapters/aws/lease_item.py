@@ -7,11 +7,14 @@ from typing import Any, cast, get_args
 
 from failover_agent.core.model import (
     LEASE_SCHEMA_VERSION,
+    PAIR_SCHEMA_VERSION,
     TURN_SCHEMA_VERSION,
     Fork,
     Holder,
     LeaseItem,
     Mode,
+    Pairing,
+    PairState,
     Stack,
     SyncSet,
 )
@@ -53,7 +56,7 @@ def to_attributes(item: LeaseItem) -> dict[str, dict[str, Any]]:
         "may_claim": _names(item.may_claim),
         "claim_needs": {"S": item.claim_needs},
         "offered_to": {"S": item.offered_to},
-        "history": _names(tuple(f"{fork.timeline} {lsn.show(fork.lsn)}" for fork in item.history)),
+        "history": _names(tuple(map(_fork_text, item.history))),
         "agent": {"S": item.agent},
         "mode": {"S": item.mode},
         "released_by": {"S": item.released_by},
@@ -65,6 +68,7 @@ def to_attributes(item: LeaseItem) -> dict[str, dict[str, Any]]:
         **({"upgrade": {"M": _upgrade_attributes(item.upgrade)}} if item.upgrade else {}),
         **({"early_claimants": _names(item.early_claimants)} if item.early_claimants else {}),
         **(_turn_attributes(item) if item.has_turns else {}),
+        **({"pairing": {"M": _pairing_attributes(item.pairing)}} if item.pairing else {}),
     }
 
 
@@ -116,7 +120,8 @@ def _item(found: Attributes, version: int) -> LeaseItem:
         reserved_timeline=int(found["reserved_timeline"]["N"]) if "reserved_timeline" in found else 0,
         upgrade=_upgrade(found["upgrade"]["M"]) if "upgrade" in found else None,
         early_claimants=_later_tuple(found, "early_claimants"),
-        **(_turn(found) if version >= TURN_SCHEMA_VERSION else {}),
+        pairing=_pairing(found["pairing"]["M"]) if version >= PAIR_SCHEMA_VERSION else None,
+        **(_turn(found) if version == TURN_SCHEMA_VERSION or "turn" in found else {}),
     )
 
 
@@ -127,6 +132,28 @@ def _turn_attributes(item: LeaseItem) -> dict[str, dict[str, Any]]:
 def _turn(found: Attributes) -> dict[str, Any]:
     numbers = {name: int(found[name]["N"]) for name in ("turn", "given_to")}
     return {"clients": found["clients"]["BOOL"] is True, **numbers}
+
+
+def _pairing_attributes(own: Pairing) -> dict[str, dict[str, Any]]:
+    return {
+        "partner": {"S": own.partner},
+        "term": _number(own.term),
+        "state": {"S": own.state},
+        "mode": {"S": own.mode},
+        "streamed": {"BOOL": own.streamed},
+        "handed_at": {"S": _fork_text(own.handed_at) if own.handed_at else ""},
+    }
+
+
+def _pairing(found: Attributes) -> Pairing:
+    return Pairing(
+        _text(found, "partner"),
+        int(found["term"]["N"]),
+        cast(PairState, _one_of(get_args(PairState), "pairing state", _text(found, "state"))),
+        cast(Mode, _one_of(get_args(Mode), "pairing mode", _text(found, "mode"))),
+        found["streamed"]["BOOL"] is True,
+        _fork(end) if (end := _text(found, "handed_at")) else None,
+    )
 
 
 def _upgrade_attributes(plan: LeaseUpgrade) -> dict[str, dict[str, Any]]:
@@ -148,6 +175,10 @@ def _one_of(known: tuple[str, ...], name: str, value: str) -> str:
     if value not in known:
         raise NotReadable(f"the lease's {name} is {value!r}, not one of {', '.join(known)}")
     return value
+
+
+def _fork_text(fork: Fork) -> str:
+    return f"{fork.timeline} {lsn.show(fork.lsn)}"
 
 
 def _fork(line: str) -> Fork:

@@ -6,6 +6,7 @@ GET  /status /cluster /primary /replica /reader /health /metrics
 GET, members only: /upgrade/bundle
 POST /orders {"order", arguments}: operator commands; those of release a42a8e5 also have their own paths
      PostgreSQL's user and the other generation's agents may give only the order `turn`
+     the partner's agents only the order `region`, and they may ask for /passwords
 POST /pacemaker/…, for Pacemaker on this node (`http.pacemaker`)
 POST /wake /rejoin {"name"} /vote {seal} /seal {seal}
 POST, members only: /pulse-key /passwords /promise {promise}
@@ -15,6 +16,7 @@ POST, members only: /relay/lease {write} /relay/routes {"vip"} /relay/route {cha
 from __future__ import annotations
 
 import io
+import ipaddress
 import json
 import os
 import traceback
@@ -25,7 +27,7 @@ from typing import Any, Protocol
 from urllib.parse import parse_qs
 
 from failover_agent.adapters.http import bundles, checks, pacemaker, relay_json
-from failover_agent.adapters.http.identity import AgentIdentities
+from failover_agent.adapters.http.identity import AGENT, AgentIdentities
 from failover_agent.core import requests
 from failover_agent.core.failover.seals import Seal, Sealed
 from failover_agent.core.lease.promises import Promise
@@ -43,6 +45,7 @@ from failover_agent.json_values import NotUnderstood, decode, encode
 
 MOST_BODY_BYTES = 64 * 1024
 _FOR_POSTGRES = ("/archive", "/restore", "/backup")
+_FOR_PARTNER = (requests.PATH, "/passwords")
 _STATUS = {
     200: "200 OK",
     400: "400 Bad Request",
@@ -86,6 +89,7 @@ class AgentApi(Protocol):
 
     def order(self, order: OperatorRequest, *, from_member: bool) -> dict[str, object]: ...
 
+    def order_from_partner(self, order: OperatorRequest) -> dict[str, object]: ...
     def may_archive(self, name: str) -> dict[str, object]: ...
 
     def may_restore(self, name: str, segment_bytes: int) -> dict[str, object]: ...
@@ -126,7 +130,9 @@ class App:
         passwords: Callable[[], Mapping[str, object]] = dict,
         bundle: Callable[[], Path | None] = lambda: None,
         other_generation: Iterable[str] = (),
+        partner_network: str = "",
     ) -> None:
+        self._partner = ipaddress.ip_network(partner_network) if partner_network else None
         self._other_generation = frozenset(other_generation)
         self._identities = identities or AgentIdentities()
         self._passwords = passwords
@@ -204,6 +210,8 @@ class App:
 
     def _answer(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         path, method = str(environ.get("PATH_INFO", "")), str(environ.get("REQUEST_METHOD", ""))
+        if self._is_of_partner(environ):
+            return self._answer_partner(environ, method, path)
         self._check_who(environ)
         method = "GET" if method == "HEAD" else method
         route = self._routes.get((method, path))
@@ -211,6 +219,24 @@ class App:
             known = any(path == p for _, p in self._routes)
             raise Answer(405 if known else 404, {"why": f"no {method} {path}"})
         return route(environ)
+
+    def _is_of_partner(self, environ: Mapping[str, Any]) -> bool:
+        """True for a caller in the partner's network. Its certificate may bear a member's name (X5)."""
+        if self._partner is None or environ.get("wsgi.url_scheme") != "https":
+            return False
+        return ipaddress.ip_address(environ["REMOTE_ADDR"]) in self._partner
+
+    def _answer_partner(self, environ: Mapping[str, Any], method: str, path: str) -> tuple[int, object]:
+        if environ.get("SSL_CLIENT_S_DN_OU") != AGENT or method != "POST" or path not in _FOR_PARTNER:
+            raise Answer(403, {"why": f"only a member may {method} {path}"})
+        if path != requests.PATH:
+            return self._tell_passwords(environ)
+        words = dict(_body(environ))
+        try:
+            told = self._agent.order_from_partner(OperatorRequest(str(words.pop("order", "")), words))
+        except ValueError as error:
+            raise Answer(400, {"why": str(error)}) from error
+        return (200 if told.get("ok") else 409), told
 
     def _check_who(self, environ: Mapping[str, Any]) -> None:
         """Admit members' agents over TLS; over a Unix socket, root, and PostgreSQL for its WAL."""

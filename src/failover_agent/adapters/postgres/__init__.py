@@ -18,7 +18,7 @@ from failover_agent.adapters.postgres.replication.sealing import Sealing
 from failover_agent.adapters.postgres.replication.slots import Slots
 from failover_agent.adapters.postgres.replication.synchronous import Synchronous
 from failover_agent.adapters.postgres.server import busy, process
-from failover_agent.adapters.postgres.server.control import ServerControl
+from failover_agent.adapters.postgres.server.control import COMMAND_TIMEOUT_S, ServerControl
 from failover_agent.adapters.postgres.server.observe import ServerObserver
 from failover_agent.adapters.postgres.server.shutdown import KILL_TIMEOUT_S
 from failover_agent.core.backup.archive import Unarchived
@@ -35,6 +35,12 @@ from failover_agent.ports import Clock, Progress
 __all__ = ["LocalPostgres", "PostgresPlan"]
 
 CHECKPOINT_TIMEOUT_S = 600.0
+# ALTER SUBSCRIPTION works only in the subscription's database; the catalog is shared. Without its slot name,
+# a later DROP SUBSCRIPTION leaves the publisher's slot to the cluster that this one was detached from.
+_DISABLE_SUBSCRIPTIONS = """
+WITH changed AS (UPDATE pg_subscription SET subenabled = false, subslotname = NULL RETURNING 1)
+SELECT count(*) FROM changed
+"""
 
 
 class LocalPostgres:
@@ -182,6 +188,10 @@ class LocalPostgres:
 
     def mend_roles(self) -> tuple[str, ...]:
         return self._roles.mend()
+
+    def disable_subscriptions(self) -> int:
+        row = self._sql.do(_DISABLE_SUBSCRIPTIONS, COMMAND_TIMEOUT_S)
+        return int(row[0]) if row else 0
 
     def prove_upstream(self, upstream: str, *, to_clone: bool = False) -> None:
         passwords.catch_up(self._plan, self._ask_passwords, [upstream])

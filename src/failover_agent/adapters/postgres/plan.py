@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
+from failover_agent.core.regions.partner import qualified
 from failover_agent.errors import PostgresFailed
 
 SUPERUSER = "postgres"
@@ -38,6 +39,9 @@ class PostgresPlan:
     state_dir: Path
     client_cert: Path | None = None
     replicas: tuple[str, ...] = ()  # their names
+    cluster: str = ""
+    partners: Mapping[str, str] = field(default_factory=dict)  # qualified name → address
+    timeline_parity: int | None = None  # with a partner (X4)
 
     @property
     def wal_dir(self) -> Path:
@@ -90,12 +94,14 @@ class PostgresPlan:
 
     def conninfo(self, upstream: str, *, user: str, application_name: str, database: str = "") -> str:
         """Return the connection string for another member's replication port, without a password."""
-        address = self.members.get(upstream)
+        address = self.members.get(upstream) or self.partners.get(upstream)
         if address is None:
             raise PostgresFailed(
                 f"{upstream!r} is not among the members {', '.join(sorted(self.members))}",
                 hint="Run playbooks/site.yml, so that every node knows every other.",
             )
+        if upstream in self.partners:  # never the name of one of its synchronous standbys (X5)
+            application_name = application_name.removesuffix(self.node) + qualified(self.cluster, self.node)
         parts = [
             f"host={address} port={self.replication_port} user={user} application_name={application_name}",
             f"passfile={self.passfile} sslmode=verify-ca sslrootcert={self.tls_ca}",
@@ -108,5 +114,5 @@ class PostgresPlan:
         return " ".join(parts)
 
     def member_at(self, address: str) -> str:
-        """Name of the member with this address; empty when there is none."""
-        return next((name for name, own in self.members.items() if own == address), "")
+        """Name of the member or partner's node with this address; empty when there is none."""
+        return next((name for name, own in {**self.members, **self.partners}.items() if own == address), "")

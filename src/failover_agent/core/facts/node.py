@@ -23,7 +23,13 @@ def slept_longer_than_the_lease(s: Snapshot) -> bool:
 
 
 def the_lease_is_mine(s: Snapshot) -> bool:
-    return s.mine is not None and s.now < s.mine.valid_until
+    """True if this node holds a lease that makes it the primary. A standby leader's does not."""
+    return s.mine is not None and s.now < s.mine.valid_until and not s.mine.item.follows
+
+
+def i_lead(s: Snapshot) -> bool:
+    """True if this node holds the lease of a standby cluster."""
+    return s.mine is not None and s.now < s.mine.valid_until and s.mine.item.follows
 
 
 def the_lease_is_not_mine(s: Snapshot) -> bool:

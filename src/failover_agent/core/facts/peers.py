@@ -13,7 +13,8 @@ from failover_agent.core.lease.promises import anybody_may_claim
 from failover_agent.core.lease.suspicion import free_since
 from failover_agent.core.model import LeaseSeen, NodeReport, Server, ServerState
 from failover_agent.core.monitoring.liveness import IDLE_BYTES, has_room
-from failover_agent.core.replication.rejoin import RejoinMethod, choose_way
+from failover_agent.core.regions.partner import is_qualified
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_way, is_behind
 from failover_agent.core.snapshot import Snapshot
 
 CONNECT_S = 5.0  # how long a running standby may take to stream before its WAL is doubted
@@ -179,14 +180,57 @@ def serving_holder(s: Snapshot) -> NodeReport | None:
     """Return the report of another node that holds the lease and is primary on the lease's timeline.
 
     Following a timeline that no lease names is unsafe: the next promotion skips only the named timelines, and
-    may reuse its number (N2).
+    may reuse its number (N2). In a standby cluster this is the standby leader, and for that the partner's
+    primary.
     """
+    if f.i_lead(s):
+        return _partners_holder(s)
     holder = _last_holder(s)
     report = s.report_of(holder) if holder and holder != s.me.name else None
     if report is None or not report.holds_lease or not isinstance(report.server, Server):
         return None
     named = isinstance(s.lease, LeaseSeen) and report.server.timeline <= s.lease.item.timeline
+    if named and report.leads and isinstance(s.lease, LeaseSeen) and s.lease.item.follows:
+        return report if _may_follow_standby(s, report.server) else None
     return report if named and report.server.state is ServerState.PRIMARY else None
+
+
+def _partners_holder(s: Snapshot) -> NodeReport | None:
+    """Return the writer's primary, or its standby leader if that has WAL which a switchover left for us."""
+    own, view = s.mine.item.pairing if s.mine else None, s.partner
+    if own is None or own.state != "standby" or view is None or view.cluster != own.partner:
+        return None
+    lease, theirs, report = view.lease, view.pairing, view.holder
+    if lease is None or theirs is None or report is None or not isinstance(report.server, Server):
+        return None
+    if theirs.handed_at is not None and theirs.term == own.term + 1:
+        return report if _may_follow_standby(s, report.server) else None
+    writes = theirs.state == "writer" and theirs.term == own.term == view.highest_term
+    is_named = report.server.timeline <= lease.timeline and report.name.endswith(f".{lease.holder}")
+    return report if writes and is_named and report.server.state is ServerState.PRIMARY else None
+
+
+def _may_follow_standby(s: Snapshot, theirs: Server) -> bool:
+    """True unless that would replace this node's data by a standby's that may be older.
+
+    A standby that streams from the writer is current. One that is merely behind this node catches up.
+    """
+    mine = s.server
+    if theirs.state is not ServerState.STANDBY:
+        return False
+    if not isinstance(mine, Server) or mine.state is ServerState.ABSENT:
+        return True
+    if mine.state is not ServerState.STARTING and not f.a_rewind_was_interrupted(s):
+        if choose_way(mine, mine.received_lsn, theirs) is RejoinMethod.FOLLOW:
+            return True
+        if is_behind(theirs, mine):
+            return False
+    return theirs.streaming and is_qualified(theirs.upstream)
+
+
+def i_cascade_through_a_slot(s: Snapshot) -> bool:
+    item = s.item()
+    return item is not None and item.follows and isinstance(s.server, Server) and bool(s.server.slot)
 
 
 def another_node_serves(s: Snapshot) -> bool:

@@ -60,7 +60,8 @@ def unfit(candidate: Candidate, lease: LeaseItem, lag_limit_bytes: float) -> str
     if why := _off_the_line(server, lease):
         return why
     lag = lease.lsn - on_the_line(server, lease)
-    if lag > lag_limit_bytes:
+    gets_the_rest = lease.pairing is not None and lease.pairing.state == "standby"  # from the partner
+    if lag > lag_limit_bytes and not gets_the_rest:
         return f"it lags by {lag} bytes; the limit is {lag_limit_bytes}"
     return ""
 

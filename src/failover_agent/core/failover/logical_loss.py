@@ -20,6 +20,8 @@ Lost = Mapping[str, tuple[str, ...]]  # by the standby that would be promoted
 
 def logical_slots_at_risk(s: Snapshot) -> Lost:
     """Return the slots that each standby lacks, as far as the reports show."""
+    if (item := s.item()) and item.follows:
+        return {}  # logical slots stay in the region that writes
     if s.me.replica:
         return {}  # it is never promoted, and the other nodes report on themselves
     told = {r.name: r.kept for r in s.fresh() if _is_standby(r)}

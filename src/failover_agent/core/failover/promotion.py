@@ -52,8 +52,13 @@ def standing(
     lease_epoch: int,
     last_holder: str,
     history: Mapping[int, Promotion] | Unknown,
+    *,
+    follows: bool = False,
 ) -> PromotionStatus:
-    """Classify `own`. `timeline` is this node's (0: unknown); the epoch and holder are the cluster's."""
+    """Classify `own`. `timeline` is this node's (0: unknown); the epoch and holder are the cluster's.
+
+    `follows`: it is a standby cluster, whose epoch will have no promotion.
+    """
     if own is None or own.epoch >= lease_epoch:
         return PromotionStatus.IN_LINE  # there was no later claim
     if 0 < timeline <= own.from_timeline:
@@ -69,7 +74,7 @@ def standing(
     later = [p for p in history.values() if p.epoch > own.epoch]
     if any(p.began.timeline <= own.began.timeline for p in later):
         return PromotionStatus.ABANDONED  # a successor began where ours did, without ours
-    return PromotionStatus.IN_LINE if lease_epoch in history else PromotionStatus.UNJUDGED
+    return PromotionStatus.IN_LINE if follows or lease_epoch in history else PromotionStatus.UNJUDGED
 
 
 def to_note(promotion: Promotion) -> dict[str, str]:

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from failover_agent.core.failover.fencing import unfenced_after_claim
 from failover_agent.core.model import Fork, Holder, LeaseItem, Mode, Server, ServerState, Stack, SyncSet
+from failover_agent.core.regions.partner import is_qualified
 from failover_agent.core.upgrade.upgrading import LeaseUpgrade
 
 UPGRADE_SCHEMA_VERSION = 5
@@ -27,7 +28,7 @@ def renewal(
 
     `members`: the nodes that may claim in async mode; empty: any node.
     """
-    server = _unless_outdated(old, server)
+    old, server = _as_it_follows(old, server), _unless_outdated(old, server)
     return _open_to(old, members).but(
         holder=holder,
         token=token,
@@ -74,8 +75,9 @@ def claim(
     if old is None:
         first = _first(cluster, holder, token, ttl_s, server, agent, mode)
         return first.but(suspect_after_s=suspect_after_s, clients=clients)
-    old = upgrade_canceled(old)
-    if old.last_holder == holder.name and server.state is ServerState.STANDBY:  # saves its promotion a write
+    old = _as_it_follows(upgrade_canceled(old), server)
+    is_promoted = server.state is ServerState.STANDBY and not old.follows
+    if old.last_holder == holder.name and is_promoted:  # saves its promotion a write
         old = old.but(reserved_timeline=max(old.highest_timeline, server.timeline) + 1)
     return old.but(
         system_identifier=old.system_identifier or server.system_identifier,
@@ -95,7 +97,7 @@ def claim(
         offered_to="",
         released_by="",
         early_claimants=(),
-        unfenced=unfenced_after_claim(old, holder) if fences else (),
+        unfenced=unfenced_after_claim(old, holder) if fences and not old.follows else (),
     )
 
 
@@ -128,7 +130,7 @@ def release(
     The sync set and `may_claim` stay, as the members still hold the same commits. Only a holder that lost its
     data is removed.
     """
-    server = _unless_outdated(old, server)
+    old, server = _as_it_follows(old, server), _unless_outdated(old, server)
     gone = old.holder.name if old.holder and data_lost else ""
     return old.but(
         holder=None,
@@ -204,6 +206,17 @@ def upgrade_committed(old: LeaseItem, identifier: str, built: tuple[str, ...]) -
         reserved_timeline=old.highest_timeline,
         schema_version=schema_version(old.mode, old.paused, old.stack),
     )
+
+
+def _as_it_follows(old: LeaseItem, server: Server) -> LeaseItem:
+    """Name a standby leader's timeline even if it is lower: a rewind to the partner can lower it (X3)."""
+    if old.pairing is None or not old.follows or server.state is not ServerState.STANDBY:
+        return old
+    if server.streaming and is_qualified(server.upstream):
+        old = old.but(pairing=replace(old.pairing, streamed=True))
+    if not 0 < server.timeline < old.timeline:
+        return old
+    return old.but(timeline=server.timeline, history=(), reserved_timeline=old.highest_timeline)
 
 
 def _unless_outdated(old: LeaseItem, server: Server) -> Server:

@@ -1,7 +1,7 @@
 """Decide how long a standby's gate stays open for readers (G6).
 
-Invariant: a node that holds the lease, is claiming it, or is not in recovery never gets a deadline. If
-something is unknown, the current deadline is not extended and simply expires.
+Invariant: a node that holds a primary's lease, is claiming a lease, or is not in recovery never gets a
+deadline. If something is unknown, the current deadline is not extended and simply expires.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ def reads_until(s: Snapshot) -> float | Unknown | None:
     A standby starts serving readers once it streams from the holder, and continues for the rest of that
     epoch: reads survive the primary's death, and end with its successor's epoch.
     """
-    if f.slept_longer_than_the_lease(s) or s.mine is not None or s.claiming or s.job:
+    if f.slept_longer_than_the_lease(s) or (s.mine is not None and not f.i_lead(s)) or s.claiming or s.job:
         return None
     if f.a_rewind_was_interrupted(s):
         return None
@@ -27,7 +27,9 @@ def reads_until(s: Snapshot) -> float | Unknown | None:
         return None
     if isinstance(s.lease, Unknown):
         return s.lease
-    if f.my_data_is_foreign(s) or not _follows(s.server, s.lease, s.reading_epoch):
+    if (own := s.lease.item.pairing) and s.lease.item.follows and not own.streamed:
+        return None  # it may have commits that a takeover lost (X3)
+    if f.my_data_is_foreign(s) or not (f.i_lead(s) or _follows(s.server, s.lease, s.reading_epoch)):
         return None
     # read_at is the receipt, at most a request timeout after the sending, which the margin covers (L5).
     return s.lease.read_at + s.lease.item.ttl_s - s.timings.margin_s

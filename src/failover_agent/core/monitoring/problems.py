@@ -14,6 +14,7 @@ from failover_agent.core.failover import logical_loss, pausing
 from failover_agent.core.lease.suspicion import expires_at
 from failover_agent.core.model import LeaseItem, LeaseSeen, Server, SyncProgress, Unknown
 from failover_agent.core.monitoring import diagnostics, liveness
+from failover_agent.core.regions import problems as regions
 from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import (
@@ -41,7 +42,7 @@ def problems(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
     """Return every problem that needs an operator's attention."""
     at_risk = logical_loss.errors(logical_loss.logical_slots_at_risk(s))
     here = (*_of_the_data(s), *_of_the_sync_set(s), *_alarms(s))
-    here = (*here, *_of_the_archive(s.archiving))
+    here = (*here, *_of_the_archive(s.archiving), *regions.problems(s))
     return (*_of_the_lease(s, cluster), *_of_nobody(s), *pausing.problem(s), *here, *at_risk)
 
 

@@ -31,7 +31,7 @@ def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
             f"{me} is the primary, or the last node that held the lease",
             f"Make another node the primary (`failoverctl switchover`), {_AGAIN}",
         )
-    if item is None or holder is None or not holder.serving:
+    if item is None or holder is None or not (holder.serving or holder.leads):
         return Obstacle(
             f"{me} sees no serving primary to copy from",
             f"Wait until `failoverctl status` on {me} shows a node `running`, {_AGAIN}",

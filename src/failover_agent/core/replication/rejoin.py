@@ -32,6 +32,12 @@ def choose_way(mine: Server, my_end: int, primary: Server) -> RejoinMethod:
     return RejoinMethod.FOLLOW if my_end <= shared_until else RejoinMethod.REWIND
 
 
+def is_behind(one: Server, other: Server) -> bool:
+    """True if `other` has all the WAL of `one`, and more."""
+    follows = choose_way(one, one.received_lsn, other) is RejoinMethod.FOLLOW
+    return follows and one.received_lsn < other.received_lsn
+
+
 def last_shared(mine: Server, primary: Server) -> tuple[int, int]:
     """Return the last common timeline and where the first of the two left it; (0, 0) if there is none."""
     shared = (0, 0)

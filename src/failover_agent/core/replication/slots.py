@@ -9,6 +9,9 @@ the primary's own slot stays at this node's last restart point, from which a rew
 A replica has a slot on the primary only while it answers, and on the standbys only while it has one there. It
 keeps no slots itself, and returns through the WAL archive (S11).
 
+A partner cluster counts as one more member, which streams without its slot. A standby leader advances its
+standbys' slots as a primary does, and treats the partner as its primary.
+
 Invariant: no slot retains more than `max_slot_wal_keep_size`; an invalidated slot is recreated. An inactive
 slot with our prefix that belongs to no other member is dropped. Users' slots are never touched, except for a
 former primary's own failover slot that keeps PostgreSQL from synchronizing the new primary's.
@@ -116,17 +119,19 @@ def slot_name(member: str) -> str:
 
 
 def plan(
-    seen: SlotsSeen, others: Iterable[str], holder: str, theirs: RetainedWal | None
+    seen: SlotsSeen, others: Iterable[str], holder: str, theirs: RetainedWal | None, *, leads: bool = False
 ) -> tuple[Change, ...]:
     """Return the changes to make on this node, in order.
 
     `theirs` is the report of the primary `holder`, if that is another node. Without it a standby changes
-    nothing, because it cannot know which WAL is still needed.
+    nothing, because it cannot know which WAL is still needed. A standby that `leads` knows that itself.
     """
     names = list(others)
-    if not seen.primary and (theirs is None or not theirs.oldest_wal):
+    if not seen.primary and not leads and (theirs is None or not theirs.oldest_wal):
         return ()
     goals = _on_primary(seen, names) if seen.primary else _on_standby(seen, names, holder, theirs)
+    if leads:
+        goals = _on_primary(seen, names) | {holder: seen.restart_point}
     changes: list[Change] = [*_drops(seen, names), *_in_the_way(seen, theirs)]
     for name in names:
         changes += _for_member(seen, slot_name(name), goals.get(name, 0))

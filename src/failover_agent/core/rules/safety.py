@@ -10,6 +10,7 @@ from failover_agent.core.facts import peers as o
 from failover_agent.core.failover import pausing as u
 from failover_agent.core.replication import reinit
 from failover_agent.core.rules import details as p
+from failover_agent.core.rules.regions import HOLDING
 from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.rules.upgrading import UPGRADING
 from failover_agent.core.snapshot import (
@@ -51,6 +52,8 @@ SAFETY = (
         detail=p.which_volume,
         do="See `failoverctl explain storage-hung`.",
     ),
+    # Above `busy`: a new term must not wait for a clone.
+    *HOLDING,
     # Above `busy`: the start job would wait for minutes. The server lacks WAL, so no replay is lost.
     Rule(
         "start-anew",

@@ -104,6 +104,13 @@ STANDBY = (
         then=lambda s: (Follow(p.holder(s)),),
         because="the primary has changed: following the new one",
     ),
+    Rule(
+        "cascade",
+        when=(f.i_am_a_standby, o.another_node_serves, o.i_cascade_through_a_slot),
+        then=lambda s: (Follow(p.holder(s)),),
+        because="this is a standby cluster now: streaming without a slot, as a standby has no logical"
+        " slots to synchronize",
+    ),
     # Only when not streaming: otherwise commits may wait for this node, so the operator picks the time.
     Rule(
         "restart-held",

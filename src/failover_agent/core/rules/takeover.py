@@ -11,6 +11,7 @@ from failover_agent.core.failover import claiming as c
 from failover_agent.core.failover import pacemaker as m
 from failover_agent.core.failover import pausing as u
 from failover_agent.core.rules import details as p
+from failover_agent.core.rules.regions import CLAIMING
 from failover_agent.core.rules.rule import Rule
 
 TAKEOVER = (
@@ -27,6 +28,7 @@ TAKEOVER = (
         because="Pacemaker wants PostgreSQL stopped on this node",
         do="`crm_mon -1` shows whether the node is in standby, or the `postgresql` resource is disabled.",
     ),
+    *CLAIMING,
     Rule(
         "bootstrap",
         when=(f.there_is_no_lease_item, f.i_may_bootstrap, o.everybody_has_no_data, o.i_am_first_by_name),

@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from failover_agent.core import snapshot as s
 from failover_agent.core.backup.archive import Unarchived, unarchived
 from failover_agent.core.facts.node import a_claim_would_be_early
 from failover_agent.core.model import Server, ServerState, Unknown
+from failover_agent.core.regions.partner import is_qualified
+from failover_agent.core.regions.terms import first_item
 from failover_agent.errors import AgentError, PeerRefused, PostgresFailed, RewindNotBegun
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress
 from failover_agent.runtime.actions.handover import recover_primary, switch_over
+from failover_agent.runtime.actions.regions import change_pair
 from failover_agent.runtime.actions.restore import let_claim, restore
 from failover_agent.runtime.actions.step_down import step_down
 from failover_agent.runtime.actions.storage_failure import leave_full_disk, leave_hung_storage
@@ -32,7 +36,10 @@ class Executor:
         self._context = context
         self._observer = observer
         self._refused_rewinds = 0
-        self._numbers = TimelineNumbers(context.me, context.keeper)
+        regions = context.regions
+        self._numbers = TimelineNumbers(
+            context.me, context.keeper, regions.view().parity if regions else None
+        )
         self._seen: s.Snapshot | None = None  # input of the current decision
         self._upgrade = UpgradeSteps(context, observer.expect_primary)
         self._hands: dict[type, Callable[[Any], object]] = {
@@ -41,6 +48,7 @@ class Executor:
             s.UnbindVips: lambda _: context.unbind_vips(),
             s.StopPostgres: lambda _: context.ports.postgres.stop(FENCE_STOP_S),
             s.Claim: self._claim,
+            s.ChangePair: lambda a: change_pair(context, a, self._seen) if self._seen else None,
             s.GatherSeals: lambda a: context.campaign.gather(a.seen, a.members),
             s.Release: self._release,
             s.Init: self._init,
@@ -83,7 +91,8 @@ class Executor:
             self._numbers.claims(action.seen.item)
         if self._context.sealer.against():
             crash_point("sealed-before-claim")
-        self._context.keeper.claim(action.seen)
+        view = self._seen.partner if self._seen and action.follows else None
+        self._context.keeper.claim(action.seen, partial(first_item, view=view) if view else None)
         self._context.wake()
 
     def _release(self, action: s.Release) -> None:
@@ -110,9 +119,8 @@ class Executor:
             crash_point("shut-before-intent")
             context.promotions.intend(action.epoch, timeline)
             crash_point("intended-before-promote")
-            context.ports.postgres.promote(
-                PROMOTE_S, mine.valid_until, above=above, unarchived=self._unarchived()
-            )
+            deadline = min(mine.valid_until, context.keeper.permitted_until(mine.item))  # N2, X1
+            context.ports.postgres.promote(PROMOTE_S, deadline, above=above, unarchived=self._unarchived())
         except AgentError as error:
             context.jobs.failed_starts += 1
             if isinstance(error, PostgresFailed):
@@ -300,7 +308,8 @@ class Executor:
     def _copy(self, upstream: str, progress: Progress) -> None:
         """Clone from the latest backup if that is faster; otherwise, or if that fails, from the primary."""
         context, where = self._context, "the copy of the last backup"
-        if context.ports.copies is None:
+        item = self._observer.item
+        if context.ports.copies is None or (item and item.follows):  # its own backups are of earlier terms
             context.ports.postgres.clone(upstream, progress)
             return
         try:
@@ -321,6 +330,13 @@ class Executor:
 
     def _get_permit(self, holder: str) -> None:
         """Get the holder's permit: only one node at a time may rewind or overwrite its data (N5)."""
+        if is_qualified(holder):  # this node is the standby leader, so it gives the permits
+            if not self._context.rejoin_permit.is_free():
+                raise PeerRefused(
+                    "another node is rejoining: nodes rejoin one at a time",
+                    hint="No action is needed; the agent will retry.",
+                )
+            return
         is_replica = self._context.settings.me.replica  # its copy never counts, so it takes no turn (S11)
         answer = is_replica or self._context.ports.peers.ask_rejoin(holder)
         if isinstance(answer, Unknown):

@@ -41,15 +41,34 @@ def switch_over(context: AgentContext, order: SwitchoverRequest) -> None:
     """Perform a requested switchover. If it is refused, this node remains the primary."""
     try:
         target = _choose(context, order.to)
-        context.pacemaker.ask_to_move(target)
-        pause_poolers(context)
-        result = hand_over(context, target)
+        if epoch := context.keeper.leading_epoch():
+            result = _hand_over_leading(context, target, epoch)
+        else:
+            context.pacemaker.ask_to_move(target)
+            pause_poolers(context)
+            result = hand_over(context, target)
     except AgentError as error:
         context.journal.event("switchover-failed", to=order.to, why=str(error.args[0]))
         context.pending.answer_switchover(order.number, error=error)
     else:
         context.pending.answer_switchover(order.number, result)
     context.ports.postgres.await_exit()
+
+
+def _hand_over_leading(context: AgentContext, target: str, epoch: int) -> HandedOver:
+    """Make `target` the standby leader once it has all that this node received. Raises AgentError."""
+    since, postgres = context.ports.clock.now(), context.ports.postgres
+    postgres.follow("")
+    server = postgres.observe(fresh=True)
+    has_all = isinstance(server, Server) and wait_for(context, [target], server.received_lsn, CATCH_UP_S)
+    if not has_all or not context.keeper.release(target):
+        raise PeerRefused(
+            f"{target} has not caught up within {CATCH_UP_S:g} s, or DynamoDB did not confirm the release",
+            hint="Check `failoverctl status`, and run the command again.",
+        )
+    context.ports.peers.wake(target)
+    context.journal.event("handed-over", to=target, epoch=epoch)
+    return HandedOver(target, epoch, since)
 
 
 def pause_poolers(context: AgentContext, hold_s: float = 0.0) -> None:

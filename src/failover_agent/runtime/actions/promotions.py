@@ -92,12 +92,13 @@ class Promotions:
         epoch, last = lease.item.epoch, lease.item.last_holder
         if own.epoch >= epoch or 0 < server.timeline <= own.from_timeline:
             return standing(own, self._me, server.timeline, epoch, last, {})
-        return standing(own, self._me, server.timeline, epoch, last, self._read(epoch))
+        history = self._read(epoch, follows := lease.item.follows)
+        return standing(own, self._me, server.timeline, epoch, last, history, follows=follows)
 
-    def _read(self, epoch: int) -> Mapping[int, Promotion] | Unknown:
+    def _read(self, epoch: int, follows: bool) -> Mapping[int, Promotion] | Unknown:
         """Read the history. It is cached for the epoch once it contains that epoch's entry."""
         in_epoch, known = self._history
-        if in_epoch == epoch and (epoch in known or self._clock.now() < self._incomplete_until):
+        if in_epoch == epoch and (follows or epoch in known or self._clock.now() < self._incomplete_until):
             return known
         notes = self._store.notes(HISTORY)
         if isinstance(notes, Unknown):

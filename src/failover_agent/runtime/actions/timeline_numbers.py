@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from failover_agent.core.model import LeaseItem
+from failover_agent.core.regions.terms import next_own
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 
 
@@ -20,8 +21,9 @@ class _Next(NamedTuple):
 
 
 class TimelineNumbers:
-    def __init__(self, me: str, keeper: LeaseKeeper) -> None:
-        self._me, self._keeper = me, keeper
+    def __init__(self, me: str, keeper: LeaseKeeper, parity: int | None = None) -> None:
+        """With a partner, this cluster's timelines have the `parity` (X4)."""
+        self._me, self._keeper, self._parity = me, keeper, parity
         self._next: _Next | None = None
 
     def claims(self, old: LeaseItem) -> None:
@@ -32,6 +34,8 @@ class TimelineNumbers:
         if self._next is None or self._next.epoch != item.epoch:
             self._next = _Next(item.epoch, item.highest_timeline, is_followed=True)
         above = max(self._next.above, item.timeline, own)
+        if self._parity is not None:
+            above = next_own(above, self._parity) - 1
         lacking = self._next.is_followed and item.reserved_timeline <= above
         if lacking and not self._keeper.reserve_timeline(item.epoch, above + 1):
             return None

@@ -79,7 +79,7 @@ class UpgradeSteps:
 
     def _begin(self, seen: Snapshot) -> None:
         plan = _part(seen).plan
-        if self._context.keeper.write_upgrade(plan.epoch, lambda item: writes.upgrade_begun(item, plan)):
+        if self._context.keeper.write_change(plan.epoch, lambda item: writes.upgrade_begun(item, plan)):
             crash_point("upgrade-named-before-stop")
             self._wake_all()
 
@@ -109,7 +109,7 @@ class UpgradeSteps:
         """Write the point of no return. The keeper resends an unanswered write, and blocks others (S4)."""
         part = _part(seen)
         crash_point("upgrade-built-before-commit")
-        if self._context.keeper.write_upgrade(
+        if self._context.keeper.write_change(
             part.plan.epoch, lambda item: writes.upgrade_committed(item, part.identifier, part.links)
         ):
             crash_point("upgrade-committed-before-switch")
@@ -160,7 +160,7 @@ class UpgradeSteps:
         """Make the commit impossible. Nothing is undone until the lease shows that."""
         keeper, item = self._context.keeper, seen.item()
         if seen.mine is not None:
-            keeper.write_upgrade(seen.mine.epoch, writes.upgrade_canceled)
+            keeper.write_change(seen.mine.epoch, writes.upgrade_canceled)
         elif item is not None:
             keeper.write_for_nobody(item, writes.upgrade_canceled(item))
         crash_point("upgrade-canceled-before-undo")

@@ -61,6 +61,9 @@ class Command(ABC):
     def in_round(self, context: AgentContext, seen: Snapshot) -> None:  # noqa: B027  # likewise
         """Run the part of the command, if any, that must happen between two decisions of the loop."""
 
+    def works_in_a_pair(self, order: OperatorRequest) -> bool:  # noqa: ARG002  # used by subclasses
+        return True
+
     def why_nobody(self, asked: CommandContext) -> str:  # noqa: ARG002  # used by subclasses
         return "no primary currently holds the lease"
 
@@ -72,6 +75,7 @@ class Command(ABC):
         """Execute the command here or forward it; return the result or the refusal."""
         try:
             self._refuse_a_replica(asked)
+            self._refuse_in_a_pair(asked)
             return self.carry_out(asked) if self.acts_here(asked) else self._pass_on(asked)
         except AgentError as error:
             return error.refusal(self.does(asked.order))
@@ -85,6 +89,16 @@ class Command(ABC):
                 f"{name} is a replica, which never becomes the primary",
                 expected=f"one of {names}",
                 hint=f"Nothing was changed. Name one of {names}.",
+            )
+
+    def _refuse_in_a_pair(self, asked: CommandContext) -> None:
+        item = asked.seen.item() if asked.seen else None
+        if item and item.pairing and item.is_paired and not self.works_in_a_pair(asked.order):
+            raise self.refused(
+                asked.order,
+                f"this cluster is paired with {item.pairing.partner}",
+                expected="a cluster without a partner",
+                hint="Nothing was changed. End the pair first: `failoverctl region detach`.",
             )
 
     def _pass_on(self, asked: CommandContext) -> dict[str, object]:

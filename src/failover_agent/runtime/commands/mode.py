@@ -13,6 +13,7 @@ from typing import cast, get_args
 from failover_agent.core.facts.node import i_am_primary
 from failover_agent.core.lease.lease_writes import switched
 from failover_agent.core.model import Mode, Server
+from failover_agent.core.regions.terms import resuming
 from failover_agent.core.replication.sync_choice import least_acknowledgements
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
@@ -59,6 +60,12 @@ class SwitchMode(Command):
         mine, mode = context.keeper.mine(), _mode(ticket.order)
         if mine is None:
             context.pending.close(ticket, error=self._not_by(ticket.order, context.me, "lost the lease"))
+        elif mine.item.follows and (own := mine.item.pairing):  # it applies once this cluster writes
+            ticket.before = ticket.before or own.mode
+            if own.mode == mode:
+                context.pending.close(ticket)
+            elif context.keeper.write_change(mine.epoch, lambda item: resuming(item, mode)):
+                context.wake()
         elif mine.item.mode == mode:
             context.pending.close(ticket)
         elif not (mine.was_primary or i_am_primary(seen)):  # a primary waiting for standbys may switch

@@ -30,6 +30,9 @@ class SwitchStack(LeaseChange):
     def does(self, order: OperatorRequest) -> str:
         return f"hand control of failover to {_names(_stack(order))}"
 
+    def works_in_a_pair(self, order: OperatorRequest) -> bool:
+        return _stack(order) == "agents"
+
     def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
         if order.text("stack") not in get_args(Stack):
             known = " or ".join(get_args(Stack))

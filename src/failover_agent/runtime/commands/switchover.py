@@ -38,7 +38,8 @@ class Switchover(Command):
         context = asked.context
         mine = context.keeper.mine()
         log_order(context, asked.order, mine.epoch if mine else 0)
-        _checkpoint_first(context, mine is not None and is_needed_as_standby(mine.item))
+        if not context.keeper.leading_epoch():
+            checkpoint_first(context, mine is not None and is_needed_as_standby(mine.item))
         lost = logical_slots_at_risk(asked.seen) if asked.seen is not None else {}
         late = self.refused(
             asked.order,
@@ -61,7 +62,7 @@ class Switchover(Command):
         }
 
 
-def _checkpoint_first(context: AgentContext, stops_cleanly: bool) -> None:
+def checkpoint_first(context: AgentContext, stops_cleanly: bool) -> None:
     """Checkpoint on the caller's thread while clients are still served, to shorten the shutdown."""
     clock = context.ports.clock
     began = clock.now()
@@ -84,7 +85,11 @@ def _when_it_serves(context: AgentContext, done: HandedOver) -> float:
     clock.wait(threading.Event(), FIRST_ASK_S)
     while clock.now() < until:
         heard = context.ask(done.target)
-        if heard is not None and heard.report.serving and heard.report.epoch > done.epoch:
+        if (
+            heard is not None
+            and (heard.report.serving or heard.report.leads)
+            and heard.report.epoch > done.epoch
+        ):
             return clock.now()
         clock.wait(threading.Event(), ASK_S)
     raise PeerSilent.about(

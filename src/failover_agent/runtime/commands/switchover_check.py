@@ -63,7 +63,9 @@ def _why_not_now(asked: CommandContext) -> str:
     if asked.seen is None:
         return "the primary's agent has just started"
     decision = decide(replace(asked.seen, order=SwitchoverRequest(0, "")))
-    return "" if decision.rule == "switchover" else f"{asked.context.me} is not ready: {decision.because}"
+    return (
+        "" if decision.rule.endswith("switchover") else f"{asked.context.me} is not ready: {decision.because}"
+    )
 
 
 COMMAND = SwitchoverCheck()

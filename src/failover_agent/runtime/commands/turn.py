@@ -47,6 +47,9 @@ class Turn(Command):
     def does(self, order: OperatorRequest) -> str:
         return STEPS[order.text("step")]
 
+    def works_in_a_pair(self, order: OperatorRequest) -> bool:  # noqa: ARG002  # inherited
+        return False
+
     def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
         if order.text("step") not in STEPS:
             raise impossible("step", repr(order.text("step")), f"one of {', '.join(STEPS)}")

@@ -33,6 +33,9 @@ class Upgrade(Command):
     def does(self, order: OperatorRequest) -> str:  # noqa: ARG002  # inherited
         return "upgrade PostgreSQL"
 
+    def works_in_a_pair(self, order: OperatorRequest) -> bool:  # noqa: ARG002  # inherited
+        return False
+
     def check(self, order: OperatorRequest, members: Collection[str]) -> None:
         limit_s = order.words.get("limit_s")
         if order.text("node"):

@@ -6,12 +6,10 @@ item has changed, the write was refused and the lease lost, or the outcome is un
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 from failover_agent.core.lease.lease_writes import with_pause, with_stack
 from failover_agent.core.model import LeaseItem, Stack, Unknown, Version, WriteOutcome
 from failover_agent.runtime.lease.promises import Promises
-from failover_agent.runtime.lease.state import LeaseState, SyncSetChange
+from failover_agent.runtime.lease.state import Change, LeaseState, SyncSetChange
 
 
 def write_sync(lease: LeaseState, epoch: int, promise: SyncSetChange) -> bool:
@@ -56,8 +54,8 @@ def reserve_timeline(lease: LeaseState, epoch: int, number: int) -> bool:
         return lease.mine is not None and lease.mine.item.reserved_timeline == number
 
 
-def write_upgrade(lease: LeaseState, epoch: int, change: Callable[[LeaseItem], LeaseItem]) -> bool:
-    """Begin, commit or cancel a major upgrade. No such write follows one whose outcome is unknown (U1)."""
+def write_change(lease: LeaseState, epoch: int, change: Change) -> bool:
+    """Take a step of a major upgrade or a pair. None follows a write whose outcome is unknown (U1)."""
     with lease.writing:
         if settled(lease, epoch) is None:
             return False

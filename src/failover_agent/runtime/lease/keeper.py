@@ -38,7 +38,7 @@ from failover_agent.runtime.lease.failsafe import Failsafe
 from failover_agent.runtime.lease.gate import Gatekeeper
 from failover_agent.runtime.lease.promises import Promises
 from failover_agent.runtime.lease.saved import Identity, Pending, SavedLease
-from failover_agent.runtime.lease.state import RETRY_S, LeaseState, SyncSetChange
+from failover_agent.runtime.lease.state import RETRY_S, Change, LeaseState, SyncSetChange
 
 
 class LeaseKeeper:
@@ -76,6 +76,10 @@ class LeaseKeeper:
         )
         self.clients = ClientTurns(self._lease)
         self._gate.admits = self.clients.are_admitted
+        self.follow_with_gate, self.permitted_until = (
+            self._lease.follow_with_gate,
+            self._lease.permitted_until,
+        )
         self._timings = timings
         self._clock = clock
         self._last_round = clock.now()
@@ -186,6 +190,9 @@ class LeaseKeeper:
         """Record that a member received this node's message, sent at `sent_at`, as lease holder (F6)."""
         self._lease.heard_by(report, sent_at)
 
+    def ask_permission_of(self, permission: Callable[[LeaseItem], float]) -> None:
+        self._lease.permission = permission
+
     def on_renewal(self, tell: Callable[[], None]) -> None:
         self._lease.renewed = tell
 
@@ -252,15 +259,15 @@ class LeaseKeeper:
     def reserve_timeline(self, epoch: int, number: int) -> bool:
         return changes.reserve_timeline(self._lease, epoch, number)
 
-    def write_upgrade(self, epoch: int, change: Callable[[LeaseItem], LeaseItem]) -> bool:
-        return changes.write_upgrade(self._lease, epoch, change)
+    def write_change(self, epoch: int, change: Change) -> bool:
+        return changes.write_change(self._lease, epoch, change)
 
     def write_for_nobody(self, old: LeaseItem, new: LeaseItem) -> WriteOutcome:
         return changes.for_nobody(self._lease, self.promises, old, new)
 
     # Claiming, releasing, and state that passes to the next run
 
-    def claim(self, seen: LeaseSeen | None) -> None:
+    def claim(self, seen: LeaseSeen | None, change: Change | None = None) -> None:
         """Claim the lease if it is unchanged since `seen`. An unanswered claim is retried by `round`."""
         lease = self._lease
         with lease.writing:
@@ -280,6 +287,7 @@ class LeaseKeeper:
                 fences=lease.id.fences,
                 clients=lease.id.begins_with_clients,
             )
+            item = change(item) if change else item
             condition = Absent() if old is None else Version(old.epoch, old.token)
             with self.promises.lock:
                 if self.promises.bound():
@@ -293,9 +301,9 @@ class LeaseKeeper:
         """Drop this instance from the list of unfenced nodes in the next renewals of `epoch`."""
         self._lease.fenced.add((epoch, instance_id))
 
-    def release(self, offered_to: str, *, data_lost: bool = False) -> bool:
+    def release(self, offered_to: str, *, data_lost: bool = False, change: Change | None = None) -> bool:
         """Close the gate and release the lease. False if DynamoDB did not confirm it in time."""
-        return release.release(self._lease, offered_to, data_lost=data_lost)
+        return release.release(self._lease, offered_to, data_lost=data_lost, change=change)
 
     def bars(self, successor: str) -> bool:
         return release.bars(self._lease, successor)
@@ -358,6 +366,10 @@ class LeaseKeeper:
     def routing_epoch(self) -> int:
         """Return the epoch in which this node routes the endpoints, as a primary with the clients; or 0."""
         return self._gate.epoch_as_primary() if self.clients.are_ours() else 0
+
+    def leading_epoch(self) -> int:
+        """Return the epoch in which this node is the standby leader, or 0."""
+        return mine.epoch if (mine := self.mine()) and mine.item.follows else 0
 
     def prepare(self, epoch: int) -> None:
         """Close the gate and end all sessions before a role change (G6, G7). Raises GateFailed."""

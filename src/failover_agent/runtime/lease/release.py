@@ -6,14 +6,16 @@ import threading
 
 from failover_agent.core.lease import lease_writes as writes
 from failover_agent.core.model import Unknown, Version
-from failover_agent.runtime.lease.state import RETRY_S, LeaseState, has_landed
+from failover_agent.runtime.lease.state import RETRY_S, Change, LeaseState, has_landed
 
 
-def release(lease: LeaseState, offered_to: str, *, data_lost: bool = False) -> bool:
+def release(
+    lease: LeaseState, offered_to: str, *, data_lost: bool = False, change: Change | None = None
+) -> bool:
     """Close the gate and release the lease. False if DynamoDB did not confirm; the lease then expires."""
     lease.gate.shut()
     with lease.writing:
-        released = _forget_when_settled(lease) and _give(lease, offered_to, data_lost)
+        released = _forget_when_settled(lease) and _give(lease, offered_to, data_lost, change)
         with lease.gate.lock:
             lease.mine = lease.pending = None
         if not released:
@@ -46,12 +48,13 @@ def _settle(lease: LeaseState) -> None:
             _pause(lease)
 
 
-def _give(lease: LeaseState, offered_to: str, data_lost: bool) -> bool:
+def _give(lease: LeaseState, offered_to: str, data_lost: bool, change: Change | None) -> bool:
     mine = lease.valid()
     if mine is None:
         return False
     item = writes.release(mine.item, offered_to, lease.fresh_token(), lease.facts, data_lost=data_lost)
     item = item.but(ttl_s=min(item.ttl_s, lease.timings.ttl_s))  # an offer is not extended (L8)
+    item = change(item) if change else item
     condition = Version(mine.epoch, mine.item.token)
     while lease.valid() is not None:
         outcome = lease.store.write(item, only_if=condition)

@@ -3,7 +3,7 @@
 Invariant (L3, G4, P1): the gate's deadline and `mine.valid_until` are never later than ttl - margin after
 either the first send of an applied token, or the send of the oldest request in a full set of promises from
 all possible claimants. An unknown outcome extends nothing; a refused write ends both at once (P3). If members
-may claim earlier, the gate's deadline is also at most `unchallenged_until` (F6).
+may claim earlier, or the partner may take over, it is also at most `unchallenged_until` (F6, X1).
 
 There are two locks. `writing` is held during a DynamoDB request. The gate's lock guards the gate and this
 state and is held for milliseconds, so closing the gate never waits for DynamoDB.
@@ -11,6 +11,7 @@ state and is held for milliseconds, so closing the gate never waits for DynamoDB
 
 from __future__ import annotations
 
+import math
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -46,6 +47,7 @@ from failover_agent.runtime.lease.saved import Identity, Pending, SavedLease
 
 RETRY_S = 0.05  # between two attempts of an unanswered write
 CARRIED = "reaching DynamoDB"
+Change = Callable[[LeaseItem], LeaseItem]
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,6 +100,7 @@ class LeaseState:
         self.fenced: set[tuple[int, str]] = set()  # (epoch, instance) pairs to drop from the item
         self.renewed_until = 0.0  # `mine.valid_until` without the extension by promises
         self.carried_by: tuple[str, ...] = ()  # members whose promises keep the gate open
+        self.permission: Callable[[LeaseItem], float] = lambda _: -math.inf  # of a pair's writer, until (X1)
         self._away = ""  # token of a write for which DynamoDB was unavailable
         self._unanswered = ""  # token of a write that got no response at all
         self._refused = ""  # token of a write refused because of an item that cannot be decoded
@@ -130,10 +133,14 @@ class LeaseState:
             return self.clock.now()
         # A claim names the token that it missed, so each item counts from its own sending (F5).
         items = [(mine.item, mine.beat_sent), *([(pending.item, pending.first_sent)] if pending else [])]
-        return min(
+        unchallenged = min(
             unchallenged_until(item, mine.valid_until, sent, self.answered, self.timings, dict(mine.promised))
             for item, sent in items
         )
+        return min(self.permitted_until(mine.item), self.permitted_until(items[-1][0]), unchallenged)
+
+    def permitted_until(self, item: LeaseItem) -> float:
+        return self.permission(item) if item.pairing and item.pairing.state == "writer" else math.inf
 
     def heard_by(self, report: NodeReport | HeartbeatAnswer, sent_at: float) -> None:
         """Record that a member acknowledged this node's message, sent at `sent_at`, as holder (F6).
@@ -192,7 +199,7 @@ class LeaseState:
         self,
         now: float,
         promise: SyncSetChange | None = None,
-        change: Callable[[LeaseItem], LeaseItem] | None = None,
+        change: Change | None = None,
     ) -> None:
         """Make the next renewal pending. `change` applies further modifications to the item."""
         mine = self.mine

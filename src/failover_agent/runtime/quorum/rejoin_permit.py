@@ -61,6 +61,14 @@ class RejoinPermit:
             self._refused_at[name] = -math.inf if free else now
             return free
 
+    def is_free(self) -> bool:
+        """True if no other node is known to be rejoining, so that a standby leader may."""
+        with self._lock:
+            owner, until = self._granted
+            is_taken = bool(owner) and self._clock.now() < until and not self._is_whole(owner, until - TURN_S)
+        reports = (h.report for h in self._peers.reports().values() if isinstance(h, PeerReport))
+        return not is_taken and not any(report.rejoins for report in reports)
+
     def _has_left_the_sync_set(self, name: str, now: float) -> bool:
         """Start removing the node from the sync set. True once nothing relies on its data."""
         self._left_at[name] = now

@@ -41,6 +41,7 @@ class OwnRoles:
         """See `ports.Postgres.mend_roles`."""
         others = [name for name in self._plan.members if name != self._plan.node]
         compared = passwords.catch_up(self._plan, self._ask_member, others) or not others
+        passwords.catch_up(self._plan, self._ask_member, self._plan.partners)
         functions = ", ".join(f"'pg_catalog.{function}'" for function in REWIND_FUNCTIONS)
         look = _LOOK.replace("FUNCTIONS", functions)
         row = self._sql.together("roles", lambda ask: ask(look), TIMEOUT_S, commits=False)

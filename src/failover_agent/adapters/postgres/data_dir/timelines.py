@@ -12,6 +12,7 @@ import re
 
 from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.core.regions.terms import next_own
 from failover_agent.errors import PostgresFailed
 
 MARK = "# Passed over by failover-agent: another node had this timeline, and nobody followed it.\n"
@@ -21,6 +22,8 @@ _HISTORY = re.compile(r"^([0-9A-F]{8})\.history$")
 def pass_over(plan: PostgresPlan, own: int, above: int) -> None:
     """Make the next promotion from timeline `own` choose an ID greater than `above`. Raises AgentError."""
     try:
+        if plan.timeline_parity is not None:  # the partner's history files raise the ID, too (X4)
+            above = next_own(max([own, above, *_with_history(plan)]), plan.timeline_parity) - 1
         for timeline in range(own + 1, above + 1):
             path = plan.wal_dir / f"{timeline:08X}.history"
             if not path.exists():

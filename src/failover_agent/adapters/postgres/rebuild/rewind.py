@@ -41,10 +41,18 @@ RECOVERY_TIMEOUT_S = 3600.0
 REWIND_TIMEOUT_S = 6 * 3600.0
 SOURCE_TIMEOUT_S = 10
 CHECKPOINT_S = 1800.0
-_HAS_CHECKPOINT = """
-SELECT timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int
-  FROM pg_control_checkpoint()
+# The source's timeline. A standby shows it to this role only in the names of its segments.
+_TIMELINE = """
+SELECT ('x' || left(CASE WHEN pg_is_in_recovery()
+         THEN (SELECT max(name) FROM pg_ls_dir('pg_wal', true, false) name WHERE name ~ '^[0-9A-F]{24}$')
+         ELSE pg_walfile_name(pg_current_wal_insert_lsn()) END, 8))::bit(32)::int
 """
+# True once the control file names that timeline where pg_rewind looks for it; `%s`: from PostgreSQL 16.
+_HAS_CHECKPOINT = f"""
+SELECT CASE WHEN %s THEN NOT pg_is_in_recovery() OR greatest(timeline_id, min_recovery_end_timeline) >= t.id
+            ELSE timeline_id >= t.id END
+  FROM pg_control_checkpoint(), pg_control_recovery(), ({_TIMELINE}) t (id)
+"""  # noqa: S608  # of constants
 _LACKS_WAL = re.compile(r"could not (open file \S*pg_wal/|find previous WAL record|read WAL record)")
 
 
@@ -105,7 +113,7 @@ def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[str
     settings.take_standby_signal(plan)
     progress("rewind: recovering")
     _recover(plan)
-    if plan.version < 16:
+    if plan.version < 16 or plan.partners:
         _await_checkpoint(plan, upstream, progress)
     progress("rewind: looking for the fork")
     try:
@@ -120,14 +128,17 @@ def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[str
 
 
 def _await_checkpoint(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
-    """Wait for the source's first checkpoint. Until then, an older pg_rewind finds nothing to rewind."""
+    """Wait for the source's first checkpoint. Until then, an older pg_rewind finds nothing to rewind.
+
+    Nor does any pg_rewind if the source is a standby leader whose control file is behind.
+    """
     source = _source(plan, upstream)
     with (
         contextlib.suppress(psycopg.Error),  # the dry run reports it
         psycopg.connect(source, connect_timeout=SOURCE_TIMEOUT_S, autocommit=True) as connection,
     ):
         for left in looks(CHECKPOINT_S, every_s=0.2):
-            if connection.execute(_HAS_CHECKPOINT).fetchone() == (True,):
+            if connection.execute(_HAS_CHECKPOINT, (plan.version >= 16,)).fetchone() == (True,):
                 return
             if left <= 0:
                 raise PostgresFailed(
@@ -263,13 +274,13 @@ def _fork(plan: PostgresPlan, upstream: str, timeline: int) -> int:
 
 
 def history_of(plan: PostgresPlan, upstream: str) -> tuple[int, str]:
-    """The timeline of the primary `upstream`, and its history file. Raises PostgresFailed."""
+    """The timeline of `upstream`, and its history file. Raises PostgresFailed."""
     source = _source(plan, upstream)
     try:
         # root can read PostgreSQL's passfile, too
         with psycopg.connect(source, connect_timeout=SOURCE_TIMEOUT_S, autocommit=True) as connection:
-            row = connection.execute("SELECT pg_walfile_name(pg_current_wal_insert_lsn())").fetchone()
-            theirs = int(row[0][:8], 16) if row else 0
+            row = connection.execute(_TIMELINE).fetchone()
+            theirs = row[0] if row else 0
             if theirs <= 1:
                 return theirs, ""
             row = connection.execute(

@@ -1,0 +1,147 @@
+"""`failoverctl region`: operates a pair of clusters in two regions."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import click
+
+from failover_agent.cli.control import control_client
+from failover_agent.cli.orders import operator, reason_option
+from failover_agent.cli.output import confirm, json_option, print_json, report_errors
+from failover_agent.errors import LossNotAccepted
+
+yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+
+
+@click.group()
+def region() -> None:
+    """Change which of two paired clusters is the writer, or end the pair."""
+
+
+@region.command()
+@json_option
+@click.pass_obj
+@report_errors
+def attach(path: Path, as_json: bool) -> None:
+    """Make this cluster the writer of a new pair. site.yml runs this; the partner then copies the data."""
+    outcome = control_client(path).order("region", step="attach")
+    _tell(outcome, as_json, f"attached, in term {outcome['term']}")
+
+
+@region.command()
+@click.option(
+    "--to", "target", default="", help="The cluster that is to write. Default: the standby cluster."
+)
+@reason_option
+@yes_option
+@json_option
+@click.pass_obj
+@report_errors
+def switchover(path: Path, target: str, reason: str, yes: bool, as_json: bool) -> None:
+    """Make the standby cluster the writer, without losing a commit. Run it in either cluster.
+
+    Sessions end, and clients must connect to the other region. Refused unless that is streaming.
+    """
+    if not yes:
+        confirm(
+            f"Stop this pair's primary, and write in {target or 'the standby cluster'}?",
+            "a region switchover",
+        )
+    outcome = control_client(path).order("region", step="switchover", to=target, by=operator(), reason=reason)
+    told = f"{outcome['writer']} is the writer in term {outcome['term']}"
+    if outcome["changed"]:
+        told += f"; {outcome['primary']} served after {outcome['outage_s']:.1f} s"
+    if lost := outcome.get("lost_logical_slots"):
+        told += f"\nthese logical slots do not exist there: {', '.join(lost)}"
+    _tell(outcome, as_json, told)
+
+
+@region.command()
+@click.option("--accept-loss", is_flag=True, help="Accept losing the commits that have not arrived here.")
+@reason_option
+@yes_option
+@json_option
+@click.pass_obj
+@report_errors
+def takeover(path: Path, accept_loss: bool, reason: str, yes: bool, as_json: bool) -> None:
+    """Make this standby cluster the writer, because the partner is lost or cut off. Safe to repeat.
+
+    Without --accept-loss it only reports what would be lost, and exits with status 1. It waits up to 20 s for
+    the partner's gate to close.
+    """
+    control = control_client(path)
+    outcome = control.order("region", step="takeover", accept_loss=False)
+    if "loss" in outcome:
+        told = _describe(outcome["loss"])
+        if not accept_loss:
+            raise _loss_not_accepted(told, outcome)
+        click.echo(told, err=True)
+        if not yes:
+            confirm("Write in this cluster, and lose that data?", "a takeover")
+        click.echo("taking over: this can take 20 s", err=True)
+        outcome = control.order("region", step="takeover", accept_loss=True, by=operator(), reason=reason)
+    told = f"{outcome['writer']} is the writer in term {outcome['term']}, on {outcome['primary']}"
+    if loss := outcome.get("loss"):
+        told += f"\nany WAL after {loss['lsn']} on timeline {loss['timeline']} is lost here"
+        told += "; the partner saves it in diverged/ when it rejoins"
+    _tell(outcome, as_json, told)
+
+
+@region.command()
+@reason_option
+@yes_option
+@json_option
+@click.pass_obj
+@report_errors
+def detach(path: Path, reason: str, yes: bool, as_json: bool) -> None:
+    """End the pair for good. A standby cluster is promoted, with its subscriptions disabled.
+
+    Both clusters then accept writes, independently. Afterwards remove the partner from both inventories.
+    """
+    if not yes:
+        confirm("End the pair? Only a new full copy can pair the clusters again.", "detaching")
+    outcome = control_client(path).order("region", step="detach", by=operator(), reason=reason)
+    told = "detached; remove primacy_partner from both inventories, and run playbooks/site.yml with each"
+    _tell(outcome, as_json, told if outcome["changed"] else "this cluster is not attached")
+
+
+def _tell(outcome: Mapping[str, Any], as_json: bool, text: str) -> None:
+    if as_json:
+        print_json(outcome)
+    else:
+        click.echo(text)
+
+
+def _describe(loss: Mapping[str, Any]) -> str:
+    if not loss:
+        return "this cluster was the writer, but cannot confirm that the partner has not taken over"
+    lines = [f"every commit after {loss['lsn']} on timeline {loss['timeline']} will be lost"]
+    if not loss["has_streamed"]:
+        lines.append("it has not replicated in the partner's term, so every commit of that term is lost")
+    elif loss["partner_lsn"]:
+        lines.append(
+            f"{loss['partner_silent_s']:.0f} s ago the partner was at {loss['partner_lsn']}:"
+            f" {loss['bytes']} bytes are missing, plus anything written since"
+        )
+    if loss["partner_reachable"]:
+        lines.append("the partner still answers: `failoverctl region switchover` would lose nothing")
+    elif not loss["has_witness"]:
+        lines.append(
+            "there is no witness: if the partner is only cut off, it keeps accepting writes. Stop it first"
+        )
+    return "\n".join(lines)
+
+
+def _loss_not_accepted(told: str, outcome: Mapping[str, Any]) -> LossNotAccepted:
+    error = LossNotAccepted(
+        told,
+        hint="Wait for the partner, or run the command again with --accept-loss. Nothing was changed.",
+        object="takeover from the partner",
+        value="commits may be missing",
+        expected="--accept-loss",
+    )
+    error.answer = {"loss": outcome["loss"]}
+    return error

@@ -1,0 +1,142 @@
+"""Predicates about a pair of clusters in two regions (X1 to X3)."""
+
+from __future__ import annotations
+
+from failover_agent.core.facts import node as f
+from failover_agent.core.facts import peers as o
+from failover_agent.core.failover import claiming
+from failover_agent.core.failover.election import elect
+from failover_agent.core.lease.suspicion import free_since
+from failover_agent.core.model import LeaseSeen, NodeReport, Pairing, Server, ServerState
+from failover_agent.core.regions import terms
+from failover_agent.core.regions.partner import FRESH_S
+from failover_agent.core.replication.rejoin import is_behind
+from failover_agent.core.snapshot import Snapshot
+
+
+def held_pairing(s: Snapshot) -> Pairing | None:
+    """Return the pairing in the lease, while this node holds that."""
+    return s.mine.item.pairing if s.mine is not None and s.now < s.mine.valid_until else None
+
+
+def _state(s: Snapshot) -> str:
+    return own.state if (own := held_pairing(s)) else ""
+
+
+def i_hold_the_writers_lease(s: Snapshot) -> bool:
+    return _state(s) == "writer"
+
+
+def we_are_taking_over(s: Snapshot) -> bool:
+    return _state(s) == "taking over"
+
+
+def we_are_detaching(s: Snapshot) -> bool:
+    return _state(s) == "detaching"
+
+
+def later_term(s: Snapshot) -> int:
+    own = held_pairing(s)
+    return terms.term_to_note(own, s.partner) if own and s.partner else 0
+
+
+def a_later_term_has_begun(s: Snapshot) -> bool:
+    return later_term(s) > 0
+
+
+def i_lack_write_permission(s: Snapshot) -> bool:
+    own, view = held_pairing(s), s.partner
+    if own is None or view is None or view.cluster != own.partner:
+        return True
+    return view.highest_term > own.term or s.now >= view.permitted_until
+
+
+def the_pair_has_ended(s: Snapshot) -> bool:
+    """True if a cluster has detached in this term, so that no takeover can follow."""
+    item, view = s.item(), s.partner
+    if item is None or item.pairing is None or view is None:
+        return False
+    theirs, witness = view.pairing, view.witness
+    by_partner = theirs is not None and not theirs.is_attached and theirs.term == item.pairing.term
+    return by_partner or (witness is not None and witness.ended and witness.term == item.pairing.term)
+
+
+def a_region_switchover_was_ordered(s: Snapshot) -> bool:
+    return s.partner is not None and s.partner.order == "switchover" and s.serving_epoch != 0
+
+
+def a_detach_was_ordered(s: Snapshot) -> bool:
+    return s.partner is not None and s.partner.order == "detach"
+
+
+def i_could_be_promoted(s: Snapshot) -> bool:
+    is_whole = not f.a_rewind_was_interrupted(s) and not f.my_promotion_was_abandoned(s)
+    return f.i_am_a_standby(s) and not s.job and is_whole and not f.my_data_is_foreign(s)
+
+
+def term_to_begin(s: Snapshot) -> int:
+    """Return the term in which this standby leader may now be promoted, or 0 (X2)."""
+    own, view = held_pairing(s), s.partner
+    if own is None or view is None or not isinstance(s.server, Server):
+        return 0
+    theirs = view.pairing
+    has_stopped = theirs is not None and theirs.state == "standby"
+    if own.state == "taking over":
+        is_known = has_stopped and theirs is not None and theirs.term == own.term
+        return own.term if is_known or view.waited_s >= terms.TAKEOVER_WAIT_S else 0
+    if theirs is None or theirs.handed_at is None or theirs.term != own.term + 1:
+        return 0
+    has_all = s.server.timeline == theirs.handed_at.timeline and s.server.received_lsn >= theirs.handed_at.lsn
+    return theirs.term if has_all else 0
+
+
+def our_term_may_begin(s: Snapshot) -> bool:
+    return term_to_begin(s) > 0
+
+
+def better_leader(s: Snapshot) -> str:
+    """Return the standby that should lead instead of this node, or "".
+
+    That is any healthy one if this node's data is unusable, and one with more WAL if it gets none.
+    """
+    assert s.mine is not None, "asked only of the standby leader"
+    is_gone = f.i_have_no_data(s) or f.a_rewind_was_interrupted(s) or f.my_promotion_was_abandoned(s)
+    fails = f.my_control_file_is_damaged(s) or f.starts_keep_failing(s) or f.my_data_is_foreign(s)
+    standbys = list(o.successors(s))
+    if not (f.my_storage_hangs(s) or (not s.job and (is_gone or fails))):
+        gets_none = f.i_am_a_standby(s) and f.i_do_not_stream(s) and not o.another_node_serves(s)
+        standbys = [r for r in standbys if gets_none and not s.job and _has_more(s, r)]
+    return elect(map(o.candidate_of, standbys), s.mine.item, s.lag_limit_bytes).winner
+
+
+def _has_more(s: Snapshot, r: NodeReport) -> bool:
+    return isinstance(s.server, Server) and isinstance(r.server, Server) and is_behind(s.server, r.server)
+
+
+def another_standby_should_lead(s: Snapshot) -> bool:
+    return bool(better_leader(s))
+
+
+def the_partner_is_attached(s: Snapshot) -> bool:
+    view = s.partner
+    return view is not None and view.silent_s <= FRESH_S and bool(view.pairing and view.pairing.is_attached)
+
+
+def the_partner_writes(s: Snapshot) -> bool:
+    return s.partner is not None and s.partner.pairing is not None and s.partner.pairing.state == "writer"
+
+
+def the_partner_is_silent(s: Snapshot) -> bool:
+    return s.partner is not None and s.partner.silent_s > FRESH_S
+
+
+def no_standby_can_lead(s: Snapshot) -> bool:
+    """True if no node has won the election for a while, and this one is as good as any to rebuild."""
+    if not isinstance(s.lease, LeaseSeen) or s.me.replica or s.nofailover:
+        return False
+    if s.lease.item.pairing is None or s.lease.item.pairing.state != "standby":
+        return False
+    if s.now < free_since(s.lease, s.me.name) + o.READY_WAIT_S or s.state() is ServerState.STARTING:
+        return False
+    is_worse = not i_could_be_promoted(s) and o.a_successor_answers(s)
+    return not is_worse and not claiming.verdict(s).winner

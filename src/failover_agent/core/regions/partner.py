@@ -1,0 +1,73 @@
+"""What a node knows of the partner cluster and the witness."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+
+from failover_agent.core.model import NodeReport, Pairing
+
+SLOT_OWNER = "partner"  # in place of a member's name: all nodes of the partner share one slot
+FRESH_S = 5.0  # how long the report of the partner's holder counts
+
+
+def qualified(cluster: str, node: str) -> str:
+    """Return a node's name in the other cluster. No member's name has a dot (X5)."""
+    return f"{cluster}.{node}"
+
+
+def is_qualified(name: str) -> bool:
+    return "." in name
+
+
+@dataclass(frozen=True, slots=True)
+class Witness:
+    """The witness's item. Only `attach`, `takeover` and `detach` write it, so its term may be old."""
+
+    term: int
+    ended: bool = False  # a cluster has detached: no takeover can follow
+
+
+@dataclass(frozen=True, slots=True)
+class PartnerLease:
+    """The partner's lease, from a consistent read by one of its agents."""
+
+    system_identifier: str
+    pairing: Pairing | None
+    holder: str  # empty: released
+    timeline: int
+    highest_timeline: int
+    lsn: int
+
+
+@dataclass(frozen=True, slots=True)
+class PartnerAnswer:
+    """The answer of one of the partner's agents."""
+
+    lease: PartnerLease | None  # None: the partner has none yet
+    report: NodeReport
+    hears_us: bool  # its own last request to this cluster was answered
+
+
+@dataclass(frozen=True, slots=True)
+class PartnerView:
+    """This node's view of the pair, for one decision."""
+
+    cluster: str  # the partner's name
+    parity: int  # of this cluster's terms and timelines (X4)
+    has_witness: bool
+    lease: PartnerLease | None = None  # as last read
+    holder: NodeReport | None = None  # of the partner, under its qualified name, while fresh
+    silent_s: float = math.inf  # since the partner last answered
+    witness: Witness | None = None  # as last read
+    witness_silent_s: float = math.inf
+    running_s: float = math.inf  # since this agent started
+    highest_term: int = 0  # that any read has shown
+    taken_term: int = 0  # the highest that a takeover began, rather than a switchover
+    permitted_until: float = -math.inf  # to write, in a term that is at least `highest_term` (X1)
+    waited_s: float = 0.0  # since this holder's lease has said "taking over" (X2)
+    order: str = ""  # the step of an operator's `region` command that waits for the loop
+
+    @property
+    def pairing(self) -> Pairing | None:
+        return self.lease.pairing if self.lease else None

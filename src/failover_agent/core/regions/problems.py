@@ -1,0 +1,43 @@
+"""The problems of a pair that need an operator's attention, as errors. Pure."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+
+from failover_agent.core.facts import regions as x
+from failover_agent.core.snapshot import Snapshot
+from failover_agent.errors import (
+    AgentError,
+    NoWritePermission,
+    PartnerDetached,
+    PartnerUnreachable,
+    WitnessUnreachable,
+)
+
+SILENT_S = 15.0  # three reads of a node that does not hold the lease
+
+
+def problems(s: Snapshot) -> Iterator[AgentError]:
+    item, view = s.item(), s.partner
+    if item is None or item.pairing is None or not item.is_paired:
+        return
+    partner = f"partner {item.pairing.partner}"
+    if view is None or view.cluster != item.pairing.partner:
+        yield _about(PartnerUnreachable, partner, "not in this node's agent.yml", "the partner of the lease")
+    elif min(view.silent_s, view.running_s) > SILENT_S:
+        yield _about(PartnerUnreachable, partner, _silence(view.silent_s), "an answer")
+    if view is not None and view.has_witness and min(view.witness_silent_s, view.running_s) > SILENT_S:
+        yield _about(WitnessUnreachable, "the witness", _silence(view.witness_silent_s), "its item")
+    if x.i_hold_the_writers_lease(s) and x.i_lack_write_permission(s) and not x.a_later_term_has_begun(s):
+        yield _about(NoWritePermission, f"write permission in term {item.pairing.term}", "expired", "renewed")
+    if item.follows and x.the_pair_has_ended(s):
+        yield _about(PartnerDetached, partner, "detached", "a writer to follow")
+
+
+def _silence(silent_s: float) -> str:
+    return "no answer" if math.isinf(silent_s) else f"no answer for {silent_s:.0f} s"
+
+
+def _about(kind: type[AgentError], object: str, value: str, expected: str) -> AgentError:
+    return kind.about(object, value=value, expected=expected, hint=kind.remedy)

@@ -1,0 +1,55 @@
+"""Errors of a pair of clusters in two regions."""
+
+from __future__ import annotations
+
+from failover_agent.errors.base import AgentError
+
+
+class PartnerUnreachable(AgentError):
+    """No agent of the partner cluster answers: its region, its nodes or the VPC peering has failed.
+
+    The writer continues as long as it reaches the witness, but the standby cluster falls behind.
+    """
+
+    remedy = (
+        "Check the partner's nodes, the peering's routes, and port 8009 between the regions. If the writer's"
+        " region is lost, run `failoverctl region takeover` in the standby cluster."
+    )
+
+
+class WitnessUnreachable(AgentError):
+    """The witness cannot be read. The writer continues as long as it reaches the partner.
+
+    No takeover is possible meanwhile.
+    """
+
+    remedy = (
+        "Check this node's NAT route, and DynamoDB in the witness's region. If the table or its item was"
+        " deleted, run playbooks/site.yml."
+    )
+
+
+class NoWritePermission(AgentError):
+    """The writer has reached neither the partner nor the witness for 20 s, so its gate is closed.
+
+    The partner may have taken over. Writes resume by themselves as soon as either answers that it has not.
+    """
+
+    remedy = (
+        "Restore this region's egress or the peering, or run `failoverctl region takeover` in the partner."
+        " In a pair without a witness, that command also makes this cluster write again."
+    )
+
+
+class PartnerDetached(AgentError):
+    """The partner has ended the pair, so this standby cluster no longer receives WAL."""
+
+    remedy = (
+        "Run `failoverctl region detach` to make it a cluster of its own, or remove it with teardown.yml."
+    )
+
+
+class RegionRefused(AgentError):
+    """A `failoverctl region` command was refused, or did not complete."""
+
+    remedy = "The message gives the reason. Check `failoverctl status` in both clusters before you retry."

@@ -1,0 +1,59 @@
+"""Build the ports that reach the partner cluster and the witness."""
+
+from __future__ import annotations
+
+from failover_agent.adapters.aws import client as aws
+from failover_agent.adapters.aws.lease_store import DynamoLeaseStore, open_store
+from failover_agent.adapters.http.peers import HttpPeers, client_context
+from failover_agent.config import Config
+from failover_agent.core.model import Member
+from failover_agent.core.regions.partner import qualified
+from failover_agent.ports import Clock
+from failover_agent.runtime.regions import Partner, witness
+from failover_agent.runtime.regions.contact import READ_S, REQUEST_S
+
+
+def _members(config: Config) -> tuple[Member, ...]:
+    assert config.partner is not None
+    counting = (m for m in config.partner.members if not m.replica)
+    return tuple(
+        Member(qualified(config.partner.cluster, m.name), m.address, m.az, m.instance_id) for m in counting
+    )
+
+
+def make_partner_peers(config: Config, clock: Clock) -> HttpPeers | None:
+    """Reach the partner's agents, with threads that no vote or promise needs. They are never started."""
+    if config.partner is None:
+        return None
+    context = client_context(config.tls.ca, config.tls.cert, config.tls.key)
+    return HttpPeers(
+        config.node,
+        _members(config),
+        port=config.peers.port,
+        context=context,
+        clock=clock,
+        ask_s=READ_S,
+        request_timeout_s=REQUEST_S,
+    )
+
+
+def make_partner(
+    config: Config, peers: HttpPeers | None, credentials: aws.CredentialsAhead
+) -> Partner | None:
+    if config.partner is None or peers is None:
+        return None
+    store = open_witness(config, credentials)
+    return Partner(config.partner.cluster, config.partner.region, _members(config), peers, store)
+
+
+def open_witness(config: Config, credentials: aws.CredentialsAhead | None = None) -> DynamoLeaseStore | None:
+    if config.partner is None or (table := config.partner.witness) is None:
+        return None
+    return open_store(
+        witness.partition_key(config.cluster, config.partner.cluster),
+        table=table.table,
+        region=table.region,
+        endpoint_url=table.endpoint_url,
+        timeout_s=REQUEST_S,
+        credentials=credentials,
+    )

@@ -1,0 +1,154 @@
+"""Change this cluster's part in a pair: by a renewal, or by releasing the lease to this node itself.
+
+A release is never resumed, even if it goes unanswered. So a primary that may have handed its term to the
+partner does not serve again in that epoch, and the next claim inherits whatever DynamoDB has accepted.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+
+from failover_agent.core.model import Fork, LeaseItem, Server, ServerState, Unknown
+from failover_agent.core.regions import terms
+from failover_agent.core.regions.partner import PartnerAnswer
+from failover_agent.core.replication.lsn import show
+from failover_agent.core.snapshot import ChangePair, Snapshot
+from failover_agent.errors import AgentError, PeerRefused, PostgresFailed
+from failover_agent.killpoints import crash_point
+from failover_agent.runtime.actions.handover import ASK_S, CATCH_UP_S, STOP_S, HandedOver, pause_poolers
+from failover_agent.runtime.context import AgentContext
+
+_BECAUSE = {
+    "follow": "a takeover",
+    "write": "the partner no longer writes",
+    "hand-over": "a switchover",
+    "detach": "an operator detached this cluster",
+    "end": "the pair has ended",
+}
+
+
+def change_pair(context: AgentContext, action: ChangePair, seen: Snapshot) -> None:
+    """Carry out one step. Raises AgentError."""
+    view, mine = seen.partner, seen.mine
+    assert mine is not None, "only a holder changes the pair"
+    assert mine.item.pairing is not None, "only a paired lease has one"
+    if action.step == "disable-subscriptions":
+        context.journal.event("subscriptions-disabled", count=context.ports.postgres.disable_subscriptions())
+    elif action.step == "end":
+        _write(context, seen, action, terms.detached)
+    elif view is None:
+        return
+    elif action.step == "hand-over":
+        _switch_over(context, seen, action)
+    elif action.step == "follow":
+        change = lambda item: terms.following(item, action.term, view.parity)  # noqa: E731  # as the others
+        (_write if mine.item.follows else _release)(context, seen, action, change)
+    elif action.step == "write":
+        _release(context, seen, action, lambda item: terms.leading_ended(item, "writer", action.term, view))
+    else:
+        term = mine.item.pairing.term
+        _release(context, seen, action, lambda item: terms.leading_ended(item, "detaching", term, view))
+
+
+def _write(
+    context: AgentContext, seen: Snapshot, action: ChangePair, change: Callable[[LeaseItem], LeaseItem]
+) -> bool:
+    assert seen.mine is not None
+    before = seen.mine.item.pairing
+    is_done = context.keeper.write_change(
+        seen.mine.epoch, lambda item: change(item) if item.pairing == before else item
+    )
+    if is_done:
+        _say(context, seen, action, change)
+    return is_done
+
+
+def _release(
+    context: AgentContext, seen: Snapshot, action: ChangePair, change: Callable[[LeaseItem], LeaseItem]
+) -> bool:
+    crash_point("term-before-release")
+    is_done = context.keeper.release(context.me, change=change)
+    crash_point("term-released-before-claim")
+    if is_done:
+        _say(context, seen, action, change)
+    return is_done
+
+
+def _say(
+    context: AgentContext, seen: Snapshot, action: ChangePair, change: Callable[[LeaseItem], LeaseItem]
+) -> None:
+    """Log the new term, and have the partner read it."""
+    assert seen.mine is not None
+    own = change(seen.mine.item).pairing
+    assert own is not None
+    writer = own.partner if own.state == "standby" else context.settings.cluster
+    because = _BECAUSE[action.step]
+    context.journal.event("term", term=own.term, state=own.state, writer=writer, because=because)
+    if regions := context.regions:
+        context.workers.start("tell-partner", lambda: _ignore(regions.poll(wake=True)))
+    context.wake()
+
+
+def _ignore(_: object) -> None:
+    """A hint that gets no answer is not repeated: the partner polls."""
+
+
+def _switch_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> None:
+    ticket = context.pending.open("region")
+    if ticket is None:
+        return
+    try:
+        context.pending.close(ticket, _hand_over(context, seen, action))
+    except AgentError as error:
+        context.journal.event("switchover-failed", to="the partner", why=str(error.args[0]))
+        context.pending.close(ticket, error=error)
+
+
+def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> HandedOver:
+    """Close the gate, stop PostgreSQL, and give the next term away once the partner has all WAL (N3)."""
+    assert seen.mine is not None
+    assert seen.partner is not None
+    assert isinstance(seen.server, Server)
+    view, postgres = seen.partner, context.ports.postgres
+    pause_poolers(context)
+    since = context.ports.clock.now()
+    context.keeper.dismiss()
+    context.unbind_vips()
+    postgres.stop(STOP_S)  # with the last segment: the partner archives to another repository
+    crash_point("stopped-before-term")
+    end = postgres.wal_end()
+    if isinstance(end, Unknown) or not _partner_gets(context, Fork(seen.server.timeline, end)):
+        raise PostgresFailed(  # the next round finds a stopped primary, and recovers it
+            f"{view.cluster} has not received all WAL up to "
+            f"{end.why if isinstance(end, Unknown) else show(end)} within {CATCH_UP_S:g} s",
+            hint="This cluster remains the writer. Retry when `failoverctl status` shows little lag.",
+        )
+    handed_at = Fork(seen.server.timeline, end)
+    if not _release(context, seen, action, lambda item: terms.handed_over(item, view.parity, handed_at)):
+        raise PeerRefused(
+            f"DynamoDB did not confirm that the next term was given to {view.cluster}",
+            hint="One of the two clusters will be the writer, with every commit. Check `failoverctl status`.",
+        )
+    return HandedOver(view.cluster, seen.mine.epoch, since)
+
+
+def _partner_gets(context: AgentContext, end: Fork) -> bool:
+    """Wait until the partner's standby leader has received the WAL up to `end`."""
+    assert context.regions is not None
+    clock = context.ports.clock
+    until = clock.now() + CATCH_UP_S
+    while not _has(context.regions.poll(), end):
+        if clock.now() >= until:
+            return False
+        clock.wait(threading.Event(), ASK_S)
+    return True
+
+
+def _has(answer: PartnerAnswer | Unknown, end: Fork) -> bool:
+    if isinstance(answer, Unknown) or not answer.report.leads:
+        return False
+    server = answer.report.server
+    if not isinstance(server, Server) or server.state is not ServerState.STANDBY:
+        return False
+    return server.timeline == end.timeline and server.received_lsn >= end.lsn

@@ -1,0 +1,51 @@
+"""The commands of a pair: `attach`, `switchover`, `takeover` and `detach`. Executed by the lease holder.
+
+Each commits with one write, which the rules of `core.rules.regions` complete even if this node fails.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from failover_agent.core.requests import OperatorRequest
+from failover_agent.errors import RegionRefused
+from failover_agent.runtime.commands.command import Command, CommandContext, impossible
+from failover_agent.runtime.regions import membership, switching
+from failover_agent.runtime.regions.steps import Step, Steps
+
+STEPS: dict[str, tuple[str, Steps]] = {
+    "attach": ("attach the partner", membership.attach),
+    "detach": ("detach this cluster", membership.detach),
+    "switchover": ("switch over to the other region", switching.switch_over),
+    "takeover": ("take over from the partner", switching.take_over),
+}
+
+
+class Region(Command):
+    kind = "region"
+    within_s = 100.0
+    nobody = RegionRefused
+
+    def does(self, order: OperatorRequest) -> str:
+        return STEPS[order.text("step")][0]
+
+    def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
+        if order.text("step") not in STEPS:
+            raise impossible("step", repr(order.text("step")), f"one of {', '.join(STEPS)}")
+
+    def why_nobody(self, asked: CommandContext) -> str:  # noqa: ARG002  # inherited
+        return "no node of this cluster holds the lease"
+
+    def carry_out(self, asked: CommandContext) -> dict[str, object]:
+        if asked.context.regions is None:
+            raise self.refused(
+                asked.order,
+                f"agent.yml of {asked.context.me} names no partner",
+                expected="a partner",
+                hint="Set primacy_partner in both inventories, and run playbooks/site.yml.",
+                error=RegionRefused,
+            )
+        return {"ok": True, **STEPS[asked.order.text("step")][1](Step(self, asked, asked.context.regions))}
+
+
+COMMAND = Region()

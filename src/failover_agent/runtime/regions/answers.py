@@ -1,0 +1,105 @@
+"""What this agent tells the partner's agents, and what `failoverctl status` shows of the pair."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+
+from failover_agent.core.model import LeaseItem, NodeReport, Pairing, Server, Unknown
+from failover_agent.core.regions.partner import PartnerAnswer, PartnerLease, PartnerView, is_qualified
+from failover_agent.core.regions.problems import SILENT_S
+from failover_agent.core.requests import OperatorRequest
+from failover_agent.json_values import encode
+from failover_agent.runtime.context import AgentContext
+
+
+def answer_partner(
+    context: AgentContext,
+    order: OperatorRequest,
+    report: Callable[[], NodeReport],
+    execute: Callable[[OperatorRequest], dict[str, object]],
+) -> dict[str, object]:
+    """Answer a request from the partner. The lease is read now, because its age counts for the asker (X1)."""
+    regions, step = context.regions, order.text("step")
+    names = (order.text("from"), order.text("for"))
+    if regions is None or order.kind != "region" or names != (regions.partner.cluster, regions.cluster):
+        return {"ok": False, "why": f"{context.me} of {context.settings.cluster} has no partner {names[0]!r}"}
+    if step == "switchover":
+        return execute(order)
+    if step != "look":
+        return {"ok": False, "why": f"the partner may not order {step!r}"}
+    if order.words.get("wake") is True:
+        regions.waker.set()
+    item = context.ports.store.read()
+    if isinstance(item, Unknown):
+        return {"ok": False, "why": f"it cannot read its lease: {item.why}"}
+    answer = PartnerAnswer(_told(item) if item else None, report(), regions.hears_partner)
+    return {"ok": True, "answer": encode(answer)}
+
+
+def _told(item: LeaseItem) -> PartnerLease:
+    holder = item.holder.name if item.holder else ""
+    return PartnerLease(
+        item.system_identifier, item.pairing, holder, item.timeline, item.highest_timeline, item.lsn
+    )
+
+
+def partner_status(
+    context: AgentContext, item: LeaseItem | None, mine: NodeReport
+) -> dict[str, object] | None:
+    if context.regions is None:
+        return None
+    view, own = context.regions.view(), item.pairing if item else None
+    reports = (mine, *(heard.report for heard in context.fresh_heard()))
+    holder = next((report for report in reports if report.holds_lease), None)
+    writes = own is not None and own.state == "writer"
+    leader, primary = (view.holder, holder) if writes else (holder, view.holder)
+    left_s = max(0.0, view.permitted_until - context.ports.clock.now())
+    return {
+        "cluster": view.cluster,
+        "region": context.regions.partner.region,
+        "state": _state(own),
+        "term": own.term if own else 0,
+        "writer": _writer(context.settings.cluster, own),
+        "mode": own.mode if own and item and item.follows else item.mode if item else "",
+        "partner_state": _state(view.pairing) if view.lease and view.silent_s <= SILENT_S else "",
+        "holder": view.holder.name if view.holder else "",
+        "reachable": view.silent_s <= SILENT_S,
+        "silent_s": None if math.isinf(view.silent_s) else round(view.silent_s, 1),
+        "witness": _witness(view),
+        **_replication(leader, primary),
+        "permission_s": round(left_s, 1) if writes else None,
+    }
+
+
+def _state(pairing: Pairing | None) -> str:
+    return "unattached" if pairing is None else pairing.state if pairing.is_attached else "detached"
+
+
+def _writer(cluster: str, own: Pairing | None) -> str:
+    if own is None or not own.is_attached:
+        return ""
+    return own.partner if own.state == "standby" else cluster
+
+
+def _witness(view: PartnerView) -> str:
+    return (
+        "none"
+        if not view.has_witness
+        else "reachable"
+        if view.witness_silent_s <= SILENT_S
+        else "unreachable"
+    )
+
+
+def _replication(leader: NodeReport | None, primary: NodeReport | None) -> dict[str, object]:
+    """Describe the standby leader. One of the two reports is from the other region, and up to 5 s old."""
+    if leader is None or not leader.leads or not isinstance(leader.server, Server):
+        return {"streaming": None, "lag_bytes": None}
+    end = primary.server.received_lsn if primary and isinstance(primary.server, Server) else 0
+    return {
+        "streaming": leader.server.streaming and is_qualified(leader.server.upstream),
+        "lag_bytes": max(0, max(end, leader.server.received_lsn) - leader.server.replayed_lsn)
+        if end
+        else None,
+    }

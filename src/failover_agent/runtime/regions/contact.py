@@ -1,0 +1,236 @@
+"""Poll the partner's agents and the witness, on a thread each, and keep the write permission (X1).
+
+Invariant: every read that counts for the permission showed a term of at most `highest_term`, and counts from
+its sending. So the permission holds for any lease whose term is at least that.
+"""
+
+from __future__ import annotations
+
+import math
+import threading
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+from functools import partial
+
+from failover_agent.core.model import LeaseItem, Member, Unknown
+from failover_agent.core.regions import terms
+from failover_agent.core.regions.partner import FRESH_S, PartnerAnswer, PartnerView, Witness
+from failover_agent.core.requests import OperatorRequest
+from failover_agent.core.snapshot import Snapshot
+from failover_agent.errors import AgentError
+from failover_agent.json_values import NotUnderstood, decode
+from failover_agent.ports import Clock, LeaseStore, Peers, StateFiles
+from failover_agent.runtime.journal import Journal
+from failover_agent.runtime.lease.keeper import LeaseKeeper
+from failover_agent.runtime.regions import witness
+from failover_agent.runtime.threads import Workers
+
+REQUEST_S = 2.0  # for a request to another region, which may include a TLS handshake
+READ_S = 5.0  # between two reads of every node, so that a local failover waits for none
+HOLDER_READ_S = 1.0  # also after a failed read
+UNSERVED_S = 60.0  # without a witness, silence permits writing only this soon after the cluster last served
+NOTE = "permission"
+PARTNER, WITNESS = "reaching the partner", "reading the witness"
+
+
+@dataclass(frozen=True, slots=True)
+class Partner:
+    cluster: str
+    region: str
+    members: tuple[Member, ...]  # under their qualified names; without its replicas
+    peers: Peers  # only for `forward`: its agents accept no other request
+    witness: LeaseStore | None
+
+
+class Regions:
+    def __init__(
+        self,
+        cluster: str,
+        partner: Partner,
+        *,
+        keeper: LeaseKeeper,
+        clock: Clock,
+        notes: StateFiles,
+        workers: Workers,
+        journal: Journal,
+        margin_s: float,
+        boot_id: str,
+        wake: Callable[[], None],
+    ) -> None:
+        self.cluster, self.partner = cluster, partner
+        self._keeper, self._clock, self._notes, self._workers = keeper, clock, notes, workers
+        self._journal, self._margin_s, self._wake = journal, margin_s, wake
+        self._scope = {"boot_id": boot_id, "partner": partner.cluster, "witness": bool(partner.witness)}
+        parity = terms.parity_of(cluster, partner.cluster)
+        self._lock = threading.Lock()
+        self._view = PartnerView(partner.cluster, parity, has_witness=partner.witness is not None)
+        self._answered_at = self._asked_at = self._holder_at = self._witness_at = -math.inf
+        self._served_at, self._started_at = -math.inf, clock.now()
+        self._waits: tuple[int, int, float] = (0, 0, 0.0)  # epoch, term, and since when it takes over
+        self._epoch = 0  # in which this node last held the lease
+        self.hears_partner = self.hears_witness = False  # at the last attempt
+        self.waker = threading.Event()
+
+    def begin(self) -> None:
+        """Resume the previous run's permission, so that a restart of the agent closes no gate (L8)."""
+        note = self._notes.load(NOTE) or {}
+        term, until = note.get("term"), note.get("until")
+        if self._scope.items() <= note.items() and isinstance(term, int) and isinstance(until, float):
+            self._view = replace(self._view, highest_term=term, permitted_until=until)
+
+    def permitted_until(self, item: LeaseItem) -> float:
+        """Return until when the holder of this writer's lease may write."""
+        view, own = self._view, item.pairing
+        is_current = own is not None and own.partner == view.cluster and view.highest_term <= own.term
+        return view.permitted_until if is_current else -math.inf
+
+    def view(self) -> PartnerView:
+        with self._lock:
+            now, view = self._clock.now(), self._view
+            return replace(
+                view,
+                holder=view.holder if now - self._holder_at <= FRESH_S else None,
+                silent_s=now - self._answered_at,
+                witness_silent_s=now - self._witness_at,
+                running_s=now - self._started_at,
+            )
+
+    def add_to(self, seen: Snapshot, order: str) -> Snapshot:
+        """Add the view to a snapshot, and time what only the loop sees."""
+        own, epoch = (seen.mine.item.pairing, seen.mine.epoch) if seen.mine else (None, 0)
+        if epoch and epoch != self._epoch:
+            self._epoch = epoch
+            self.waker.set()
+        is_taking = own is not None and own.state == "taking over"
+        if own is not None and is_taking and self._waits[:2] != (epoch, own.term):
+            self._waits = (epoch, own.term, seen.now)
+        if is_taking or seen.serving_epoch or any(report.serving for report in seen.fresh()):
+            self._served_at = seen.now
+        waited_s = seen.now - self._waits[2] if is_taking else 0.0
+        return seen.but(partner=replace(self.view(), waited_s=waited_s, order=order))
+
+    # The partner
+
+    def round(self) -> None:
+        began = self._clock.now()
+        self.poll()
+        if self.partner.witness is None and began - self._served_at <= UNSERVED_S:
+            self._learn(0, began)
+
+    def pause_s(self) -> float:
+        is_urgent = self._keeper.mine() is not None or not (self.hears_partner or self.hears_witness)
+        return HOLDER_READ_S if is_urgent else READ_S
+
+    def poll(self, *, wake: bool = False) -> PartnerAnswer | Unknown:
+        """Ask the partner's holder, or else all its nodes. With `wake`, they read our lease at once."""
+        answers: list[PartnerAnswer | Unknown] = []
+        first = self._view.holder.name if self._view.holder else ""
+        if first:
+            answers.append(self._ask(first, wake))
+        if not any(map(_is_from_the_holder, answers)):
+            others = (m.name for m in self.partner.members if m.name != first)
+            self._workers.all([partial(lambda n: answers.append(self._ask(n, wake)), n) for n in others])
+        best = max(answers, key=lambda a: (_is_from_the_holder(a), isinstance(a, PartnerAnswer)))
+        self.hears_partner = isinstance(best, PartnerAnswer)
+        if isinstance(best, Unknown):
+            self._journal.problem(PARTNER, best)
+        else:
+            self._journal.resolved(PARTNER)
+        return best
+
+    def send(self, name: str, words: Mapping[str, object], within_s: float) -> Mapping[str, object] | Unknown:
+        """Send the order `region` to a node of the partner."""
+        order = OperatorRequest("region", {**words, "from": self.cluster, "for": self.partner.cluster})
+        return self.partner.peers.forward(name, order, within_s, again=words["step"] == "look")
+
+    def _ask(self, name: str, wake: bool) -> PartnerAnswer | Unknown:
+        sent_at = self._clock.now()
+        told = self.send(name, {"step": "look", "wake": wake}, REQUEST_S)
+        if isinstance(told, Unknown):
+            return Unknown(f"{name}: {told.why}")
+        try:
+            answer = decode(PartnerAnswer, told.get("answer"))
+        except NotUnderstood as error:
+            return Unknown(f"{name}: {told.get('why', error)}")
+        answer = replace(answer, report=replace(answer.report, name=name))
+        theirs = answer.lease.pairing if answer.lease else None
+        if theirs is not None and theirs.partner != self.cluster:
+            return Unknown(f"{name}: its lease is paired with {theirs.partner}")
+        self._remember(answer, sent_at)
+        if theirs is not None:  # a missing lease may have been a writer's (L6)
+            self._learn(theirs.term, sent_at, is_taken=theirs.handed_at is None)
+        return answer
+
+    def _remember(self, answer: PartnerAnswer, sent_at: float) -> None:
+        with self._lock:
+            before, self._answered_at = self._view, self._clock.now()
+            if sent_at >= self._asked_at:
+                self._view, self._asked_at = replace(self._view, lease=answer.lease), sent_at
+            if _is_from_the_holder(answer) and sent_at >= self._holder_at:
+                self._view, self._holder_at = replace(self._view, holder=answer.report), sent_at
+        if _role(before) != _role(self._view):
+            self._wake()
+
+    # The witness
+
+    def witness_round(self) -> None:
+        self.read_witness()
+
+    def witness_pause_s(self) -> float:
+        return READ_S if self.hears_witness or self.hears_partner else HOLDER_READ_S
+
+    def read_witness(self) -> Witness | Unknown | None:
+        assert self.partner.witness is not None, "asked only of a pair with a witness"
+        sent_at = self._clock.now()
+        found = witness.read(self.partner.witness)
+        self.hears_witness = isinstance(found, Witness)
+        if isinstance(found, Unknown):
+            self._journal.problem(WITNESS, found)
+            return found
+        self._journal.resolved(WITNESS)
+        if found is not None:
+            with self._lock:
+                if sent_at >= self._witness_at:
+                    self._view, self._witness_at = replace(self._view, witness=found), sent_at
+            self._learn(found.term, sent_at, is_taken=True)
+        return found
+
+    # The permission
+
+    def take_without_witness(self, term: int) -> None:
+        """Accept an operator's word that this cluster has the term."""
+        self._served_at = now = self._clock.now()
+        self._learn(term, now, is_taken=True)
+
+    def _learn(self, term: int, sent_at: float, *, is_taken: bool = False) -> None:
+        """Record a read that was sent at `sent_at` and showed `term`, and let the gate follow."""
+        with self._keeper.gate.lock, self._lock:  # the gate must not seem to have failed in between (G5)
+            old = self._view
+            self._view = new = replace(
+                old,
+                highest_term=max(old.highest_term, term),
+                taken_term=max(old.taken_term, term if is_taken else 0),
+                permitted_until=max(old.permitted_until, terms.permitted_until(sent_at, self._margin_s)),
+            )
+            self._keeper.follow_with_gate()
+            self._save(new)
+        is_news = (new.highest_term, new.taken_term) != (old.highest_term, old.taken_term)
+        if is_news or old.permitted_until <= self._clock.now():
+            self._wake()
+
+    def _save(self, view: PartnerView) -> None:
+        try:
+            self._notes.save(NOTE, {**self._scope, "term": view.highest_term, "until": view.permitted_until})
+            self._journal.resolved("saving the write permission")
+        except AgentError as error:  # the next run only has to read again
+            self._journal.problem("saving the write permission", error)
+
+
+def _is_from_the_holder(answer: PartnerAnswer | Unknown) -> bool:
+    if isinstance(answer, Unknown) or answer.lease is None:
+        return False
+    return answer.report.holds_lease and answer.report.name.rpartition(".")[2] == answer.lease.holder
+
+
+def _role(view: PartnerView) -> tuple[object, ...]:
+    return (view.pairing, view.holder and (view.holder.name, view.holder.serving))

@@ -1,0 +1,91 @@
+"""What the `region` commands share: refusing, writing the witness, and waiting for the result."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from failover_agent.core.model import LeaseItem, NodeReport, Pairing, Unknown
+from failover_agent.core.regions.partner import Witness
+from failover_agent.core.snapshot import HeldLease
+from failover_agent.errors import AgentError, RegionRefused
+from failover_agent.killpoints import crash_point
+from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext
+from failover_agent.runtime.context import AgentContext
+from failover_agent.runtime.regions import Regions, witness
+
+LOOK_S = 0.1
+AGAIN = "Nothing was changed. Run the command again"
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """One `region` command, on the lease holder."""
+
+    command: Command
+    asked: CommandContext
+    regions: Regions
+
+    @property
+    def context(self) -> AgentContext:
+        return self.asked.context
+
+    @property
+    def partner(self) -> str:
+        return self.regions.partner.cluster
+
+    def refused(self, why: str, expected: str, hint: str) -> AgentError:
+        return self.command.refused(self.asked.order, why, expected=expected, hint=hint, error=RegionRefused)
+
+    def held(self) -> HeldLease:
+        if (mine := self.context.keeper.mine()) is None:
+            raise self.refused(f"{self.context.me} has lost the lease", "a lease holder", LOOK_FIRST)
+        return mine
+
+    def attached(self) -> Pairing:
+        """Return this cluster's part in the pair. Raises RegionRefused if there is no pair."""
+        own = self.held().item.pairing
+        if own is None or not own.is_attached or own.partner != self.partner:
+            why = f"{self.regions.cluster} is not attached to {self.partner}"
+            raise self.refused(why, "a pair", "Run playbooks/site.yml with both inventories.")
+        return own
+
+    def read_witness(self) -> Witness | None:
+        found = self.regions.read_witness()
+        if isinstance(found, Unknown):
+            hint = f"{AGAIN} when the witness answers: `failoverctl explain WitnessUnreachable`."
+            raise self.refused(f"the witness cannot be read ({found.why})", "an answer", hint)
+        return found
+
+    def write_witness(self, new: Witness, before: Witness | None) -> None:
+        """Write the witness conditionally, and read it back. Raises RegionRefused."""
+        assert self.regions.partner.witness is not None
+        written = witness.replace(self.regions.partner.witness, new, before)
+        crash_point("witness-before-lease")
+        if self.regions.read_witness() != new and written is not True:
+            why = written.why if isinstance(written, Unknown) else "the partner has changed it"
+            raise self.refused(f"the witness did not confirm the write ({why})", "a confirmation", LOOK_FIRST)
+
+    def wait(self, is_done: Callable[[], object], limit_s: float, what: str) -> None:
+        clock = self.context.ports.clock
+        until = clock.now() + limit_s
+        while not is_done():
+            if clock.now() >= until:
+                raise self.refused(f"{what} after {limit_s:g} s", "a completed command", LOOK_FIRST)
+            clock.wait(threading.Event(), LOOK_S)
+
+    def lease(self) -> LeaseItem | None:
+        """Return this cluster's lease as the loop last saw it; another node may hold it by now."""
+        mine = self.context.keeper.mine()
+        return mine.item if mine else self.context.generations.item
+
+    def primary(self) -> str:
+        """Return the node of this cluster that serves clients; empty if none."""
+        if self.context.keeper.serving_epoch():
+            return self.context.me
+        reports: list[NodeReport] = [heard.report for heard in self.context.fresh_heard()]
+        return next((report.name for report in reports if report.serving), "")
+
+
+Steps = Callable[[Step], dict[str, object]]

@@ -1,0 +1,168 @@
+"""Change the writing cluster: `failoverctl region switchover` and `takeover`."""
+
+from __future__ import annotations
+
+import math
+
+from failover_agent.core.model import Pairing, Server, ServerState, Unknown
+from failover_agent.core.regions import terms
+from failover_agent.core.regions.partner import PartnerAnswer, Witness, qualified
+from failover_agent.core.replication.lsn import show
+from failover_agent.core.replication.slots import NOTHING_TOLD, lost_by_promotion
+from failover_agent.runtime.actions.handover import HandedOver
+from failover_agent.runtime.commands.command import LOOK_FIRST, log_order
+from failover_agent.runtime.commands.switchover import ORDER_S, TARGET_SERVES_S, checkpoint_first
+from failover_agent.runtime.regions.steps import AGAIN, Step
+
+TAKEOVER_S = 90.0  # allows for a new standby leader, which waits again
+
+
+def switch_over(step: Step) -> dict[str, object]:
+    """Make the standby cluster the writer, and return once it serves clients."""
+    own, cluster, order = step.attached(), step.regions.cluster, step.asked.order
+    writer, standby = (step.partner, cluster) if own.state == "standby" else (cluster, step.partner)
+    if order.text("to") not in ("", writer, standby):
+        why = f"{order.text('to')!r} is not a cluster of this pair"
+        raise step.refused(why, f"{standby} or {writer}", f"Specify --to {standby}.")
+    if own.state == "taking over":
+        raise step.refused(f"{cluster} is taking over", "a writer", f"{AGAIN} when it serves.")
+    if order.text("to") == writer:
+        return {"changed": False, "writer": writer, "term": own.term}
+    return _hand_over(step, own) if own.state == "writer" else _ask_writer(step)
+
+
+def _ask_writer(step: Step) -> dict[str, object]:
+    order, answer = step.asked.order, step.regions.poll()
+    if isinstance(answer, Unknown) or order.text("from"):
+        why = answer.why if isinstance(answer, Unknown) else "neither cluster is the writer"
+        hint = "Nothing was changed. If the writer's region is lost, run `failoverctl region takeover`."
+        raise step.refused(f"no writer answers ({why})", "a writer", hint)
+    words = {**order.words, "to": step.regions.cluster}
+    told = step.regions.send(answer.report.name, words, step.command.within_s - 5)
+    if isinstance(told, Unknown) or "ok" not in told:
+        why = told.why if isinstance(told, Unknown) else str(told.get("why"))
+        raise step.refused(f"{answer.report.name} does not answer ({why})", "an answer", LOOK_FIRST)
+    return dict(told)
+
+
+def _hand_over(step: Step, own: Pairing) -> dict[str, object]:
+    context = step.context
+    _refuse_unready(step, own)
+    log_order(context, step.asked.order, step.held().epoch)
+    checkpoint_first(context, stops_cleanly=True)
+    lost = lost_by_promotion(context.slots.told, NOTHING_TOLD)
+    late = step.refused(f"the handover has not ended after {ORDER_S:g} s", "a new term", LOOK_FIRST)
+    done = step.command.wait_for_round(step.asked, ORDER_S, late).result
+    assert isinstance(done, HandedOver), "a request without error has a result"
+    primary: list[str] = []
+
+    def serves() -> bool:
+        answer = step.regions.poll()
+        primary[:] = (
+            [answer.report.name] if isinstance(answer, PartnerAnswer) and answer.report.serving else []
+        )
+        return bool(primary)
+
+    step.wait(serves, TARGET_SERVES_S, f"{step.partner} has the next term, but does not serve")
+    return {
+        "changed": True,
+        "from": step.regions.cluster,
+        "writer": step.partner,
+        "term": own.term + 1,
+        "primary": primary[0],
+        "outage_s": round(context.ports.clock.now() - done.since, 3),
+        "lost_logical_slots": list(lost),
+    }
+
+
+def _refuse_unready(step: Step, own: Pairing) -> None:
+    context, hint = step.context, f"{AGAIN} when `failoverctl status` shows {step.partner} streaming."
+    server, answer = context.ports.postgres.observe(), step.regions.poll()
+    if not context.keeper.serving_epoch() or not isinstance(server, Server):
+        raise step.refused(f"{context.me} is not serving", "a running primary", f"{AGAIN} when it is.")
+    if isinstance(answer, Unknown):
+        raise step.refused(f"no agent of {step.partner} answers ({answer.why})", "an answer", hint)
+    theirs, leader, name = answer.lease and answer.lease.pairing, answer.report.server, answer.report.name
+    if not theirs or (theirs.state, theirs.term) != ("standby", own.term) or not answer.report.leads:
+        raise step.refused(f"{step.partner} has no standby leader in term {own.term}", "one", hint)
+    me = qualified(step.regions.cluster, context.me)
+    if not isinstance(leader, Server) or not leader.streaming or leader.upstream != me or not answer.hears_us:
+        raise step.refused(f"{name} is not streaming from {me}, or cannot reach its agent", "streaming", hint)
+    if (lag := server.received_lsn - leader.replayed_lsn) > context.settings.lag_limit_bytes:
+        raise step.refused(f"{name} lags by {lag} bytes", f"at most {context.settings.lag_limit_bytes}", hint)
+
+
+def take_over(step: Step) -> dict[str, object]:
+    """Make this cluster the writer without the partner's help. Without `accept_loss`, only show the loss."""
+    own, regions = step.attached(), step.regions
+    if own.state == "writer" and step.primary():
+        return {"changed": False, "writer": regions.cluster, "term": own.term, "primary": step.primary()}
+    before = step.read_witness() if regions.partner.witness else None
+    if before is not None and before.ended:
+        why = f"{step.partner} has ended the pair"
+        raise step.refused(why, "a pair", "To promote this cluster, run `failoverctl region detach`.")
+    loss = _loss(step, own) if own.state != "writer" else {}
+    if step.asked.order.words.get("accept_loss") is not True:
+        return {"changed": False, "writer": regions.cluster if not loss else step.partner, "loss": loss}
+    log_order(step.context, step.asked.order, step.held().epoch)
+    began, view = step.context.ports.clock.now(), regions.view()
+    is_ours = own.state != "standby" and view.highest_term <= own.term
+    term = own.term if is_ours else terms.term_to_take(own, view.highest_term, view.parity)
+    if regions.partner.witness is None:
+        regions.take_without_witness(term)
+    elif not is_ours and before != Witness(term):
+        step.write_witness(Witness(term), before)
+    step.wait(lambda: _serves(step, term), TAKEOVER_S, "no node serves")
+    took_s = round(step.context.ports.clock.now() - began, 3)
+    told = {
+        "changed": True,
+        "writer": regions.cluster,
+        "term": term,
+        "primary": step.primary(),
+        "took_s": took_s,
+    }
+    return told | {"loss": _as_promoted(step, loss)}
+
+
+def _serves(step: Step, term: int) -> bool:
+    item = step.lease()
+    if item is None or item.pairing is None:
+        return False
+    if item.pairing.term > term:
+        raise step.refused(f"{step.partner} has taken over again", "one takeover at a time", LOOK_FIRST)
+    return (item.pairing.state, item.pairing.term) == ("writer", term) and bool(step.primary())
+
+
+def _loss(step: Step, own: Pairing) -> dict[str, object]:
+    """Describe what a takeover would lose: all after `lsn`, of which `bytes` are known to exist."""
+    context, server = step.context, step.context.ports.postgres.observe()
+    if not isinstance(server, Server) or server.state is not ServerState.STANDBY or context.jobs.doing():
+        why = f"the standby leader {context.me} is not a running standby"
+        raise step.refused(why, "a complete copy", f"{AGAIN} when `failoverctl status` shows it as one.")
+    step.regions.poll()
+    view = step.regions.view()
+    primary = view.holder.server if view.holder else None
+    end = max(view.lease.lsn if view.lease else 0, primary.received_lsn if isinstance(primary, Server) else 0)
+    return {
+        "timeline": server.timeline,
+        "lsn": show(server.received_lsn),
+        "partner_lsn": show(end) if end else None,
+        "bytes": max(0, end - server.received_lsn) if end and own.streamed else None,
+        "partner_silent_s": None if math.isinf(view.silent_s) else round(view.silent_s, 1),
+        "partner_reachable": step.regions.hears_partner,
+        "has_streamed": own.streamed,
+        "has_witness": view.has_witness,
+    }
+
+
+def _as_promoted(step: Step, loss: dict[str, object]) -> dict[str, object]:
+    """Replace the position by the one at which the new timeline began: WAL may have arrived meanwhile."""
+    item = step.lease()
+    fork = next((f for f in item.history if f.timeline == loss.get("timeline")), None) if item else None
+    if fork is None:
+        return loss
+    end = view.lease.lsn if (view := step.regions.view()).lease else 0
+    known = (
+        {"partner_lsn": show(end), "bytes": max(0, end - fork.lsn)} if end and loss["has_streamed"] else {}
+    )
+    return loss | {"lsn": show(fork.lsn)} | known
