@@ -56,6 +56,7 @@ nav:
       - concepts/dynamodb-outage.md
       - concepts/fencing.md
       - concepts/generations.md
+      - concepts/regions.md
       - concepts/backups.md
   - Reference:
       - reference/commands.md

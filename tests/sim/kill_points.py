@@ -1,6 +1,6 @@
 """The kill points that an ordinary run never passes, and therefore does not draw."""
 
-from tests.support.generations import IN_A_TURN
+from tests.support.generations import IN_A_PAIR, IN_A_TURN
 from tests.support.in_place_restore import IN_A_RESTORE
 from tests.support.major_upgrade import IN_AN_UPGRADE
 
@@ -24,5 +24,5 @@ IN_ADAPTERS = {
     "marked-before-overwrite",
     "overwritten-before-unmark",
 }
-ELSEWHERE = IN_ADAPTERS | IN_A_RESTORE | IN_AN_UPGRADE | IN_A_TURN
+ELSEWHERE = IN_ADAPTERS | IN_A_RESTORE | IN_AN_UPGRADE | IN_A_TURN | IN_A_PAIR
 IN_A_REPAIR = {"repair-noted-before-route"}  # of a way out, which is watched in a part of the seeds

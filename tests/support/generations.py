@@ -19,6 +19,12 @@ from tests.support.world import TICK_S, World
 
 NODES = {1: ("db1", "db2", "db3"), 2: ("db201", "db202", "db203"), 3: ("db301", "db302", "db303")}
 IN_A_TURN = {"clients-stopped-before-give", "given-before-answer", "taken-before-bind"}  # kill points
+IN_A_PAIR = {
+    "witness-before-lease",
+    "stopped-before-term",
+    "term-before-release",
+    "term-released-before-claim",
+}
 GENERATION = {name: number for number, names in NODES.items() for name in names}
 
 

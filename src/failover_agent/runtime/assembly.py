@@ -54,9 +54,8 @@ def build_context(
     journal: Journal,
 ) -> AgentContext:
     waker, routes_waker = threading.Event(), threading.Event()
-    # The relay uses this node's direct ports, so a call is never relayed twice.
     relay = Relay(ports.store, ports.routes, frozenset(e.vip for e in settings.endpoints), ports.clock)
-    if settings.relay:
+    if settings.relay:  # the relay keeps this node's direct ports, so a call is never relayed twice
         ports = replace(ports, store=RelayedStore(ports.store, ports.peers, workers, journal))
     keeper = _keeper(ports, settings, fresh_token, workers, journal, changed=waker.set)
     if settings.relay:

@@ -10,7 +10,7 @@ import re
 from pathlib import Path
 
 import pytest
-from tests.support.generations import IN_A_TURN
+from tests.support.generations import IN_A_PAIR, IN_A_TURN
 from tests.support.in_place_restore import IN_A_RESTORE
 from tests.support.major_upgrade import IN_AN_UPGRADE
 from tests.support.safety import overlapping_gates
@@ -83,7 +83,7 @@ def come_back(world: World, *, clone: bool) -> None:
     sorted(
         set(POINTS)
         - (ON_DISK | LEAVING | OF_SEALS | OF_SYNC | OF_MODES | OF_FENCES | OF_REPAIRS)
-        - (OF_PACEMAKER | IN_A_RESTORE | IN_AN_UPGRADE | IN_A_TURN)
+        - (OF_PACEMAKER | IN_A_RESTORE | IN_AN_UPGRADE | IN_A_TURN | IN_A_PAIR)
     ),
 )
 def test_the_next_life_repairs_a_death_at(point: str, with_host: bool) -> None:

@@ -1,4 +1,4 @@
-"""What a node knows of the partner cluster and the witness."""
+"""A node's view of the partner cluster and the witness."""
 
 from __future__ import annotations
 

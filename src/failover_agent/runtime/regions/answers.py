@@ -1,4 +1,4 @@
-"""What this agent tells the partner's agents, and what `failoverctl status` shows of the pair."""
+"""Answer the partner's agents, and describe the pair for `failoverctl status`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the `region` commands share: refusing, writing the witness, and waiting for the result."""
+"""Shared parts of the `region` commands: refusing, writing the witness, and waiting for the result."""
 
 from __future__ import annotations
 
