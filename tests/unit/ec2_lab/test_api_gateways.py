@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 import math
 from typing import Any
 
@@ -60,6 +61,7 @@ def test_a_nat_gateway_holds_address_subnet_and_internet_gateway_until_it_is_gon
         RouteTableId=lab.table, DestinationCidrBlock=EVERYWHERE, NatGatewayId=made["NatGatewayId"]
     )
     assert lab.kernel_routes()[EVERYWHERE] == ("nat", address["PublicIp"])
+    assert not ipaddress.IPv4Address(address["PublicIp"]).is_loopback, "the kernel would not route it"
 
     by_tag = {"Filter": [{"Name": "tag:team", "Values": ["b"]}]}
     assert ec2.describe_nat_gateways(**by_tag)["NatGateways"] == []
