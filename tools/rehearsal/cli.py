@@ -221,6 +221,7 @@ def clean() -> None:
     "--resets", is_flag=True, help="Measure how soon clients without keepalives notice a lost node."
 )
 @click.option("--replicas", is_flag=True, help="Measure a read replica's start, and failovers with replicas.")
+@click.option("--region", is_flag=True, help="Measure a standby cluster: lag, switchover and takeover.")
 @click.option("--s3", is_flag=True, help="Compare aws_s3 with a local COPY, for one million rows.")
 @click.option("--migrate", is_flag=True, help="Measure a move from PostgreSQL 15: first copy and pauses.")
 @click.option("--busy", is_flag=True, help="Measure faults with 2 GB of dirty buffers on limited volumes.")
@@ -277,9 +278,8 @@ def measure(
         raise click.UsageError("--rewinds and --backups need two standbys: use --nodes 3 --mode quorum")
     if series["backups"] and (stack == "pacemaker" or len(profiles) > 1):
         raise click.UsageError("--backups alters the cluster for good: use --stack agents --profile balanced")
-    if (series["major_upgrade"] or series["blue_green"] or series["replicas"]) and (
-        keep or len(profiles) > 1
-    ):
+    builds_more = any(series[name] for name in ("major_upgrade", "blue_green", "replicas", "region"))
+    if builds_more and (keep or len(profiles) > 1):
         raise click.UsageError("this needs a new cluster: use --profile balanced, without --keep")
     if timings and page:
         raise click.UsageError("--page records unmodified profiles only: omit --timing or --page")

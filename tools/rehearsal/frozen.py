@@ -21,6 +21,7 @@ INPUTS = (
     "README.md",
     "ansible.cfg",
     "inventory/lab",
+    "inventory/lab-partner",
     "playbooks",
     "plugins",
     "pyproject.toml",

@@ -9,7 +9,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from rehearsal.clients.controls import judge
-from rehearsal.clients.history import Ack, Gap, acked_after, double, longest_gap, lost, unexplained_s
+from rehearsal.clients.history import (
+    Ack,
+    Gap,
+    acked_after,
+    double,
+    longest_gap,
+    lost,
+    overlapping,
+    unexplained_s,
+)
 
 
 def ack(number: int, at: float, node: str = "db1", timeline: int = 1, via: str = "writer") -> Ack:
@@ -31,6 +40,14 @@ def test_an_old_primary_is_caught_as_soon_as_it_answers_a_write_sent_after_the_n
     late = ack(9, sent, "db1", 1, via="db1")
 
     assert double([*HANDED_OVER, late]) == ([late] if caught else [])
+
+
+def test_a_region_may_take_over_with_a_lower_timeline_but_not_beside_the_old_primary() -> None:
+    before, after = [ack(1, 0.0, timeline=3), ack(2, 1.0, timeline=3)], ack(3, 5.0, timeline=2)
+    late, last = ack(4, 5.5, timeline=3), ack(5, 6.0, timeline=2)
+
+    assert overlapping([*before, after, last]) == []
+    assert overlapping([*before, after, late, last]) == [(late, last)]
 
 
 def test_two_nodes_on_one_timeline_are_two_primaries() -> None:

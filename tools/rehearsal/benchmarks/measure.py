@@ -24,6 +24,7 @@ from rehearsal.benchmarks import (
     monitor,
     overhead,
     page,
+    regions,
     replicas,
     resets,
     rewinds,
@@ -39,6 +40,7 @@ from rehearsal.demos.demo import KEPT, build, refuse_if_running
 from rehearsal.demos.progress import ProgressReport
 from rehearsal.demos.scenario import read_versions
 from rehearsal.lab import Lab
+from rehearsal.pair import EGRESS
 from rehearsal.scenarios.disturbances import DISTURBANCES, DisturbanceResult, disturb
 from rehearsal.scenarios.faults import (
     agent_stopped,
@@ -97,6 +99,7 @@ PLAYBOOK_SERIES = {
     "major_upgrade": major_upgrade.measure,
     "blue_green": blue_green.measure,
     "replicas": replicas.measure,
+    "region": regions.measure,
 }
 
 
@@ -127,6 +130,7 @@ class Request:
     migrate: bool = False
     replicas: bool = False
     blue_green: bool = False
+    region: bool = False
 
     @property
     def two_versions(self) -> bool:
@@ -189,10 +193,14 @@ def measure_profile(cluster: Cluster, asked: Request, profile: str) -> Measured:
         max_connections=connections,
         pooler=asked.pooler or ("pgbouncer" if asked.resets or asked.blue_green else ""),
         pool_vip=resets.POOL_VIP if asked.resets or asked.blue_green else "",
-        variables={"pgbouncer_pool_mode": "transaction"} if asked.blue_green else {},
+        variables={"pgbouncer_pool_mode": "transaction"}
+        if asked.blue_green
+        else EGRESS
+        if asked.region
+        else {},
         settings=busy.SETTINGS if asked.busy else {},
         timings=dict(asked.timings),
-        backup=asked.monitor or asked.replicas,
+        backup=asked.monitor or asked.replicas or asked.region,
         monitoring=("prometheus", "cloudwatch") if asked.monitor else (),
         upgradable_to=major_upgrade.TO_VERSION if asked.two_versions else 0,
         s3_bucket=aws_s3.BUCKET if asked.s3 else "",

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import pairwise
+from itertools import combinations, pairwise
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +78,23 @@ def double(acks: Sequence[Ack], since: float = 0.0) -> list[Ack]:
         )
 
     return [ack for ack in acks if ack.received >= since and overtaken(ack)]
+
+
+def overlapping(acks: Iterable[Ack]) -> list[tuple[Ack, Ack]]:
+    """Return the last acks of any two primaries that acknowledged writes at the same time.
+
+    Each of the two acknowledged a write that was sent after an ack of the other. Unlike `double`, this does
+    not order primaries by timeline: a takeover in another region may continue with a lower one.
+    """
+    served: dict[tuple[int, str], list[Ack]] = {}
+    for ack in acks:
+        served.setdefault((ack.timeline, ack.node), []).append(ack)
+    spans = [(min(a.received for a in some), max(some, key=lambda a: a.sent)) for some in served.values()]
+    return [
+        (last, other)
+        for (began, last), (other_began, other) in combinations(spans, 2)
+        if last.sent > other_began and other.sent > began
+    ]
 
 
 def acked_after(acks: Iterable[Ack], node: str, timeline: int, moment: float) -> list[Ack]:

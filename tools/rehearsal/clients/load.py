@@ -57,7 +57,8 @@ def per_second(cluster: Cluster, seconds: int = COUNT_S) -> float:
 @contextmanager
 def continuous(cluster: Cluster, script: str = "") -> Iterator[None]:
     """Run a few unthrottled clients during the block, across failovers. Without `script`, call `prepare`."""
-    command = cluster.lab.command("exec", cluster.app, "--", "sh", "-c", CONTINUOUS, "sh", script)
+    app = cluster.lab.named(cluster.app)
+    command = cluster.lab.command("exec", app, "--", "sh", "-c", CONTINUOUS, "sh", script)
     with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL):
         yield
 

@@ -48,7 +48,7 @@ class Program:
         python: Sequence[str] = ("python3",),
     ) -> None:
         text = text_of(module)
-        self._command = lab.command("exec", host, "--", *python, "-uc", text, argument)
+        self._command = lab.command("exec", lab.named(host), "--", *python, "-uc", text, argument)
         self._hear = hear
         self._process: subprocess.Popen[str] | None = None
         self._reader: threading.Thread | None = None

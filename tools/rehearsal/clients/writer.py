@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import sys
 import time
 
@@ -22,6 +23,7 @@ import psycopg
 from failover_agent.drill.attempts import CONNECT_S, first_of
 
 PREPARE_S, AGAIN_S = 30, 0.5
+PREPARED = "TABLE_EXISTS"  # set for clients in a standby cluster, which cannot create it
 
 TABLE = "create table if not exists rehearsal (id bigint primary key, via text not null)"
 WRITE = """
@@ -105,5 +107,6 @@ def prepare(dsn: str) -> None:
 
 if __name__ == "__main__":
     wanted = [tuple(one) for one in json.loads(sys.argv[1])]
-    prepare(wanted[0][1])
+    if PREPARED not in os.environ:
+        prepare(wanted[0][1])
     asyncio.run(main(wanted))

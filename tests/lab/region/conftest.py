@@ -1,0 +1,92 @@
+"""The pair of the tests: a cluster that got its partner while clients wrote. Each file starts a copy."""
+
+from __future__ import annotations
+
+import fcntl
+import json
+from collections.abc import Generator, Iterator
+
+import pytest
+
+from rehearsal import frozen
+from rehearsal.clients.history import lost
+from rehearsal.clients.recorder import Recorder
+from rehearsal.clients.regions import Writers
+from rehearsal.pair import ROUND_TRIP_S, Pair
+from tests.lab.backups import back_up_what_is_due
+from tests.lab.labs import CONNECT_S, LAB, WRITE_EVERY_S, evidence, fresh_lab, removed_afterwards
+from tests.runner.features import LOGS
+
+from .promises import NODES, SPEC, joining_file
+
+
+def built() -> str:
+    """Return the name of the frozen pair. Only the first process that asks for it builds it."""
+    pair = Pair.in_lab(LAB)
+    spec = pair.spec_of(pair.first, SPEC)
+    name = frozen.name_of(spec)
+    LOGS.mkdir(parents=True, exist_ok=True)
+    with (LOGS / f"{name}.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not frozen.is_usable(name):
+            with fresh_lab(LAB):
+                pair.first.play("site.yml", SPEC, print, LOGS / f"{name}.log")
+                back_up_what_is_due(pair.first)
+                joining_file(pair).write_text(json.dumps(join_under_writes(pair)))
+                frozen.freeze(pair.first, spec, name)
+    assert frozen.is_usable(name), "the checkout changed while the pair was built"
+    return name
+
+
+def join_under_writes(pair: Pair) -> dict[str, object]:
+    """Build the partner, and return what happened to the first cluster meanwhile."""
+    first = pair.first
+
+    def started() -> dict[str, str]:
+        return {node: first.ask(node, "select pg_postmaster_start_time()") for node in first.nodes()}
+
+    before = started()
+    with Recorder(first.lab, first.app, {}, every_s=0.2, connect_s=CONNECT_S) as recorder:
+        pair.join(SPEC, print, LOGS)
+        pair.wait_until_healthy(NODES, first)
+        acks = recorder.acks()
+        gone = len(lost(acks, recorder.present()))
+    primaries = len({(ack.node, ack.timeline) for ack in acks})
+    return {"started_before": before, "started_after": started(), "lost": gone, "primaries": primaries}
+
+
+@pytest.fixture(scope="module")
+def copy() -> Iterator[Pair]:
+    name = built()
+    with removed_afterwards(LAB) as lab:
+        lab.call("up", "--from", name, timeout_s=600)
+        lab.fault("peering", "delay", str(ROUND_TRIP_S))
+        yield Pair.in_lab(LAB)
+
+
+@pytest.fixture
+def pair(copy: Pair) -> Iterator[Pair]:
+    """The healthy pair, with 70 ms between its regions. Either cluster may be the writer."""
+    copy.wait_until_healthy(NODES)
+    yield copy
+    copy.fault("peering", "up")
+    copy.fault("witness", "up")
+    for cluster in copy.both:
+        copy.fault("region", "up", cluster.lab.region)
+
+
+@pytest.fixture
+def writers(pair: Pair) -> Iterator[Writers]:
+    with Writers(pair, WRITE_EVERY_S, CONNECT_S) as clients:
+        yield clients.start(pair.wait_until_healthy(NODES)[0])
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(
+    item: pytest.Item, call: pytest.CallInfo[None]
+) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    found = getattr(item, "funcargs", {}).get("copy")
+    if report.failed and isinstance(found, Pair):
+        report.sections += [(f"{one.lab.region}, {call.when}", evidence(one.lab)) for one in found.both]
+    return report

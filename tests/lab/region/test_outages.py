@@ -1,0 +1,83 @@
+"""X1: any two of the three regions keep the writer writing, and one alone does not."""
+
+import time
+
+import pytest
+
+from rehearsal.pair import SETTLE_S, WITNESS_REGION, partner
+from rehearsal.scenarios.phases import read_phases
+from rehearsal.waiting import wait_for
+
+from .promises import NODES, PERMISSION_S, assert_kept, assert_kept_but_for, assert_replicates, failed_over
+
+pytestmark = pytest.mark.lab
+
+# Each fault with the words that end it, and what the writer's status then shows.
+OUTAGES = {
+    "the witness is unreachable": (("witness", "{}"), ("witness", "unreachable")),
+    "the witness's region fails": (("region", "{}", WITNESS_REGION), ("witness", "unreachable")),
+    "the peering is cut": (("peering", "{}"), ("reachable", False)),
+    "the partner's region is lost": (("region", "{}", "{far}"), ("reachable", False)),
+}
+
+
+def set_fault(pair, standby, outage, state):
+    pair.fault(*(word.format(state, far=standby.lab.region) for word in OUTAGES[outage][0]))
+
+
+def assert_permitted_throughout(writing):
+    until = time.time() + 1.5 * PERMISSION_S
+
+    def has_outlasted():
+        assert partner(writing).get("permission_s", PERMISSION_S) > 0
+        return time.time() > until
+
+    wait_for("a permission from before the fault to expire", has_outlasted, SETTLE_S, every_s=0.5)
+
+
+@pytest.mark.parametrize("outage", OUTAGES)
+def test_writes_continue_and_both_clusters_fail_over_with_one_other_region(pair, writers, outage):
+    writing, standby = pair.wait_until_healthy(NODES)
+    (field, shown), began = OUTAGES[outage][1], time.time()
+
+    set_fault(pair, standby, outage, "down")
+
+    assert_permitted_throughout(writing)
+    writers.wait_for_write(writing)
+    assert partner(writing)[field] == shown
+    assert [
+        phase for phase in read_phases(writing.lab, writing.nodes(), began) if phase.name == "opened"
+    ] == []
+    assert_kept(writers, writing)
+
+    crashed_at = time.time()
+    with failed_over(writing):
+        writers.wait_for_write(writing)
+    if standby.lab.running("db"):
+        with failed_over(standby):
+            assert partner(standby)["state"] == "standby"
+    set_fault(pair, standby, outage, "up")
+
+    pair.wait_until_healthy(NODES, writing)
+    assert_replicates(writing, standby)
+    assert writers.acks(standby) == []
+    assert_kept_but_for(writers, writing, crashed_at)
+
+
+def test_a_writer_that_reaches_neither_stops_until_one_answers(pair, writers):
+    writing, standby = pair.wait_until_healthy(NODES)
+    pair.fault("peering", "down")
+    pair.fault("witness", "down")
+    expired_at = time.time() + PERMISSION_S
+
+    def is_reported():
+        problems = (writing.status() or {}).get("problems", ())
+        return "NoWritePermission" in str(problems) and time.time() > expired_at + 5
+
+    wait_for("the writer to report that it may not write", is_reported, SETTLE_S)
+    assert [ack for ack in writers.acks() if ack.sent > expired_at] == []
+
+    pair.fault("witness", "up")
+    writers.wait_for_write(writing)
+    assert writers.acks(standby) == []
+    assert_kept(writers, writing)
