@@ -640,6 +640,16 @@ groups:
       summary: A migration's replication slot has little of max_slot_wal_keep_size left
       description: Raise max_slot_wal_keep_size on the side that serves the clients.
       runbook: docs/how-to/runbook.md#a-migration-is-stalled
+  - alert: PrimacyWriterDnsFailing
+    expr: max by (cluster, node) (last_over_time(primacy_alert{name="writer-dns-failing"}[5m])) == 1
+    labels:
+      name: writer-dns-failing
+      severity: warning
+      source: monitor
+    annotations:
+      summary: The primary cannot check or change the writer's DNS name, which may point to another node
+      description: Check the node's egress and IAM role. Meanwhile, clients can connect by a list of all nodes.
+      runbook: docs/how-to/runbook.md#clients-cannot-connect
   - alert: PrimacyNoWritePermission
     expr: max by (cluster) (primacy_alert{name="no-write-permission"}) == 1
     labels:

@@ -8,6 +8,7 @@ import json
 import sys
 import time
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from pathlib import Path
 
 from failover_agent.backup import checks, major_upgrade, restore_test, schedule, settings, stanza
@@ -118,14 +119,14 @@ def take_turn(known: Settings) -> int:
 def _make_what_is_due(known: Settings, permission: Permission, record: Record) -> None:
     """Run the backup or verification that is due. Raises NotAllowed and BackupFailed."""
     making = BackupRunner(known, permission, paced=True)
-    seen, checked = _look(known, record)
+    seen, checked = _look(known, permission, record)
     if stanza.is_upgraded_from(known, seen.system_identifier):
         try:
             making.upgrade_stanza()
         except AgentError as error:
             record.failed(str(error.args[0]))
             raise
-        seen, checked = _look(known, record)
+        seen, checked = _look(known, permission, record)
     if _back_up_if_due(known, permission, record, seen):
         return
     next_look = time.monotonic() + LOOK_S
@@ -135,7 +136,9 @@ def _make_what_is_due(known: Settings, permission: Permission, record: Record) -
         nonlocal next_look
         if time.monotonic() >= next_look:
             with contextlib.suppress(AgentError):  # already in the record and the journal
-                _back_up_if_due(known, permission, record, _look(known, record)[0], "--no-expire-auto")
+                _back_up_if_due(
+                    known, permission, record, _look(known, permission, record)[0], "--no-expire-auto"
+                )
             next_look = time.monotonic() + LOOK_S
 
     if schedule.is_to_be_read(time.time(), seen.backups, checked.read, known.hours()):
@@ -163,7 +166,7 @@ def _back_up_if_due(
         raise
     print(f"event=backup-made kind={made} took_s={time.time() - began:.0f}", flush=True)
     record.made()
-    _look(known, record)
+    _look(known, permission, record)
     return True
 
 
@@ -179,11 +182,11 @@ def _read_all(known: Settings, making: BackupRunner, meanwhile: Callable[[], Non
     return wrong
 
 
-def _look(known: Settings, record: Record) -> tuple[Catalog, Checks]:
+def _look(known: Settings, permission: Permission, record: Record) -> tuple[Catalog, Checks]:
     """Read the repository and update the record. Raises BackupFailed."""
     try:
         repository = Repository(known)
-        seen, checked = repository.look(whole=False), repository.checks()
+        seen, checked = replace(repository.look(whole=False), term=permission.term), repository.checks()
     except AgentError as error:
         record.failed(str(error.args[0]))
         raise

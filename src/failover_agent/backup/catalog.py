@@ -7,6 +7,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from math import inf
 
 from failover_agent.backup import schedule, wal_gaps
 from failover_agent.backup.wal_gaps import USUAL_SEGMENT, Backup, WalGap
@@ -15,6 +16,8 @@ from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication import lsn
 from failover_agent.errors import RestoreRefused
 
+# Before a cluster's first term, it has no backups or the partner has never written.
+FIRST_TERMS = 2
 _BACKUP = re.compile(r"^(\d{8}-\d{6}F(?:_\d{8}-\d{6}[DI])?)=(\{.*\})$", re.MULTILINE)
 _DATABASE = re.compile(r"^(\d+)=(\{.*\})$", re.MULTILINE)  # in the section db:history
 
@@ -46,6 +49,7 @@ class Catalog:
     # The versions before major upgrades that still have backups, newest first. All else is of this version.
     earlier: tuple[Catalog, ...] = ()
     is_superseded: bool = False  # this is one of them
+    term: int = 0  # the pair's current term, if this cluster writes in it
 
     def versions(self) -> tuple[Catalog, ...]:
         return (self, *self.earlier)
@@ -58,9 +62,23 @@ class Catalog:
         """Return the next backup. The restored node passes `went_back_at`; others see it in the archive."""
         if self.earlier and not self.backups:
             return schedule.Due("full", now, f"there is no backup of PostgreSQL {self.major_version} yet")
+        if self.term > FIRST_TERMS and not self.of_this_term():
+            return schedule.Due("full", now, f"the cluster has become the writer, in term {self.term}")
         if self.gone_back_from >= max((b.timeline for b in self.backups if b.kind == "full"), default=1):
             went_back_at = now
         return schedule.due(now, self.backups, self.line, self.gaps_in_wal(), window, went_back_at)
+
+    def of_this_term(self) -> tuple[Backup, ...]:
+        """The backups since the first full one after the partner last wrote; all if it never has."""
+        if self.term <= FIRST_TERMS:
+            return self.backups
+        since = min((b.ended for b in self.backups if (b.kind, b.term) == ("full", self.term)), default=inf)
+        return tuple(backup for backup in self.backups if backup.ended >= since)
+
+    def is_partners(self, wal_gap: WalGap) -> bool:
+        """True if the gap ends in the partner's WAL. A term and its timelines are both odd or both even."""
+        term = next((b.term for b in self.backups if wal_gaps.is_closed_by(wal_gap, b)), self.term)
+        return term > FIRST_TERMS and int(wal_gap.last[:8], 16) % 2 != term % 2
 
     def only(self, label: str) -> Catalog:
         """Return a catalog with only this backup, or unchanged for an empty label. Raises RestoreRefused."""
@@ -123,6 +141,7 @@ def _version(text: str, database: int, system_identifier: str, major_version: st
             stored=entry["backup-info-repo-size-delta"],
             damaged=bool(entry.get("backup-error")),
             major_version=major_version,
+            term=int(entry.get("backup-annotation", {}).get("term", 0)),
         )
         for label, entry in entries
         if entry["db-id"] == database and entry.get("option-online", True)

@@ -71,8 +71,8 @@ class Record:
     def saw(self, seen: Catalog) -> None:
         """Record a successful read of the repository, which covers the WAL since the last backup."""
         last = max((backup.ended for backup in seen.all_backups()), default=0)
-        known, gap = self.read(), bool(seen.gaps_in_wal())
-        usable = (backup.ended for backup in seen.backups if seen.line and is_on(seen.line, backup))
+        known, gap = self.read(), not all(map(seen.is_partners, seen.gaps_in_wal()))
+        usable = (backup.ended for backup in seen.of_this_term() if seen.line and is_on(seen.line, backup))
         recent = [_described(b) for b in sorted(seen.all_backups(), key=lambda b: -b.ended)[:RECENT]]
         known = replace(known, looked_at=time.time(), earliest=min(usable, default=0), recent=recent)
         self._write(replace(known, last=last, gap=gap, failures=known.failures if known.rests_until else 0))

@@ -126,7 +126,11 @@ class Repository:
         if catalog.line is None:
             return Restorable(None, None, ())
         wal = ArchivedWal(catalog, catalog.line, self.reader(catalog))
-        return wal_gaps.restorable(wal.ranges, wal.backups, wal.line, wal.last_time_before, wal.segment_bytes)
+        found = wal_gaps.restorable(
+            wal.ranges, wal.backups, wal.line, wal.last_time_before, wal.segment_bytes
+        )
+        gaps = (replace(gap, is_partners=catalog.is_partners(gap.wal_gap)) for gap in found.gaps)
+        return replace(found, gaps=tuple(gaps))
 
     def checks(self) -> Checks:
         found = (self._storage.read(self._check_path(kind)) for kind in (checks.READ, checks.RESTORED))

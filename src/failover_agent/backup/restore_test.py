@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Mapping
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
@@ -55,13 +55,16 @@ def end(known: Settings, told: Mapping[str, Any]) -> Mapping[str, object]:
     `told` has `moment`, `is_random`, `began`, `wrong` (if there is no copy) and the copy's markers in
     `ledger`. Raises NotAllowed, LedgerFailed and BackupFailed.
     """
-    Permission(known.agent)
+    term = Permission(known.agent).term
     repository, at = Repository(known), _seconds(told["moment"])
     wrong, compared = str(told["wrong"]), 0
     if not wrong:
         restored = markers.parse(told["ledger"])
         wrong, compared = restore_check.differences(RestoreMarkers(known).rows(), restored, at), len(restored)
-    if told["is_random"] and (gaps := repository.restorable(repository.look(whole=True)).gaps):
+    found = (
+        repository.restorable(replace(repository.look(whole=True), term=term)) if told["is_random"] else None
+    )
+    if found and (gaps := [gap for gap in found.gaps if not gap.is_partners]):
         lacks = "; ".join(
             f"the archive lacks WAL from {gap.wal_gap.first} to {gap.wal_gap.last}" for gap in gaps
         )

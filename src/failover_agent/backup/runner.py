@@ -64,6 +64,7 @@ class Permission:
             raise NotAllowed(why)
         self._epoch = answer.get("epoch")
         self.went_back_at = float(str(answer.get("went_back_at", 0)))
+        self.term = int(str(answer.get("term", 0)))
 
     def why_stop(self) -> str:
         return self._why()[0]
@@ -111,6 +112,8 @@ class BackupRunner:
         """Take a backup, and return the kind that was actually taken. Raises BackupFailed and NotAllowed."""
         self._wait_for_checkpoint()
         self._zone = label_zone(earlier, time.time())
+        if term := self._permission.term:
+            options = (*options, f"--annotation=term={term}")
         status = self._run("backup", f"--type={kind}", *options)
         if kind == "incr" and status in CURED_BY_A_FULL_ONE:
             print(f"event=backup-again kind=full because=error-{status}", file=sys.stderr)

@@ -32,6 +32,7 @@ class Backup:
     stored: int  # what it added to the repository
     damaged: bool = False  # pages whose checksum was wrong
     major_version: str = ""
+    term: int = 0  # of the pair of clusters; 0 without a partner
 
     @property
     def timeline(self) -> int:
@@ -53,6 +54,7 @@ class UnrecoverablePeriod:
     since: float
     until: float | None
     wal_gap: WalGap
+    is_partners: bool = False  # the partner was the writer, and has this period in its own repository
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
 from collections.abc import Mapping
 from dataclasses import replace
@@ -15,9 +16,10 @@ from rich.table import Table
 
 from failover_agent import config as configuration
 from failover_agent.backup.checks import STALE_S
+from failover_agent.cli.control import control_client
 from failover_agent.cli.output import confirm, json_option, print_json, report_errors, stdout_console
 from failover_agent.cli.table import in_bytes
-from failover_agent.errors import BackupElsewhere, SnapshotRefused
+from failover_agent.errors import AgentError, BackupElsewhere, SnapshotRefused
 from failover_agent.monitor import pair
 from failover_agent.restore.targets import BACKUP_NAME
 
@@ -42,7 +44,7 @@ def backup() -> None:
 @json_option
 @click.pass_obj
 @report_errors
-def status(_path: Path, usd_per_gib: float, as_json: bool) -> None:
+def status(path: Path, usd_per_gib: float, as_json: bool) -> None:
     """Show the point-in-time recovery window, any WAL gaps, the storage cost and the next backup."""
     from failover_agent.backup import settings
     from failover_agent.backup.repository import Repository
@@ -50,6 +52,9 @@ def status(_path: Path, usd_per_gib: float, as_json: bool) -> None:
     known = settings.load()
     repository = Repository(known)
     seen, checked, now = repository.look(whole=True), repository.checks(), time.time()
+    partner = _partner(path)
+    writer = partner.get("writer") if partner.get("state") == "standby" else None
+    seen = replace(seen, term=partner["term"]) if partner.get("state") == "writer" else seen
     backups, wal_stored = seen.all_backups(), sum(version.wal_stored for version in seen.versions())
     last = max(backups, key=lambda b: b.ended, default=None)
     due = seen.due(now, known.hours())
@@ -64,6 +69,7 @@ def status(_path: Path, usd_per_gib: float, as_json: bool) -> None:
         "retention_days": known.retention_days,
         "window": known.window,
         "next": {"kind": KINDS[due.kind], "at": _iso(due.at), "why": due.why},
+        "taken_by": writer,
         "verified": _check(checked.read, now),
         "proved": _check(checked.restored, now),
     }
@@ -71,6 +77,13 @@ def status(_path: Path, usd_per_gib: float, as_json: bool) -> None:
         print_json(told)
     else:
         _show(told)
+
+
+def _partner(path: Path) -> Mapping[str, Any]:
+    """Return the status's `partner`; empty without one, and while the agent is down."""
+    with contextlib.suppress(AgentError):
+        return control_client(path).cluster().get("partner") or {}
+    return {}
 
 
 def _window(major_version: str, found: Restorable) -> dict[str, Any]:
@@ -84,6 +97,7 @@ def _window(major_version: str, found: Restorable) -> dict[str, Any]:
                 "until": _iso(gap.until),
                 "first_wal": gap.wal_gap.first,
                 "last_wal": gap.wal_gap.last,
+                "in_partner": gap.is_partners,
             }
             for gap in found.gaps
         ],
@@ -91,11 +105,14 @@ def _window(major_version: str, found: Restorable) -> dict[str, Any]:
 
 
 def _gap_lines(window: Mapping[str, Any]) -> list[str]:
-    return [
-        f"[red]except after {gap['since']} until {gap['until'] or 'the next backup'}[/]"
-        f" (WAL {gap['first_wal']} to {gap['last_wal']} is missing)"
-        for gap in window["gaps"]
-    ]
+    lines = []
+    for gap in window["gaps"]:
+        period = f"except after {gap['since']} until {gap['until'] or 'the next backup'}"
+        missing = f"[red]{period}[/] (WAL {gap['first_wal']} to {gap['last_wal']} is missing)"
+        lines.append(
+            f"{period} (the partner was the writer: see its backups)" if gap["in_partner"] else missing
+        )
+    return lines
 
 
 def _show(told: Mapping[str, Any]) -> None:
@@ -103,6 +120,8 @@ def _show(told: Mapping[str, Any]) -> None:
     earlier = [window for window in told.get("earlier_versions", ()) if window["earliest"]]
     if told["earliest"]:
         lines = [f"point-in-time recovery is possible from {told['earliest']} to {told['latest']}"]
+    elif told["taken_by"]:
+        lines = ["this standby cluster has no backups of its own"]
     else:
         lines = [f"[red]nothing {'since the major upgrade ' if earlier else ''}can be restored yet[/]"]
     lines += _gap_lines(told)
@@ -126,6 +145,9 @@ def _show(told: Mapping[str, Any]) -> None:
         f"cost: about {told['usd_per_month']:.2f} USD/month, including {in_bytes(told['wal_bytes'])} of WAL;"
         " excluding named backups, and deleted files that S3 keeps for a week"
     )
+    if told["taken_by"]:
+        console.print(f"next: when this cluster becomes the writer; {told['taken_by']} takes the backups now")
+        return
     for line in (_read_line(told["verified"]), _proof_line(told["proved"])):
         console.print(line)
     console.print(f"next: {told['next']['kind']} at {told['next']['at']} ({told['next']['why']})")

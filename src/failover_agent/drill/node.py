@@ -53,10 +53,10 @@ class Node:
         except NoAgent:
             return None
 
-    def ctl(self, *words: str) -> dict[str, Any]:
+    def ctl(self, *words: str, timeout_s: float = COMMAND_S) -> dict[str, Any]:
         """Return the JSON of a failoverctl command: its result, or its error's fields."""
         try:
-            done = programs.run(("/usr/local/bin/failoverctl", *words, "--json"), timeout_s=COMMAND_S)
+            done = programs.run(("/usr/local/bin/failoverctl", *words, "--json"), timeout_s=timeout_s)
         except programs.TookTooLong as late:
             return {"message": str(late)}
         try:

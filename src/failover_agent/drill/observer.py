@@ -16,7 +16,8 @@ from failover_agent.adapters.postgres.access.scram import scram_verifier
 from failover_agent.drill.node import Node
 from failover_agent.drill.notes import LOCK_S, Drill, Part
 from failover_agent.drill.plan import unhealthy
-from failover_agent.drill.report import Report, broken_promises, longest_gap_s
+from failover_agent.drill.region import LEG_S
+from failover_agent.drill.report import Report, broken_promises, longest_gap_s, pauses_s
 from failover_agent.drill.writer import LOGIN, Writer
 from failover_agent.errors import DrillFailed
 
@@ -61,10 +62,13 @@ class Observer:
         verifier = scram_verifier(self._password)
         self._advance("doctor passes on every node", step="preparing", verifier=verifier)
         self._wait(lambda: self._unless(self._plan.primary, "prepared", "did not create the login"), STEP_S)
+        if self._plan.kind == "region":
+            self._wait(self._no_way_to_partner, STEP_S)
         self._writer.start()
         hint = "primacy_client_cidrs must include the nodes"
         self._wait(lambda: self._no_write_since(0.0) and f"{self._no_write_since(0.0)} ({hint})", STEP_S)
-        said = f"{self._node.name} is writing through the writer endpoint"
+        way = "to the primary of either cluster" if self._writer.addresses else "through the writer endpoint"
+        said = f"{self._node.name} is writing {way}"
         self._advance(said, step="writing", fault_by=time.time() + FAULT_S)
 
     def _measure(self) -> None:
@@ -74,7 +78,8 @@ class Observer:
         fault_at = time.monotonic() - max(0.0, time.time() - self._parts[plan.victim].at)
         self._advance(plan.notices[0])
         try:
-            self._wait(lambda: self._fault_lasts(fault_at), plan.hold_s + SWITCHOVER_S)
+            limit_s = plan.hold_s + (4 * LEG_S if plan.kind == "region" else SWITCHOVER_S)
+            self._wait(lambda: self._fault_lasts(fault_at), limit_s)
             self._advance("waiting for the cluster to be healthy")
             self._wait(lambda: self._not_recovered() or self._node.doctor(), RECOVERY_S)
             report.healthy_after_s = round(time.monotonic() - fault_at, 1)
@@ -83,11 +88,14 @@ class Observer:
             times = [at for _, at in self._writer.acknowledged.copy()]
             report.outage_s = longest_gap_s(times, writing_at, time.monotonic())
             report.acknowledged_rows = len(times)
+            report.pauses_s = pauses_s(times, self._writer.moves) if plan.kind == "region" else None
         self._add_history()
 
     def _fault_lasts(self, fault_at: float) -> str:
         plan, lasted_s = self._plan, time.monotonic() - fault_at
-        if plan.kind == "switchover":
+        if plan.kind == "region":
+            self._follow_holders()
+        if plan.kind in ("switchover", "region"):
             return self._unless(plan.victim, "done", "did not finish the switchover")
         if plan.kind == "nat" and self._report.rerouted_after_s is None and (status := self._node.status()):
             zones = status["way_out"]["zones"]
@@ -95,10 +103,31 @@ class Observer:
                 self._report.rerouted_after_s = round(lasted_s, 1)
         return "the fault has not expired" if lasted_s < plan.hold_s else ""
 
+    def _follow_holders(self) -> None:
+        """Point the writer at the holders of both leases: only these can become the primary."""
+        config, status = self._node.config, self._node.status()
+        assert config.partner is not None, "the plan requires one"
+        known = {member.name: member.address for member in config.members}
+        known |= {f"{config.partner.cluster}.{one.name}": one.address for one in config.partner.members}
+        holders = (status["holder"], status["partner"]["holder"]) if status else ("",)
+        if all(holder in known for holder in holders):
+            self._writer.addresses = [known[holder] for holder in holders]
+
+    def _no_way_to_partner(self) -> str:
+        self._follow_holders()
+        addresses = self._writer.addresses
+        why = self._writer.why_no_login(addresses[1]) if addresses else "it is not the standby leader"
+        hint = "the partner's primacy_client_cidrs must include this cluster's nodes"
+        return why and f"{self._node.name} cannot log in to {self._plan.successor}: {why} ({hint})"
+
     def _not_recovered(self) -> str:
         if (status := self._node.status()) is None:
             return f"the agent of {self._node.name} does not answer"
         self._report.new_primary = status["holder"] or None
+        if self._plan.kind == "region":
+            self._follow_holders()
+            if not status["partner"]["streaming"]:
+                return "the partner is not streaming"
         return "; ".join(unhealthy(status)) or self._no_write_since(time.monotonic() - 1)
 
     def _no_write_since(self, moment: float) -> str:
@@ -114,6 +143,8 @@ class Observer:
 
     def _add_history(self) -> None:
         report = self._report
+        if self._plan.kind == "region":
+            return
         changes = self._node.ctl("history").get("changes", ())
         since = sorted((c for c in changes if c["epoch"] > self._plan.epoch), key=lambda c: c["epoch"])
         report.phases = [phase for change in since for phase in change["phases"]]

@@ -9,7 +9,7 @@ import psycopg
 
 from failover_agent.adapters.linux import programs
 from failover_agent.adapters.linux.systemd import looks
-from failover_agent.drill import faults
+from failover_agent.drill import faults, region
 from failover_agent.drill.node import COMMAND_S, LONGEST_S, Node, settled
 from failover_agent.drill.notes import Drill
 from failover_agent.drill.observer import LOOK_S
@@ -67,6 +67,9 @@ def _cause(node: Node, drill: Drill) -> tuple[str, str]:
     try:
         if plan.kind == "switchover":
             node.control.order("switchover", to=plan.successor, by=drill.by, reason=f"drill {drill.id}")
+            return "done", ""
+        if plan.kind == "region":
+            region.there_and_back(node, plan)
             return "done", ""
         script = faults.script(plan.kind, plan.hold_s, drill.fault_by)
         done = programs.run(("sh", "-c", script), timeout_s=plan.hold_s + COMMAND_S)

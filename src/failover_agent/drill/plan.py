@@ -13,10 +13,11 @@ from failover_agent.monitor import pair
 
 Json = Mapping[str, Any]
 
-KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent")
+KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent", "region")
 FAILURES = ("power-loss", "cut-off", "agent")  # the primary does not hand over
 SHORTEST_HOLD_S = 30
 NAT_HOLD_S = 45  # three failed probes, then the repair
+REGION_HOLD_S = 10  # the partner stays the writer for so long after this cluster follows it
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,7 +26,7 @@ class Plan:
     victim: str  # the primary, or a NAT instance
     observer: str  # the standby that writes and reports
     primary: str
-    successor: str
+    successor: str  # CLUSTER.NODE in a region drill
     epoch: int
     mode: str
     hold_s: int  # the fault expires after this time
@@ -54,6 +55,8 @@ def plan(kind: str, status: Json, dry_run: Json, fencing: Fencing, ttl_s: float)
     if wrong := list(unhealthy(status)):
         hint = "Run `failoverctl resume`." if status["paused"] else "See `failoverctl status`."
         raise refused(kind, "; ".join(wrong), "a healthy cluster", hint)
+    if kind == "region":
+        return _of_region(status)
     if not dry_run.get("possible"):
         why = [f"{s['name']}: {s['why_not']}" for s in dry_run.get("standbys", ()) if s["why_not"]]
         value = "; ".join(why) or dry_run.get("why_not") or dry_run.get("message") or "no standby"
@@ -94,6 +97,25 @@ def refused(kind: str, value: str, expected: str, hint: str) -> DrillRefused:
 def _counting(status: Json) -> list[Json]:
     """Return the members that take part. A replica may be powered off at any time."""
     return [member for member in status["members"] if not member.get("replica")]
+
+
+def _of_region(status: Json) -> Plan:
+    partner, primary = status.get("partner"), status["holder"]
+    if not partner or partner["state"] != "writer":
+        value = f"the cluster is {partner['state']}" if partner else "the cluster has no partner"
+        raise refused("region", value, "the writer of a pair", "See docs/concepts/regions.md.")
+    if not (partner["reachable"] and partner["streaming"] and partner["holder"]):
+        value = f"{partner['cluster']} is not streaming"
+        raise refused("region", value, "a standby cluster that can take over", "See `failoverctl status`.")
+    observer = max((member["name"] for member in _counting(status)), key=lambda name: (name != primary, name))
+    notices = [
+        f"{partner['cluster']} in {partner['region']} becomes the writer, and then hands back.",
+        "Sessions on the primary end twice. Clients that know only this region cannot write in between.",
+        "Consumers of logical replication slots find no slot in the partner, and may have to copy again.",
+        "With backups, each cluster starts a full backup when it becomes the writer.",
+    ]
+    epoch, mode = status["epoch"], status["mode"]
+    return Plan("region", primary, observer, primary, partner["holder"], epoch, mode, REGION_HOLD_S, notices)
 
 
 def _check_failure(kind: str, status: Json, dry_run: Json, fencing: Fencing) -> None:

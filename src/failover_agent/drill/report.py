@@ -29,6 +29,7 @@ class Report:
     old_primary: str | None = None
     new_primary: str | None = None
     outage_s: float | None = None  # the longest time between two acknowledged writes
+    pauses_s: list[float] | None = None  # region: the outage of each switchover
     acknowledged_rows: int | None = None
     lost_rows: int | None = None
     rerouted_after_s: float | None = None  # nat: until every zone had egress without the victim
@@ -46,6 +47,11 @@ def longest_gap_s(times: Sequence[float], since: float, until: float) -> float:
     return round(max(gaps, default=0.0), 2)
 
 
+def pauses_s(times: Sequence[float], moves: Sequence[float]) -> list[float]:
+    """Return the time without an acknowledgement that ended with each of `moves`."""
+    return [round(after - before, 2) for before, after in itertools.pairwise(times) if after in moves]
+
+
 def broken_promises(plan: Plan, report: Report) -> Iterator[str]:
     """Yield each way in which a cluster that has recovered still failed the drill."""
     if report.lost_rows and not (plan.mode == "async" and plan.kind in FAILURES):
@@ -55,6 +61,9 @@ def broken_promises(plan: Plan, report: Report) -> Iterator[str]:
             yield f"no other NAT instance replaced {plan.victim} within {plan.hold_s} s"
         if report.new_primary != plan.primary:
             yield f"the primary changed from {plan.primary} to {report.new_primary}"
+    elif plan.kind == "region":
+        if len(report.pauses_s or ()) < 2:
+            yield "the partner acknowledged no write"
     elif report.new_primary == plan.primary:
         yield f"no standby took over: {plan.primary} is still the primary"
 
@@ -72,6 +81,8 @@ def text(report: Mapping[str, Any]) -> str:
         ("healthy", "{healthy_after_s:.0f} s after the fault began", "healthy_after_s"),
     ]
     shown = [(label, form.format_map(report)) for label, form, key in rows if report[key] is not None]
+    if pauses := report.get("pauses_s"):  # earlier releases' reports lack it
+        shown.append(("pauses", ", then ".join(f"{pause:.2f} s" for pause in pauses)))
     shown += [("phase", f"{p['after_s']:5.2f} s on {p['node']}: {p['text']}") for p in report["phases"]]
     shown += [("reason", reason) for reason in report["reasons"]]
     shown += [("note", remark) for remark in report["remarks"]]

@@ -8,7 +8,7 @@ import itertools
 import socket
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 import psycopg
 from psycopg.conninfo import make_conninfo
@@ -58,6 +58,9 @@ class Writer:
         self._thread = threading.Thread(target=lambda: asyncio.run(self._until_stopped()), daemon=True)
         self.acknowledged: list[tuple[int, float]] = []  # row, monotonic time
         self.last_error = "no answer"
+        self.addresses: Sequence[str] = ()  # if set, these nodes are tried in turn instead of the endpoint
+        self.moves: list[float] = []  # the first acknowledgement after each change of address
+        self._turns, self._address = itertools.count(), ""
 
     def start(self) -> None:
         self._thread.start()
@@ -73,8 +76,18 @@ class Writer:
     def missing(self) -> int:
         """Count the acknowledged rows that the primary lacks. Raises psycopg.Error or OSError."""
         rows = {row for row, _ in self.acknowledged.copy()}
-        with psycopg.connect(self._conninfo()) as connection:
+        with psycopg.connect(
+            self._to(self.addresses[0]) if self.addresses else self._conninfo()
+        ) as connection:
             return len(rows - {row for (row,) in connection.execute(_SELECT)})
+
+    def why_no_login(self, address: str) -> str:
+        """Return why a node, which may be a standby, refuses the writer's login; empty if it does not."""
+        try:
+            psycopg.connect(self._to(address)).close()
+        except psycopg.Error as error:
+            return " ".join(str(error).split())
+        return ""
 
     async def _until_stopped(self) -> None:
         writing = asyncio.create_task(self._write())
@@ -90,7 +103,10 @@ class Writer:
             try:
                 for row in rows:
                     await connection.execute(_INSERT, (row,))
-                    self.acknowledged.append((row, time.monotonic()))
+                    self.acknowledged.append((row, now := time.monotonic()))
+                    before, self._address = self._address, connection.info.host
+                    if before not in ("", self._address):
+                        self.moves.append(now)
                     await asyncio.sleep(INTERVAL_S)
             except psycopg.Error as error:
                 self.last_error = str(error)
@@ -111,11 +127,18 @@ class Writer:
         Once this node holds the virtual IP, a connection to it would skip the routes, and come from an
         address that pg_hba.conf does not know. So it waits for the routes, then uses the node's own address.
         """
-        config, address = self._config, self._vip
+        if addresses := self.addresses:
+            address = addresses[next(self._turns) % len(addresses)]
+            return make_conninfo(self._to(address), target_session_attrs="read-write")
+        address = self._vip
         if _is_local(address):
             if not self._is_routed_here():
                 raise ConnectionError("the writer endpoint is not routed to its new primary yet")
-            address = config.me.address
+            address = self._config.me.address
+        return self._to(address)
+
+    def _to(self, address: str) -> str:
+        config = self._config
         return make_conninfo(
             _TCP,
             host=address,

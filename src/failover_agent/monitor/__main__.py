@@ -28,6 +28,7 @@ PARTS: tuple[str, ...] = (
     "alerts",
     "events",
     "cloudwatch",
+    "writer_dns",
 )
 RESTART_JOURNALCTL_S = 5.0
 LOOK_EVERY_S = 5.0

@@ -36,6 +36,12 @@ class CloudWatch(Part):
     logs_endpoint_url: str = ""
 
 
+class WriterDns(Part):
+    zone_id: Annotated[str, Field(pattern=r"^[A-Z0-9]+$")]
+    name: Annotated[str, Field(pattern=r"^([\w-]+\.)+[\w-]+\.?$")]
+    endpoint_url: str = ""
+
+
 class MonitorConfig(Part):
     cluster: Name
     node: Name
@@ -48,6 +54,7 @@ class MonitorConfig(Part):
     max_bytes: Annotated[int, Field(ge=1)] = 1 << 30  # of the load samples
     thresholds: dict[str, float] = Field(default_factory=dict)  # by the alert's name
     cloudwatch: CloudWatch | None = None
+    writer_dns: WriterDns | None = None
     autoscaling: Policy = Policy()
     ec2_endpoint_url: str = ""
     events_file: Path = Path("/etc/failover-monitor/events.json")

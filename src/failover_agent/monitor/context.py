@@ -113,6 +113,10 @@ class Monitor:
         """Return the agent's metrics in Prometheus' text format, or None if it does not respond."""
         return self._from_agent("/metrics")
 
+    def serves_writers(self) -> bool:
+        """True if this node is the primary, and its gate is open."""
+        return self._from_agent("/primary") is not None
+
     def serves_readers(self) -> bool:
         """True if load balancers are told to send read-only sessions to this node."""
         return self._from_agent("/reader") is not None

@@ -235,7 +235,9 @@ class _Planner:
             near_us = target.number if target.kind == "time" else record.time_us if record else None
             is_first = not any(b.end_lsn <= located.segments.start * size for b in wal.backups)
             why = (
-                "it is before the end of the first backup" if is_first else _gap_before(wal, located.segments)
+                "it is before the end of the first backup"
+                if is_first
+                else _gap_before(self._catalog, wal, located.segments)
             )
             why = why if wal.backups else "there is no backup of this timeline"
             raise _Refused(why, near_us=near_us, where="early" if is_first else "")
@@ -293,8 +295,10 @@ def _end_of(backup: Backup, segment_bytes: int) -> tuple[int, int, int]:
     return last_lsn, backup.end_lsn, from_seconds(backup.ended)
 
 
-def _gap_before(wal: ArchivedWal, segments: range) -> str:
+def _gap_before(catalog: Catalog, wal: ArchivedWal, segments: range) -> str:
     first = max(
         (found.stop for found in wal.ranges if found.stop < segments.start), default=segments.start - 1
     )
-    return f"the archive lacks WAL from {wal.name(max(first, 0))} to {wal.name(max(segments.start - 1, 0))}"
+    gap = wal_gaps.WalGap(wal.name(max(first, 0)), wal.name(max(segments.start - 1, 0)))
+    whose = "; the partner was the writer then, so use its backups" if catalog.is_partners(gap) else ""
+    return f"the archive lacks WAL from {gap.first} to {gap.last}{whose}"

@@ -19,7 +19,7 @@ from primacy.cli.text import printable
 from primacy.drill import remote
 
 # As in failover_agent.drill.plan, which is too slow to import for --help and completion.
-KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent")
+KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent", "region")
 
 
 @click.command()
@@ -54,6 +54,7 @@ def drill(
     cut-off     the primary loses its network for 30 to 60 s
     nat         the NAT instance of the primary's zone forwards nothing for 45 s
     agent       the primary's agent is stopped for 30 to 60 s
+    region      the standby cluster becomes the writer, and hands back
 
     It refuses unless the cluster would survive, says what clients will notice, and asks. The nodes undo the
     fault and store the report even if this command is killed. The exit status is 0 only if the drill passed.

@@ -91,8 +91,8 @@ class ScriptedNode(nodes.Node):
         self.name, self.control, self.notes, self.postgres = name, agents, agents.notes, server
         self.config = SimpleNamespace(
             cluster="shop",
-            members=[SimpleNamespace(name=member) for member in NAMES],
-            me=SimpleNamespace(address="127.0.0.1"),
+            counting=[SimpleNamespace(name=member) for member in NAMES],
+            me=SimpleNamespace(address="127.0.0.1", replica=False),
             endpoints=[SimpleNamespace(name="writer", vip="127.0.0.1")],
             postgres=server,
             tls=SimpleNamespace(ca=server.tls_ca),

@@ -29,11 +29,17 @@ from failover_agent.errors import LedgerFailed
 
 
 class Referee(FakeAgent):
-    why, epoch, serves = "", 3, True
+    why, epoch, serves, term = "", 3, True, 0
 
     def may_back_up(self) -> dict[str, object]:
         epoch = 0 if self.why else self.epoch
-        return {"may": not self.why, "why": self.why, "epoch": epoch, "serves": self.serves}
+        return {
+            "may": not self.why,
+            "why": self.why,
+            "epoch": epoch,
+            "serves": self.serves,
+            "term": self.term,
+        }
 
 
 @pytest.fixture

@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Any
 
 import pytest
+from tests.support.pair_status import partner
 
 from failover_agent.backup.window import parse_weekly_window
 from failover_agent.core.failover.fencing import Fencing
@@ -30,7 +31,10 @@ STATUS = {
     "sync": {"members": ["db2", "db3"], "k": 1, "in_place": True},
     "endpoints": [{"name": "writer", "target": "db1"}],
     "way_out": {"kind": "nat-instances", "zones": ZONES},
+    "cluster": "shop",
+    "partner": partner("writer"),
 }
+LOCAL = [kind for kind in KINDS if kind != "region"]
 STANDBYS = [{"name": name, "why_not": "", "lost_logical_slots": []} for name in ("db2", "db3")]
 DRY_RUN = {"possible": True, "target": "db3", "standbys": STANDBYS}
 NO_FENCING = Fencing()
@@ -62,8 +66,12 @@ def refused_kinds(**changes: Any) -> set[str]:
         ({"mode": "strict", "members": [*MEMBERS[:2], READ1]}, FAILURES),
         ({"endpoints": [{"name": "writer", "target": "db2"}]}, KINDS),
         ({"sync": {"members": [], "k": 0, "in_place": True}}, KINDS),
-        ({"dry_run": DRY_RUN | {"possible": False}}, KINDS),
-        ({"dry_run": {"message": "No such option: --dry-run"}}, KINDS),
+        ({"dry_run": DRY_RUN | {"possible": False}}, LOCAL),
+        ({"dry_run": {"message": "No such option: --dry-run"}}, LOCAL),
+        ({"partner": None}, ("region",)),
+        ({"partner": partner("detached")}, ("region",)),
+        ({"partner": partner("writer", streaming=False)}, ("region",)),
+        ({"partner": partner("standby")}, KINDS),
         ({"fencing": Fencing("stop-instance", undo="person")}, FAILURES),
         ({"fencing": Fencing("stop-instance", undo="automatic")}, ()),
         ({"stack": "pacemaker"}, ("agent",)),
@@ -113,6 +121,9 @@ def test_only_a_failure_in_async_mode_warns_of_lost_commits() -> None:
         ("agent", "quorum", {"new_primary": "db1"}, False),
         ("nat", "quorum", {"new_primary": "db1", "rerouted_after_s": 8.0}, True),
         ("nat", "quorum", {"new_primary": "db1"}, False),
+        ("region", "async", {"new_primary": "db1", "pauses_s": [1, 2]}, True),
+        ("region", "async", {"pauses_s": [1, 2], "lost_rows": 1}, False),
+        ("region", "async", {"pauses_s": []}, False),
         ("nat", "quorum", {"rerouted_after_s": 8.0}, False),
     ],
 )

@@ -50,6 +50,7 @@ HEALTHY = Seen(
     storage={},
     migration={},
     partner={},
+    writer_dns="",
     autoscaling={},
     pool={},
     postgres={
@@ -154,6 +155,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("partner-unreachable", paired("writer", reachable=False), paired("detached", reachable=False)),
     ("witness-unreachable", paired("standby", witness="unreachable"), paired("standby", witness="none")),
     ("partner-not-streaming", paired("writer", streaming=False), paired("unattached", streaming=False)),
+    ("writer-dns-failing", replace(HEALTHY, writer_dns="throttled"), HEALTHY),
     ("partner-lag", paired("standby", lag_s=31), paired("standby", lag_s=30)),
     ("events-not-delivered", replace(HEALTHY, failing_targets=["slack"]), HEALTHY),
     ("scheduled-switchover-failed", scheduled("failed"), scheduled("started")),

@@ -7,6 +7,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from types import SimpleNamespace
 
 import pytest
+from tests.support import pair_status
 
 from failover_agent.monitor.alerts.tracking import Active, described
 from failover_agent.monitor.events import deliver, notice_changes
@@ -246,3 +247,16 @@ def test_events_are_sent_after_a_clock_that_was_ahead_is_corrected(tmp_path, rec
     monitors.deliver()
 
     assert receiver.states() == ["test", "firing", "resolved", "primary-changed"]
+
+
+def test_a_new_writer_is_reported_once_when_it_has_taken_over_also_across_a_restart(monitors, receiver):
+    def notice(at, state, term):
+        for node in NODES:
+            monitors.start(node)
+            monitors.running[node].notice_writer(pair_status.partner(state, term=term), T0 + at)
+        monitors.deliver()
+        return receiver.states()
+
+    assert notice(1, "standby", 2) == notice(2, "taking over", 3) == ["test"]
+    assert notice(3, "writer", 3) == notice(4, "writer", 3) == ["test", "writer-changed"]
+    assert (receiver.received[-1]["writer"], receiver.received[-1]["term"]) == ("shop", 3)

@@ -28,6 +28,8 @@ _SUBNETS = "provision_private_subnet_ids | default([])"
 _CLOUDWATCH = "primacy_has_cloudwatch | default(false)"
 _REPLICAS = "provision_has_replicas | default(false)"
 _STORAGE = "primacy_data_volume_max_gib | default(0) | int > 0"
+_WRITER_DNS = "primacy_writer_record | default({})"
+_ZONE = "arn:aws:route53:::hostedzone/{{ primacy_writer_record.zone_id }}"
 _AS_JSON = "| tojson }}"
 
 
@@ -158,6 +160,22 @@ STATEMENTS = (
         ("sns:Publish",),
         "{{ primacy_sns_topic | trim }}",
         when="primacy_sns_topic | default('')",
+    ),
+    Statement("ReadTheWritersName", ("route53:ListResourceRecordSets",), _ZONE, when=_WRITER_DNS),
+    Statement(
+        "PointTheWritersNameHere",
+        ("route53:ChangeResourceRecordSets",),
+        _ZONE,
+        {
+            "ForAllValues:StringEquals": {
+                "route53:ChangeResourceRecordSetsNormalizedRecordNames": [
+                    "{{ primacy_writer_record.name.lower().rstrip('.') }}"
+                ],
+                "route53:ChangeResourceRecordSetsRecordTypes": ["A"],
+                "route53:ChangeResourceRecordSetsActions": ["UPSERT"],
+            }
+        },
+        when=_WRITER_DNS,
     ),
     # PutMetricData supports no resource-level permissions.
     Statement(

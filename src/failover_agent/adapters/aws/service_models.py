@@ -19,7 +19,7 @@ from botocore.loaders import Loader
 from failover_agent.adapters.aws.iam import ACTIONS
 
 DATA = Path(__file__).with_name("data")
-SERVICES = ("cloudwatch", "dynamodb", "ec2", "logs", "sns")
+SERVICES = ("cloudwatch", "dynamodb", "ec2", "logs", "route53", "sns")
 KIND = "service-2"
 ENDPOINTS = "endpoints"
 

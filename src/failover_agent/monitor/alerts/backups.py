@@ -11,6 +11,14 @@ from failover_agent.backup import checks
 from failover_agent.backup.record import STATE_FILE, BackupState
 from failover_agent.monitor.alerts.conditions import Json
 
+TERM_FILE = "writer-term"  # failover-backup.path watches it
+
+
+def request(file: Path, term: int) -> None:
+    """Start failover-backup once in each term, so that a new writer need not wait for the timer."""
+    if not file.exists() or file.read_text() != str(term):
+        file.write_text(str(term))
+
 
 def read(directory: Path) -> Json | None:
     """Return this node's record with the time it was written: empty if it has none, None if unreadable."""

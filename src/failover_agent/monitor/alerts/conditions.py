@@ -51,6 +51,7 @@ class Seen:
     storage: Json | None = None  # empty without storage autoscaling
     migration: Json | None = None  # empty on a standby, and without a migration
     partner: Json | None = None  # of `cluster`, with `lag_s`; empty without a partner
+    writer_dns: str | None = None  # why this node could not set the writer's DNS name; empty if it need not
 
 
 @dataclass(frozen=True, slots=True)

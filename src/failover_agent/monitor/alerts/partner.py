@@ -1,4 +1,4 @@
-"""The alerts and metrics of a pair of clusters."""
+"""The alerts and metrics of a pair of clusters, and of the writer's DNS name."""
 
 from __future__ import annotations
 
@@ -7,7 +7,16 @@ from collections.abc import Callable, Iterator
 from prometheus_client.core import GaugeMetricFamily, InfoMetricFamily, Metric
 
 from failover_agent.monitor.alerts.alert import Alert
-from failover_agent.monitor.alerts.conditions import Condition, Finding, Findings, Json, Seen, duration, size
+from failover_agent.monitor.alerts.conditions import (
+    Condition,
+    Finding,
+    Findings,
+    Json,
+    Seen,
+    duration,
+    needs,
+    size,
+)
 
 PAIRED = ("writer", "standby", "taking over")
 GAUGES = (
@@ -84,7 +93,21 @@ def _lag(_seen: Seen, partner: Json, limit_s: float) -> Findings:
     return [Finding("", detail)] if partner["lag_s"] > limit_s else []
 
 
+@needs("writer_dns")
+def _writer_dns_failing(seen: Seen, problem: str, _: float) -> Findings:
+    return [Finding(seen.me, problem)] if problem else []
+
+
 ALERTS = (
+    Alert(
+        "writer-dns-failing",
+        "warning",
+        "The primary cannot check or change the writer's DNS name, which may point to another node",
+        "Check the node's egress and IAM role. Meanwhile, clients can connect by a list of all nodes.",
+        "clients-cannot-connect",
+        _writer_dns_failing,
+        for_s=30,
+    ),
     Alert(
         "no-write-permission",
         "critical",

@@ -111,6 +111,9 @@ class Watcher:
         for event, keys in (("alert-raised", after - before), ("alert-cleared", before - after)):
             for name, node, subject in sorted(keys):
                 self._monitor.journal.event(event, name=name, node=node, subject=subject)
+        if seen.partner and seen.partner["state"] == "writer" and pair.head(seen.status) == self._me:
+            request = partial(backups.request, self._file.with_name(backups.TERM_FILE), seen.partner["term"])
+            self._guarded("requesting the term's backup", request)
         if after != self._saved:
             raised = [asdict(active) for active in self._active if active.raised]
             write_durably(self._file, json.dumps(raised))
@@ -216,6 +219,7 @@ class Watcher:
             storage=self._guarded("reading storage autoscaling", storage.read),
             migration=self._guarded("reading the migration", migration.read),
             partner=self.partner(cluster),
+            writer_dns=(monitor.get("/writer-dns") or {}).get("problem", ""),
         )
 
     def _own_backups(self, agent: Mapping[str, float] | None) -> Json | None:

@@ -44,8 +44,9 @@ def _task(target: Target) -> str:
 
 
 def notice_changes(monitor: Monitor, outbox: Outbox) -> None:
-    """Queue changes of the primary. The history shares the lease's partition, so it is not read in vain."""
+    """Queue changes of writer and primary. The history shares the lease's partition, so it is read seldom."""
     status = monitor.status()
+    outbox.notice_writer(status and status.get("partner"), time.time())
     if status is None or status["epoch"] > outbox.epoch:
         outbox.notice(None, monitor.get("/history"), time.time())
 

@@ -54,6 +54,19 @@ class Outbox:
                 queue["waiting"] = [*queue["waiting"], *events][-MOST:]
             self._save()
 
+    def notice_writer(self, partner: Json | None, now: float) -> None:
+        """Queue an event once a later term has begun, and no takeover is in progress."""
+        if not partner or partner["state"] not in ("writer", "standby"):
+            return
+        with self._lock:
+            term, fields = partner["term"], {name: partner[name] for name in ("term", "writer")}
+            if term > self._state.get("term", term):
+                event = self._event(f"term/{term}", "writer-changed", term, now, fields)
+                for queue in self._state["targets"].values():
+                    queue["waiting"] = [*queue["waiting"], event][-MOST:]
+            self._state["term"] = term
+            self._save()
+
     def _of_alerts(self, answer: Json | None, now: float) -> Iterator[Json]:
         if answer is None:
             return

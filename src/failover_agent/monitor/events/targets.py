@@ -70,6 +70,8 @@ def text(event: Json) -> str:
     cluster, state = event["cluster"], event["state"]
     if state == "test":
         return f"[{cluster}] TEST: {event['summary']}"
+    if state == "writer-changed":
+        return f"[{cluster}] the writing region has changed: {event['writer']} writes in term {event['term']}"
     if state == "primary-changed":
         lines = [f"[{cluster}] {event['kind']}: {event['new']} is the primary", event["cause"]]
         lines += [f"Ordered by {event['by']}: {event['reason'] or 'no reason given'}"] if event["by"] else []
