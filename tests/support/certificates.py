@@ -48,21 +48,24 @@ class Authority:
         form, plain = serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
         (self._place / "ca.key").write_bytes(self._key.private_bytes(_PEM, form, plain))
 
-    def certificate(self, name: str, address: str) -> tuple[Path, Path]:
+    def certificate(self, name: str, address: str, unit: str = "", file: str = "") -> tuple[Path, Path]:
         """Certificate and key of one node; made anew at each call."""
         key = ec.generate_private_key(ec.SECP256R1())
-        cert_file, key_file = self._place / f"{name}.crt", self._place / f"{name}.key"
-        cert_file.write_bytes(self._sign(name, key, address).public_bytes(_PEM))
+        cert_file, key_file = self._place / f"{file or name}.crt", self._place / f"{file or name}.key"
+        cert_file.write_bytes(self._sign(name, key, address, unit).public_bytes(_PEM))
         plain = serialization.NoEncryption()
         key_file.write_bytes(key.private_bytes(_PEM, serialization.PrivateFormat.PKCS8, plain))
         key_file.chmod(0o600)
         return cert_file, key_file
 
-    def _sign(self, name: str, key: ec.EllipticCurvePrivateKey, address: str | None) -> x509.Certificate:
+    def _sign(
+        self, name: str, key: ec.EllipticCurvePrivateKey, address: str | None, unit: str = ""
+    ) -> x509.Certificate:
+        units = [x509.NameAttribute(NameOID.ORGANIZATIONAL_UNIT_NAME, unit)] if unit else []
         now = datetime.datetime.now(datetime.UTC)
         builder = (
             x509.CertificateBuilder()
-            .subject_name(x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)]))
+            .subject_name(x509.Name([*units, x509.NameAttribute(NameOID.COMMON_NAME, name)]))
             .issuer_name(x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "ca")]))
             .public_key(key.public_key())
             .serial_number(x509.random_serial_number())

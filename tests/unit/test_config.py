@@ -67,6 +67,32 @@ def test_the_other_generation_must_be_another_one(other: dict[str, Any], why: st
         parse(but("other_generation", other), where="test")
 
 
+FAR = {"name": "db1", "address": "10.1.11.10", "az": "eu-west-1a", "instance_id": "i-9"}
+PARTNER = {
+    "cluster": "far",
+    "region": "eu-west-1",
+    "network": "10.1.0.0/16",
+    "members": [FAR],
+    "witness": None,
+}
+
+
+@pytest.mark.parametrize(
+    ("partner", "why"),
+    [
+        (PARTNER | {"cluster": "primacy"}, "this cluster's own name"),
+        (PARTNER | {"network": "10.0.0.0/8"}, "contains the members' 10.0.11.10"),
+        (PARTNER | {"network": "10.2.0.0/16"}, "lacks the partner's 10.1.11.10"),
+        ({key: value for key, value in PARTNER.items() if key != "witness"}, "partner.witness: is missing"),
+    ],
+)
+def test_the_address_must_tell_a_partners_node_from_a_member(partner: dict[str, Any], why: str) -> None:
+    """X5."""
+    assert parse(but("partner", PARTNER), where="test").partner.addresses() == {"far.db1": "10.1.11.10"}
+    with pytest.raises(ConfigRefused, match=why):
+        parse(but("partner", partner), where="test")
+
+
 def test_the_healthy_whole_is_taken() -> None:
     config = parse(GOOD, where="test")
 

@@ -54,6 +54,7 @@ from failover_agent.core.model import (
 )
 from failover_agent.core.monitoring.health import Health
 from failover_agent.core.rules import RULES, decide
+from failover_agent.core.rules.regions import CLAIMING, HOLDING
 from failover_agent.core.rules.rule import Decision
 from failover_agent.core.rules.upgrading import UPGRADING
 from failover_agent.core.snapshot import HeldLease, Snapshot, SwitchoverRequest
@@ -230,6 +231,7 @@ def test_no_snapshot_lets_a_node_write_without_a_lease_it_can_prove(decided: Dec
             )
 
     fired |= {rule.name for rule in UPGRADING}  # test_upgrade_rules.py enumerates their snapshots
+    fired |= {"cascade", *(rule.name for rule in (*HOLDING, *CLAIMING))}  # and test_region_rules.py theirs
     assert fired == {rule.name for rule in RULES}, "a rule that never fires is dead code"
 
 

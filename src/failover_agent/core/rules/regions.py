@@ -128,6 +128,13 @@ CLAIMING = (
         because="adopting this node's data as requested, in the partner's term",
     ),
     Rule(
+        "join-waits",
+        when=(f.there_is_no_lease_item, x.the_partner_is_attached, f.i_have_no_data),
+        because="the partner is attached, so no new database is created here: the first node by name"
+        " follows the partner once that is the writer and every node has reported that it is empty",
+        do="Start all nodes. If this cluster was the writer and has lost its data, take over in the partner.",
+    ),
+    Rule(
         "adopt-awaits-partner",
         when=(f.there_is_no_lease_item, f.i_may_adopt, x.the_partner_is_silent),
         because="this node's data is adopted once the partner has said whether it is the writer",

@@ -1,0 +1,53 @@
+"""A standby leader as the source of a rewind, and the timelines of a pair, on real servers (X3, X4)."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import replace
+
+import pytest
+
+from failover_agent.adapters.linux.clock import SystemClock
+from failover_agent.adapters.postgres import LocalPostgres
+from failover_agent.adapters.postgres.data_dir import timelines
+from failover_agent.core.replication import lsn
+from tests.contract.namespaces import entered
+from tests.contract.postgres_nodes import Node, look, until
+from tests.contract.replication.test_timelines import follows, pair
+
+__all__ = ["pair"]
+pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+
+
+def with_partner(node: Node, parity: int) -> LocalPostgres:
+    plan = replace(node.plan, partners={"far.db1": "10.9.9.9"}, timeline_parity=parity)
+    return LocalPostgres(plan, node.unit, SystemClock())
+
+
+@pytest.mark.parametrize(("parity", "timeline"), [(0, 4), (1, 3)])
+def test_a_history_file_of_the_partner_does_not_change_the_parity(pair, parity: int, timeline: int) -> None:
+    db1, db2 = pair
+    db1.postgres.stop(10)
+    timelines.pass_over(db2.plan, 1, 2)  # as if fetched from the partner
+
+    assert with_partner(db2, parity).promote(60, SystemClock().now() + 60, above=1) == timeline
+
+
+def test_a_node_is_rewound_to_a_standby_and_keeps_only_what_it_lost(pair) -> None:
+    db1, db2 = pair
+    db2.postgres.follow("")
+    until(lambda: not look(db2).streaming)
+    db1.sql("CREATE TABLE lost AS SELECT 1 AS i")
+    db1.postgres.stop(10)
+    db2.postgres.promote(60, SystemClock().now() + 60, above=1)
+    db2.sql("CREATE TABLE kept AS SELECT 1 AS i")
+    db2.postgres.stop(10)
+    db2.postgres.start_standby("")
+
+    with entered(db1.namespace):
+        note = with_partner(db1, 1).rewind("db2", lambda _: None)
+    db1.postgres.start_standby("db2")
+
+    until(lambda: follows(db1, db2))
+    assert note["fork"] == lsn.show(look(db2).history[0].lsn)
+    assert db1.sql("SELECT tablename FROM pg_tables WHERE schemaname = 'public'") == [("kept",)]
