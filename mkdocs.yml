@@ -28,6 +28,7 @@ nav:
       - how-to/haproxy.md
       - how-to/databases.md
       - how-to/backup-and-pitr.md
+      - how-to/second-region.md
       - how-to/maintenance.md
       - how-to/storage.md
       - how-to/update.md

@@ -5,6 +5,9 @@
 - name: Fetch the secrets
   ansible.builtin.import_playbook: internal/fetch_secrets.yml
 
+- name: Find out whether this is a standby cluster
+  ansible.builtin.import_playbook: internal/partner_status.yml
+
 - name: Update the passwords in the poolers
   hosts: ~^(db|pool)$:&up
   any_errors_fatal: true

@@ -1,8 +1,11 @@
 ---
 # Waits for the cluster to form, applies the declared roles, databases, extensions and replication mode, and verifies WAL archiving
-# and the writer endpoint. It is the last part of site.yml.
+# and the writer endpoint. In a standby cluster it writes nothing, and verifies streaming and reads. It is the last part of site.yml.
 - name: Check the values
   ansible.builtin.import_playbook: internal/check_values.yml
+
+- name: Find out whether this is a standby cluster
+  ansible.builtin.import_playbook: internal/partner_status.yml
 
 - name: Wait for the cluster to form
   hosts: db:&up
@@ -15,6 +18,7 @@
         name: failover_agent
         tasks_from: await_copies
       run_once: true
+      when: not hostvars['localhost'].partner_is_cut_off | default(false)
       vars:
         failover_agent__awaited: "{{ ansible_play_hosts_all }}"
 
@@ -25,10 +29,13 @@
       vars:
         failover_agent__wait: {timeout_s: 45, nodes: "{{ ansible_play_hosts_all }}", routed: true}
       run_once: true
+      when: not hostvars['localhost'].partner_is_cut_off | default(false) # then there is no WAL to stream
 
     - name: Record the cluster's status
       ansible.builtin.set_fact:
-        prove_cluster: "{{ failover_agent__wait_result.stdout | from_json }}"
+        prove_cluster: >-
+          {{ (partner__read if hostvars['localhost'].partner_is_cut_off | default(false) else failover_agent__wait_result).stdout
+          | from_json }}
 
     - name: Verify that the cluster's members match the inventory
       ansible.builtin.assert:
@@ -75,7 +82,7 @@
       ansible.builtin.include_role:
         name: postgresql
         tasks_from: objects
-      when: prove_migration.rowcount == 0
+      when: prove_migration.rowcount == 0 and not primacy_is_standby
 
     - name: Publish the application roles' logins
       ansible.builtin.include_role:
@@ -120,7 +127,7 @@
       ansible.builtin.include_role:
         name: backup
         tasks_from: prepare
-      when: primacy_backup | default(false) | bool
+      when: primacy_backup | default(false) | bool and not primacy_is_standby # which creates it when it is promoted
 
 - name: Verify that a client can write through the virtual IP
   hosts: app:&up
@@ -128,15 +135,20 @@
   become: true
   gather_facts: false
   tasks:
-    - name: Check that the writer endpoint reaches a primary
-      ansible.builtin.command: psql service=writer -XAtc "select pg_is_in_recovery()"
+    - name: Check that the writer endpoint reaches a primary, or that a standby cluster serves reads
+      ansible.builtin.command:
+        argv: [psql, "{{ prove_reader if primacy_is_standby else 'service=writer' }}", -XAtc, select pg_is_in_recovery()]
+      vars:
+        prove_reader: >-
+          {{ 'service=reader' if primacy_endpoints | selectattr('name', 'equalto', 'reader') | list
+          else 'service=writer target_session_attrs=any host=' ~ hostvars[groups['prove_primary'][0]].primacy_private_ip }}
       register: prove_writer
       changed_when: false
       check_mode: false
       until: prove_writer.rc == 0
       retries: 10
       delay: 1
-      failed_when: prove_writer.stdout != 'f'
+      failed_when: prove_writer.stdout != primacy_is_standby | ternary('t', 'f')
       # Check mode creates no roles, so a client could not log in to a new cluster.
       when:
         - not ansible_check_mode

@@ -10,8 +10,18 @@
   module_defaults:
     group/aws:
       region: "{{ primacy_region }}"
+  pre_tasks:
+    - name: Run the preflight checks
+      ansible.builtin.import_role:
+        name: preflight
+
+    # Before any secret is generated: a standby cluster takes its partner's.
+    - name: Record the partner, or its removal
+      ansible.builtin.include_role:
+        name: partner
+        tasks_from: record
+      when: primacy_is_paired
   roles:
-    - role: preflight
     - role: cluster_secrets
     - role: provision
   post_tasks:

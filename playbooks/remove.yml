@@ -7,6 +7,7 @@
   ansible.builtin.import_playbook: internal/check_values.yml
   vars:
     check_only: remove_
+    check_not_in_a_pair: "{{ '' if remove_hosts | default([]) else 'removing Primacy' }}"
 
 - name: Check that there is a cluster to remove Primacy from
   hosts: localhost

@@ -21,6 +21,7 @@
 
 - name: Create the network, the instances and the lease table
   ansible.builtin.import_playbook: provision.yml
+  vars: {check_not_in_a_pair: restore.yml}
 
 - name: Grant the nodes read access to the backups
   hosts: localhost

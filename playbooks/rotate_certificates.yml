@@ -4,6 +4,8 @@
 #   ansible-playbook playbooks/rotate_certificates.yml -i inventory/NAME
 - name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml
+  vars:
+    check_not_in_a_pair: "{{ 'replacing the certificate authority' if rotate_authority | default(false) | bool else '' }}"
 
 - name: Refuse a rotation that cannot be completed
   hosts: localhost

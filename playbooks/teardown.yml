@@ -37,6 +37,12 @@
   roles:
     - role: primacy # for its settings
   tasks:
+    - name: Refuse a cluster that is attached to its partner
+      ansible.builtin.include_role:
+        name: partner
+        tasks_from: require_detached
+      when: primacy_is_paired
+
     - name: Take the final backup on the primary
       ansible.builtin.include_role:
         name: teardown

@@ -87,3 +87,14 @@
       when: not hostvars['localhost'].check_is_repeated | default(false)
       vars:
         primacy__may_fail: true
+
+- name: Compare the cluster with its partner
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Refuse a partner that does not fit
+      ansible.builtin.include_role:
+        name: partner
+        tasks_from: check
+      when: primacy_partner | default({}) is truthy and partner_found is not defined

@@ -21,6 +21,16 @@
         check_hosts: "{{ groups['all'] | union(['localhost']) | difference(check_validated | default([])) | sort }}"
         check_problems: "{{ hostvars | primacy.primacy.inventory_problems(check_hosts, check_only | default('')) }}"
 
+    # The importing playbook names itself in check_not_in_a_pair.
+    - name: Refuse what a pair cannot do
+      ansible.builtin.assert:
+        that: not primacy_is_paired
+        quiet: true
+        fail_msg: >-
+          NotInAPair: {{ check_not_in_a_pair }} does not work in a cluster with a partner. Nothing was changed. HINT: run `failoverctl
+          region detach`, remove primacy_partner and run site.yml. Afterwards, build a new standby cluster.
+      when: check_not_in_a_pair | default('') != ''
+
     # Two generations are in `db` if `primacy migrate finish` was interrupted.
     - name: Refuse to change a cluster with two generations
       ansible.builtin.assert:

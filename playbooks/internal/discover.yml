@@ -19,6 +19,12 @@
           errors='ignore') | default('', true) }} New agents would find no lease and cut off the running server. HINT: to build a new
           cluster from its data, delete this file and `system-identifier` next to it, and set postgresql_adopt_host.
 
+    - name: Record the partner, or its removal
+      ansible.builtin.include_role:
+        name: partner
+        tasks_from: record
+      when: primacy_is_paired
+
     # A node's host_vars are only known once the node exists.
     - name: Check the delayed standbys
       ansible.builtin.include_role:

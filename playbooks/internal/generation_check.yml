@@ -2,6 +2,7 @@
 # Refuses what a second generation cannot be built for. Changes nothing. `primacy migrate` runs it with generation_version.
 - name: Check the inventory
   ansible.builtin.import_playbook: check_inventory.yml
+  vars: {check_not_in_a_pair: a blue/green upgrade}
 
 - name: Check that the cluster can have a second generation
   hosts: db:&up

@@ -16,6 +16,7 @@ from ansible_collections.primacy.primacy.src.primacy.inventory import (
     differences,
     generations,
     outdated_secrets,
+    partner,
     replicas,
     upgrade,
 )
@@ -86,6 +87,9 @@ def node_changes(
     refusals = _refusals(different, may_differ, unknown)
     if "primacy_secrets_dir" not in may_differ:
         refusals += outdated_secrets.problems(Path(secrets_dir).expanduser(), node, found)
+    if agent.get("partner") and "primacy_partner" not in may_differ:
+        pair = _values(hostvars[node], ("primacy_pair", "primacy_witness_region"))
+        refusals += partner.node_problems(pair, node, agent["partner"], found["pair_state"])
     return refusals
 
 

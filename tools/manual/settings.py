@@ -32,6 +32,7 @@ DERIVED = {
     "failover_agent_archive_accepts_repeats": "as `primacy_backup`",
     "failover_agent_copies_from": "`quickest` with `primacy_backup`, else `primary`",
     "pgpool_writer": "the writer's virtual IP",
+    "postgresql_max_slot_wal_keep_size": "`2GB`",
     "provision_connect_endpoint": "`true` if `ansible_ssh_common_args` opens a tunnel through one",
     "restore_kms_key": "as `primacy_backup_kms_key`",
     "teardown_final_snapshot": "as `primacy_backup`",

@@ -24,5 +24,12 @@
     enabled: true
     state: started
     daemon_reload: "{{ backup__written is changed }}"
-  loop: [failover-backup.timer, failover-backup-ledger.timer]
+  loop: "{{ ['failover-backup.timer', 'failover-backup-ledger.timer'] + (['failover-backup.path'] if primacy_pair else []) }}"
   when: not (ansible_check_mode and backup__written is changed)
+
+- name: Stop watching for a new term # noqa: command-instead-of-module
+  ansible.builtin.shell: |
+    rm -f /etc/systemd/system/paths.target.wants/failover-backup.path
+    systemctl stop 'failover-backup.pat[h]' && systemctl daemon-reload
+  changed_when: true
+  when: primacy_pair is falsy and '/etc/systemd/system/failover-backup.path' in backup__written.changed_paths

@@ -1,5 +1,6 @@
 ---
 backup__s3_host: "{{ backup_s3_endpoint or 's3.' ~ backup_region ~ '.amazonaws.com' }}"
+backup__partner: "{{ primacy_partner_backup | default({}) }}"
 backup__psql: [runuser, -u, postgres, --, psql, -XAtq, -h, /run/postgresql, -p, "{{ backup_postgres_port }}", -c]
 backup__pending: select pending_restart from pg_settings where name = 'archive_mode'
 backup__settings:
@@ -10,6 +11,11 @@ backup__settings:
 backup__files:
   - path: /etc/pgbackrest.conf
     content: "{{ lookup('ansible.builtin.template', 'pgbackrest.conf.j2') }}"
+    group: postgres
+    mode: "0640"
+  - path: /etc/pgbackrest-partner.conf
+    state: "{{ 'file' if backup__partner else 'absent' }}"
+    content: "{{ lookup('ansible.builtin.template', 'pgbackrest-partner.conf.j2') if backup__partner else '' }}"
     group: postgres
     mode: "0640"
   - path: /etc/primacy/backup.json
@@ -28,3 +34,6 @@ backup__units:
     content: "{{ lookup('ansible.builtin.template', 'failover-backup.service.j2', template_vars={'backup__ledger': true}) }}"
   - path: /etc/systemd/system/failover-backup-ledger.timer
     content: "{{ lookup('ansible.builtin.template', 'failover-backup.timer.j2', template_vars={'backup__ledger': true}) }}"
+  - path: /etc/systemd/system/failover-backup.path
+    state: "{{ 'file' if primacy_pair | default({}) else 'absent' }}"
+    content: "{{ lookup('ansible.builtin.file', 'failover-backup.path') }}\n"

@@ -15,7 +15,9 @@
       nodes: "{{ dict(primacy_members | map(attribute='name') | zip(cluster_secrets_addresses)) }}"
       poolers: "{{ cluster_secrets_poolers }}"
       replicators: "{{ dict.fromkeys(primacy_members | map(attribute='name'), []) if primacy_replicates_by_certificate else {} }}"
-      names: "{{ (primacy_certificate_names or []) + primacy_kerberos_names + primacy_reader_balancer_names }}"
+      names: >-
+        {{ (primacy_certificate_names or []) + primacy_kerberos_names + primacy_reader_balancer_names
+        + [primacy_writer_name] | select | list }}
       host_keys: "{{ cluster_secrets__host_keys | default({}) }}"
       exporters: >-
         {{ dict(cluster_secrets_exporters | map(attribute='name') | zip(cluster_secrets_exporters | map(attribute='address') | batch(1))) }}

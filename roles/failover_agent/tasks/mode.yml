@@ -1,7 +1,7 @@
 ---
 # The lease stores the mode; agent.yml only sets it for a new cluster. These tasks apply a later change of the inventory.
 - name: Read the current replication mode
-  ansible.builtin.command: failoverctl config --json
+  ansible.builtin.command: failoverctl {{ 'status' if primacy_is_standby else 'config' }} --json
   register: failover_agent__mode_before
   changed_when: false
   check_mode: false
@@ -12,12 +12,12 @@
   changed_when: (failover_agent__mode_after.stdout | from_json).changed | default(false)
   when:
     - not ansible_check_mode
-    - (failover_agent__mode_before.stdout | from_json).mode != failover_agent_mode
+    - failover_agent__mode_now != failover_agent_mode
 
 - name: Report the pending mode switch in check mode
   ansible.builtin.debug:
-    msg: "The mode would be switched from {{ (failover_agent__mode_before.stdout | from_json).mode }} to {{ failover_agent_mode }}."
+    msg: "The mode would be switched from {{ failover_agent__mode_now }} to {{ failover_agent_mode }}."
   changed_when: true
   when:
     - ansible_check_mode
-    - (failover_agent__mode_before.stdout | from_json).mode != failover_agent_mode
+    - failover_agent__mode_now != failover_agent_mode

@@ -89,6 +89,9 @@ failover_agent__late: >-
 failover_agent__generations: >-
   {{ ({'generation': primacy_generation} if primacy_generation > 1 else {})
   | combine({'other_generation': primacy_other_generation} if primacy_other_hosts else {}) }}
+failover_agent__partner: >-
+  {{ {'partner': {'cluster': primacy_pair.cluster, 'region': primacy_pair.region, 'network': primacy_pair.network,
+  'members': primacy_pair.members, 'witness': primacy_witness or none}} if primacy_pair | default({}) else {} }}
 # Removed once the controller has recorded the cluster (L6).
 failover_agent__token:
   path: /etc/primacy/secrets/bootstrap-token
@@ -112,3 +115,7 @@ failover_agent__secrets:
 failover_agent__adopts: >-
   {{ failover_agent_bootstrap_token.split(' ')[1] if failover_agent_bootstrap_token is match('adopt ') else '' }}
 failover_agent__wait_result: "{{ failover_agent__waited_old if failover_agent__waited.rc == 2 else failover_agent__waited }}"
+# A standby cluster is asynchronous, and remembers the mode for its next term as the writer.
+failover_agent__mode_now: >-
+  {{ (failover_agent__mode_before.stdout | from_json).partner.mode if primacy_is_standby
+  else (failover_agent__mode_before.stdout | from_json).mode }}

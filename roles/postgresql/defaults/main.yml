@@ -19,7 +19,8 @@ postgresql_max_wal_size: 2GB
 postgresql_min_wal_size: 256MB
 postgresql_wal_keep_size: 1GB
 # Maximum WAL that replication slots retain on each server. A standby that falls further behind is cloned again.
-postgresql_max_slot_wal_keep_size: 2GB
+postgresql_max_slot_wal_keep_size: >-
+  {{ [2, [primacy_data_volume_gib | int // 5, 200] | min] | max if primacy_pair | default({}) else 2 }}GB
 postgresql_wal_level: replica
 # Per node: the replay delay of a delayed standby, in minutes. 0: no delay.
 postgresql_replay_delay_min: 0

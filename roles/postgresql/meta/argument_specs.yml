@@ -40,7 +40,7 @@ argument_specs:
         type: str
         description: >-
           Maximum WAL that replication slots retain. A standby that falls further behind is cloned again. It must be limited, and at least
-          `postgresql_wal_keep_size`.
+          `postgresql_wal_keep_size`. In a pair, the default is a fifth of the data volume, from 2GB to 200GB.
       postgresql_wal_level:
         type: str
         choices: [replica, logical]

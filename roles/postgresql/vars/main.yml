@@ -51,6 +51,9 @@ postgresql__files:
   pg_ident.conf: "{{ lookup('ansible.builtin.template', 'pg_ident.conf.j2') }}"
 postgresql__requires_certificates: "{{ primacy_replication_auth == 'certificate' and primacy_certificates_marker is file }}"
 postgresql__member_method: "{{ 'cert map=members' if postgresql__requires_certificates else 'scram-sha-256' }}"
+postgresql__partner: "{{ primacy_pair | default({}) }}"
+postgresql__partner_method: >-
+  {{ 'cert map=primacy_partner' if postgresql__requires_certificates and postgresql__partner.offers_certificates else 'scram-sha-256' }}
 # pg_hba.conf includes these, so they are written before it.
 postgresql__bind_files: "{{ postgresql_hba_entries | primacy.primacy.ldap_bind_files }}"
 postgresql__all_roles: "{{ postgresql_roles | default([], true) + postgresql_pool_watch_roles }}"

@@ -58,6 +58,7 @@ argument_specs:
       primacy_client_cidrs:
         type: list
         elements: str
+        default: the VPC, and the partner's
         description: Networks that the nodes' security group and `pg_hba.conf` allow to connect to PostgreSQL.
       primacy_vip_writer:
         type: str
@@ -275,6 +276,20 @@ argument_specs:
         type: str
         default: empty
         description: ARN of a KMS key in that region. Set it if, and only if, `primacy_backup_kms_key` is set.
+      primacy_partner:
+        type: dict
+        description: >-
+          The other cluster of a [pair](../how-to/second-region.md): its `cluster` name, its `region`, and its `secrets_dir`, unless its
+          secrets are in Secrets Manager.
+      primacy_witness_region:
+        type: str
+        default: empty
+        description: A third region for the pair's witness, or `none`. It must be set with `primacy_partner`, alike in both inventories.
+      primacy_writer_dns:
+        type: dict
+        description:
+          - "`name`: a private [DNS name](../how-to/second-region.md#one-name-for-the-writer) that follows the primary, in any region."
+          - Reissues PostgreSQL's certificates; PostgreSQL keeps running.
       primacy_secrets:
         type: str
         default: directory
@@ -292,8 +307,8 @@ argument_specs:
       primacy_endpoint_urls:
         type: dict
         description: >-
-          The API endpoints that the nodes use: `ec2`, `dynamodb`, `s3`, `sns`, `monitoring`, `logs`, `secretsmanager`, `sts_oidc`.
-          Empty: the AWS defaults.
+          The API endpoints that the nodes use: `ec2`, `dynamodb`, `s3`, `sns`, `monitoring`, `logs`, `secretsmanager`, `sts_oidc`,
+          `route53`, and in other regions `witness`, `partner_s3`, `partner_secretsmanager`. Empty: the AWS defaults.
       primacy_s3_import_buckets: {type: list, elements: str, description: "Buckets that the extension aws_s3 may import from."}
       primacy_s3_export_buckets: {type: list, elements: str, description: "Buckets that the extension aws_s3 may export to."}
       primacy_s3_kms_keys: {type: list, elements: str, description: "ARNs of the KMS keys that encrypt objects in those buckets."}

@@ -20,6 +20,15 @@
   vars:
     primacy_instance: {id: i-0} # a placeholder for the inventory's ProxyCommand
 
+- name: Set up or give up the writer's DNS name
+  ansible.builtin.include_role:
+    name: partner
+    tasks_from: writer_dns
+  when: primacy_writer_name != '' or primacy_writer_dns_file is file
+  vars:
+    partner__name: "{{ primacy_writer_name }}"
+    partner__vpc_id: "{{ provision_vpc.vpc.id }}"
+
 - name: Set up IAM for the nodes
   ansible.builtin.include_tasks: rights.yml
 
@@ -59,6 +68,12 @@
 
 - name: Create the route tables
   ansible.builtin.include_tasks: routes.yml
+
+- name: Connect to the partner's VPC, and create the witness
+  ansible.builtin.include_role:
+    name: partner
+    tasks_from: connect
+  when: primacy_pair is truthy
 
 - name: Create the gateway endpoints
   ansible.builtin.include_tasks: endpoints.yml

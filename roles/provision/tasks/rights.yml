@@ -35,6 +35,17 @@
     state: "{{ 'present' if primacy_rotated_roles else 'absent' }}"
   when: primacy_secrets | default('') == 'secrets-manager'
 
+- name: Allow the nodes to use the witness, and to read the partner's backups and rotated passwords
+  amazon.aws.iam_policy:
+    iam_type: role
+    iam_name: "{{ provision_cluster }}-db"
+    policy_name: partner
+    policy_json: "{{ provision_partner_policy | to_json if provision_partner_policy.Statement else omit }}"
+    state: "{{ 'present' if provision_partner_policy.Statement else 'absent' }}"
+  when: primacy_pair is truthy
+  vars:
+    provision_partner_policy: "{{ lookup('ansible.builtin.template', 'partner-policy.yml.j2') | from_yaml }}"
+
 - name: Create the instance profile
   amazon.aws.iam_instance_profile:
     name: "{{ provision_cluster }}-db"

@@ -129,9 +129,14 @@ provision_security_groups: >-
   {%- for group in provision_all_groups | rejectattr('name', 'in', provision_needless_groups) -%}
   {%- set ports = [9100, 9187, primacy_monitor_port | int] if group.name == 'db' else [9100] -%}
   {%- set scrapes = [{'proto': 'tcp', 'ports': ports, 'cidr_ip': provision_scrapers}] if provision_scrapers else [] -%}
-  {{- wanted.append(group if group.name == 'api' else group | combine({'rules': group.rules + scrapes})) -}}
+  {%- set partner = provision_partner_rules if group.name == 'db' else [] -%}
+  {{- wanted.append(group if group.name == 'api' else group | combine({'rules': group.rules + scrapes + partner})) -}}
   {%- endfor -%}
   {{ wanted }}
+# By address, because a rule cannot name a security group of another region.
+provision_partner_rules: >-
+  {{ [{'proto': 'tcp', 'ports': [failover_agent_replication_port | default(5433) | int, provision_peer_port],
+  'cidr_ip': primacy_pair.network}] if primacy_pair | default({}) else [] }}
 # mon1's subnet, not its security group: groups are created in parallel, and deleted in any order. Scrapes also need a certificate.
 provision_scrapers: >-
   {%- set subnet = provision_subnets | rejectattr('public') | last -%}

@@ -6,7 +6,9 @@ rotation__settings: >-
   {%- set found = {'roles': [], 'endpoints': [{'name': 'primary', 'host': primacy_private_ip, 'port': port}], 'standbys': []} -%}
   {%- for role in primacy_rotated_roles -%}
   {{- found.roles.append({'name': role.name, 'logins': role.logins, 'rotate_days': role.rotate_days,
-  'secret': 'primacy/' ~ primacy_cluster ~ '/roles/' ~ role.name}) -}}
+  'secret': 'primacy/' ~ primacy_cluster ~ '/roles/' ~ role.name}
+  | combine({'partner_secret': 'primacy/' ~ primacy_pair.cluster ~ '/roles/' ~ role.name}
+  if role.name in primacy_pair.rotated_roles | default([]) else {})) -}}
   {%- endfor -%}
   {%- for endpoint in primacy_endpoints + primacy_pool_services if endpoint.leads_to | default('primary') != 'primary' -%}
   {%- for host in endpoint.vip.split(',') -%}
@@ -17,4 +19,5 @@ rotation__settings: >-
   {{- found.standbys.append(name) -}}
   {%- endfor -%}
   {{ found | combine({'region': primacy_region, 'endpoint_url': primacy_endpoint_urls.secretsmanager | default('', true),
-  'postgres_port': port}) }}
+  'postgres_port': port}, {'partner_region': primacy_pair.region,
+  'partner_endpoint_url': primacy_endpoint_urls.partner_secretsmanager | default('', true)} if primacy_pair else {}) }}

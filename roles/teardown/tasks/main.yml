@@ -30,6 +30,19 @@
   ansible.builtin.include_tasks: routes.yml
   when: teardown_named_vpc_id != ''
 
+- name: Remove the peering and the witness
+  ansible.builtin.include_role:
+    name: partner
+    tasks_from: disconnect
+  when: primacy_pair_file is file
+
+- name: Give up the writer's DNS name
+  ansible.builtin.include_role:
+    name: partner
+    tasks_from: writer_dns
+  when: primacy_writer_dns_file is file
+  vars: {partner__name: ""}
+
 - name: Remove the network
   ansible.builtin.include_tasks: network.yml
   loop: "{{ teardown_vpcs.vpcs | map(attribute='id') | union([teardown_named_vpc_id] | select) }}"

@@ -1,4 +1,4 @@
-"""Run by failover-rotation.timer on every node, and by `primacy rotate`. Only the primary acts."""
+"""Run by failover-rotation.timer on every node, and by `primacy rotate`. Only the lease holder acts."""
 
 from __future__ import annotations
 
@@ -21,11 +21,18 @@ class NotPrimary(RotationFailed):
 def serving_epoch(agent: str) -> object:
     """Return the lease's epoch. Raises NotPrimary, also during a handover or an in-place restore."""
     why, answer = archive.ask(agent, "/backup")
+    if answer.get("term") and answer.get("clients") is False:
+        raise NotPrimary("this is a standby cluster, which copies the passwords that its partner rotates")
     if why or not answer.get("serves"):
         raise NotPrimary(f"this node is not the serving primary: {why or 'it does not serve clients'}")
     if answer.get("clients") is False:
         raise NotPrimary("this node is not the serving primary: another generation has the clients")
     return answer.get("epoch")
+
+
+def is_standby_leader(agent: str) -> bool:
+    answer = archive.ask(agent, "/backup")[1]
+    return bool(answer.get("term") and answer.get("epoch") and answer.get("clients") is False)
 
 
 def log(event: str, **fields: str) -> None:
@@ -58,6 +65,11 @@ def _act(known: Settings, asked: argparse.Namespace, report: Callable[..., None]
         try:
             epoch = serving_epoch(known.agent)
         except NotPrimary:
+            if asked.timer and known.partner_region and is_standby_leader(known.agent):
+                from failover_agent.rotation import partner
+
+                partner.follow(known, report)
+                return 0
             results.unlink(missing_ok=True)
             if asked.timer:
                 return 0

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
@@ -11,7 +12,7 @@ from typing import Any
 
 import psycopg
 
-from failover_agent.rotation import logins, secret, steps
+from failover_agent.rotation import logins, partner, secret, steps
 from failover_agent.rotation.secret import CURRENT, PREVIOUS, Secret
 from failover_agent.rotation.settings import Result, Results, Role, RotationFailed, Settings
 
@@ -32,6 +33,9 @@ def run(
         last, since = results[role.name], time.time()
         try:
             stored = Secret(client, role.secret)
+            if role.partner_secret:
+                with contextlib.suppress(RotationFailed):  # a writer does not depend on its partner
+                    partner.copy(settings, role, stored, report)
             versions = stored.read()
             if since - last.published_at < STALE_READ_S and all(
                 v.id != last.published for v in versions.values()

@@ -23,6 +23,7 @@ class Role:
     logins: Sequence[str]  # the two login roles
     secret: str  # its name in Secrets Manager
     rotate_days: int
+    partner_secret: str = ""  # the same role's secret in the partner's region
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +40,8 @@ class Settings:
     endpoints: Sequence[Endpoint]  # where a new password is tried before it is published
     standbys: Sequence[str]  # the nodes that may serve readers: all but the delayed ones
     endpoint_url: str = ""
+    partner_region: str = ""
+    partner_endpoint_url: str = ""
     ca: str = "/etc/primacy/tls/ca.crt"
     agent: str = "/run/postgresql/.failover-agent"
     results: str = str(RESULTS)

@@ -28,11 +28,11 @@ def read(session: Any, cluster: str, secrets: Path) -> dict[str, Any]:
     """Raises ClientError or BotoCoreError if EC2 does not answer in the session's region."""
     ec2 = session.client("ec2", config=PATIENT)
     tagged = [{"Name": "tag:primacy:cluster", "Values": [cluster]}]
-    members = _instances(ec2, cluster)
+    members = instances(ec2, cluster)
     launched = {
         one["InstanceId"]: one
         for one in members
-        if one.get("KeyName") == cluster and PLANNED.fullmatch(_tag(one, "Name"))
+        if one.get("KeyName") == cluster and PLANNED.fullmatch(tag(one, "Name"))
     }
     # These secrets belong to a cluster that was built, and it is not here.
     is_missing = not members and (secrets / "system-identifier").is_file()
@@ -58,12 +58,12 @@ def read(session: Any, cluster: str, secrets: Path) -> dict[str, Any]:
             }
             for one in ec2.describe_subnets(Filters=tagged)["Subnets"]
             for kind in ("private", "public")
-            if (name := _tag(one, "Name")) == f"{cluster}-{kind}-{one['AvailabilityZone']}"
+            if (name := tag(one, "Name")) == f"{cluster}-{kind}-{one['AvailabilityZone']}"
         ],
         "instances": [
             {
-                "name": _tag(one, "Name"),
-                "role": _tag(one, "primacy:role"),
+                "name": tag(one, "Name"),
+                "role": tag(one, "primacy:role"),
                 "az": one["Placement"]["AvailabilityZone"],
                 "vpc": one["VpcId"],
                 "subnet": one["SubnetId"],
@@ -74,18 +74,18 @@ def read(session: Any, cluster: str, secrets: Path) -> dict[str, Any]:
     }
 
 
-def _instances(ec2: Any, cluster: str) -> list[dict[str, Any]]:
+def instances(ec2: Any, cluster: str) -> list[dict[str, Any]]:
     filters = [{"Name": "tag:primacy:cluster", "Values": [cluster]}, MEMBERS]
     pages = ec2.get_paginator("describe_instances").paginate(Filters=filters)
     found = [one for page in pages for group in page["Reservations"] for one in group["Instances"]]
-    return sorted(found, key=lambda one: _tag(one, "Name"))
+    return sorted(found, key=lambda one: tag(one, "Name"))
 
 
-def _volumes(ec2: Any, instances: dict[str, Any]) -> list[dict[str, Any]]:
-    filters = [{"Name": "attachment.instance-id", "Values": list(instances)}]
+def _volumes(ec2: Any, launched: dict[str, Any]) -> list[dict[str, Any]]:
+    filters = [{"Name": "attachment.instance-id", "Values": list(launched)}]
     return [
         {
-            "name": f"the volume {volume['VolumeId']} of {_tag(instances[attached['InstanceId']], 'Name')}",
+            "name": f"the volume {volume['VolumeId']} of {tag(launched[attached['InstanceId']], 'Name')}",
             "device": attached["Device"],
             "gib": volume["Size"],
             "key": volume.get("KmsKeyId", ""),
@@ -93,7 +93,7 @@ def _volumes(ec2: Any, instances: dict[str, Any]) -> list[dict[str, Any]]:
         for page in ec2.get_paginator("describe_volumes").paginate(Filters=filters)
         for volume in page["Volumes"]
         for attached in volume["Attachments"]
-        if attached["InstanceId"] in instances and attached["Device"] in ("/dev/xvda", "/dev/sdf")
+        if attached["InstanceId"] in launched and attached["Device"] in ("/dev/xvda", "/dev/sdf")
     ]
 
 
@@ -109,6 +109,8 @@ def own_key(kms: Any, cluster: str) -> str | None:
 
 def _recorded_name(secrets: Path) -> str:
     """Return the cluster's name from its CA certificate, where every release has put it."""
+    if (secrets / "cluster-name").is_file():  # the CA was the partner's
+        return (secrets / "cluster-name").read_text().strip()
     if not (secrets / "ca.crt").is_file():
         return ""
     subject = x509.load_pem_x509_certificate((secrets / "ca.crt").read_bytes()).subject
@@ -121,7 +123,7 @@ def _other_regions(session: Any, ec2: Any, cluster: str) -> list[str]:
 
     def has_cluster(client: Any) -> bool:
         try:
-            return bool(_instances(client, cluster))
+            return bool(instances(client, cluster))
         except (ClientError, BotoCoreError):
             return False
 
@@ -131,8 +133,8 @@ def _other_regions(session: Any, ec2: Any, cluster: str) -> list[str]:
         return [region for region, has in zip(regions, threads.map(has_cluster, clients), strict=True) if has]
 
 
-def _tag(resource: dict[str, Any], key: str) -> str:
-    return next((str(tag["Value"]) for tag in resource.get("Tags", ()) if tag["Key"] == key), "")
+def tag(resource: dict[str, Any], key: str) -> str:
+    return next((str(one["Value"]) for one in resource.get("Tags", ()) if one["Key"] == key), "")
 
 
 if __name__ == "__main__":

@@ -19,6 +19,7 @@ OPTIONS = (
     "-c role=none -c search_path=pg_catalog -c default_transaction_read_only=off -c statement_timeout=60s"
     " -c lock_timeout=0 -c idle_in_transaction_session_timeout=0"
     " -c synchronous_commit=local"  # a new cluster's standbys may still be cloning
+    r" -c default_transaction_isolation=read\ committed"  # a standby refuses serializable
 )
 # Never a null secret: PgBouncer would take a placeholder for the password.
 SECRETS = f"""
@@ -79,7 +80,7 @@ def apply(connection: Any, password: str, dry: bool) -> bool:
 
 
 def prepare(wish: dict[str, Any]) -> dict[str, object]:
-    nothing = {"is_primary": False, "changed": False, "userlist": ""}
+    nothing: dict[str, object] = {"is_primary": False, "changed": False, "userlist": ""}
     try:
         import psycopg  # check mode on a new host has not installed it
     except ImportError:
@@ -90,10 +91,10 @@ def prepare(wish: dict[str, Any]) -> dict[str, object]:
     except psycopg.OperationalError:
         return nothing
     with connection:
-        if connection.execute("SELECT pg_is_in_recovery()").fetchone() != (False,):
-            return nothing
         secrets = connection.execute(SECRETS + "ORDER BY 1").fetchall()
         userlist = "".join('"{}" "{}"\n'.format(name.replace('"', '""'), secret) for name, secret in secrets)
+        if connection.execute("SELECT pg_is_in_recovery()").fetchone() != (False,):
+            return nothing | {"userlist": userlist}
         changed = apply(connection, wish["password"], wish["dry"])
     return {"is_primary": True, "changed": changed, "userlist": userlist}
 

@@ -45,8 +45,18 @@ def read(root: Path, encodings: list[str]) -> dict[str, Any] | None:
         "backup": {key: conf[key] for key in ("repo1-s3-bucket", "repo1-s3-kms-key-id") if key in conf},
         "authorities": _text(root / "etc/primacy/tls/ca.crt"),
         "keys": [f"/{key.relative_to(root)}" for key in root.glob("etc/primacy/keys/*.key")],
+        "pair_state": _pair_state() if re.search(r"(?m)^partner:", agent) else "",
         **_databases(data_dir, encodings),
     }
+
+
+def _pair_state() -> str:
+    """Return this cluster's state in its pair, or an empty string if the agent does not say."""
+    try:
+        status = subprocess.check_output(("failoverctl", "status", "--json"), timeout=QUERY_TIMEOUT_S)
+        return str(json.loads(status)["partner"]["state"])
+    except (OSError, ValueError, KeyError, TypeError, subprocess.SubprocessError):
+        return ""
 
 
 def _databases(data_dir: Path, encodings: list[str]) -> dict[str, Any]:

@@ -49,7 +49,7 @@ _APPLIED = """
     primacy_s3_import_buckets primacy_s3_export_buckets primacy_s3_kms_keys primacy_s3_roles
     primacy_pgdg primacy_pgdg_url primacy_pgdg_key primacy_pgdg_fingerprint
     app_host_tcp_retries2 cluster_secrets_renew_days primacy_replication_auth primacy_certificate_names
-    primacy_secrets_parameters
+    primacy_secrets_parameters primacy_writer_dns
     primacy_data_volume_max_gib primacy_data_volume_iops primacy_data_volume_throughput
     host_base_packages host_base_time_servers host_base_journal_max host_base_sysctls host_base_masked_units
     primacy_sns_topic primacy_webhook_url primacy_slack_url
@@ -118,6 +118,12 @@ _ROWS = (
         f"A key can be added, but existing backups need theirs. To replace it, {_BUCKET}.",
     ),
     ("primacy_secrets", Kind.PLAYBOOK, "On an existing cluster, run `move_secrets.yml`; it changes no host."),
+    (
+        "primacy_partner",
+        Kind.APPLIED,
+        "Restarts the agents one at a time; PostgreSQL keeps running. Detach the pair before you remove it.",
+    ),
+    ("primacy_witness_region", Kind.APPLIED, "*Refused* while the pair is attached."),
     ("ha_stack", Kind.PLAYBOOK, "Run `change_stack.yml`; PostgreSQL keeps running."),
     (
         "primacy_backup",

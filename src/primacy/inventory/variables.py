@@ -17,6 +17,7 @@ from . import (
     hba,
     iam_logins,
     monitoring,
+    partner,
     pooling,
     replicas,
     roles,
@@ -39,7 +40,7 @@ _NO_SUCH = re.compile(
 # For these a null value means empty. The roles would misread a null in any other variable.
 _MAY_BE_EMPTY = re.compile(
     r"(postgresql|pgpool|pgbouncer)_settings|postgresql_(roles|databases|extensions|hba_entries|writable_paths|extension_packages)"
-    r"|primacy_(endpoint_urls|mode|backup|replicas)|failover_agent_nofailover|postgresql_adopt_stop"
+    r"|primacy_(endpoint_urls|mode|backup|replicas|partner|writer_dns)|failover_agent_nofailover|postgresql_adopt_stop"
     r"|postgresql_iam_(logins|issuers)"
 )
 # The roles compare these with "", which a null is not. Those of the backups are read only if backups are on.
@@ -78,6 +79,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
         lambda: directory.check(values),
         lambda: events.check(values),
         lambda: monitoring.check(values),
+        lambda: partner.check(values),
         lambda: secret_store.check(values),
         lambda: storage.check(values),
         lambda: conf.lines(values.get("postgresql_settings")),

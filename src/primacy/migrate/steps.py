@@ -31,11 +31,13 @@ def target_of(cluster: Cluster, say: Say) -> Iterator[Target]:
 
 def check(cluster: Cluster, options: Json, say: Say) -> Json:
     """Check a foreign source, or else the cluster itself as the source of its next generation."""
+    _require_no_partner(cluster)
     say("Checking the source")
     return Target(cluster, say).ask("check", given=options, timeout_s=CHECK_S)
 
 
 def start(cluster: Cluster, options: Json, version: int | None, say: Say) -> Json:
+    _require_no_partner(cluster)
     if version:
         _require_no_migration(cluster, say)
         check(cluster, options, say)
@@ -59,6 +61,13 @@ def start(cluster: Cluster, options: Json, version: int | None, say: Say) -> Jso
             if target.insist("status")["phase"] == "none":
                 target.disable()
             raise
+
+
+def _require_no_partner(cluster: Cluster) -> None:
+    """A migration's replication slots do not exist in a standby cluster."""
+    if (cluster.secrets_dir / "pair.json").is_file():
+        hint = "Migrate first, and add the standby cluster afterwards (docs/how-to/second-region.md)."
+        raise Failure("NotInAPair: `primacy migrate` does not work in a cluster with a partner", hint=hint)
 
 
 def _require_no_migration(cluster: Cluster, say: Say) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import json
 import pwd
 import shutil
@@ -317,3 +318,29 @@ def test_a_role_that_is_set_to_act_as_itself_still_owns_what_its_logins_create(a
     app.servers.sql(f"{role} SET role = none; {role} IN DATABASE postgres SET role = none")
 
     assert app.works(app.rotated()) == [True]
+
+
+def test_a_standby_cluster_copies_the_logins_and_continues_their_turns_once_it_writes(
+    app: Application, tmp_path: Path
+) -> None:
+    far = copy.copy(app)
+    far.place, far.secret = tmp_path / "far", uuid.uuid4().hex
+    far.place.mkdir()
+    far.manager.create_secret(Name=far.secret, SecretString=json.dumps(app.login() | {"ca": "far"}))
+    settings = json.loads((app.place / "settings.json").read_text())
+    for one, other in ((app, far), (far, app)):
+        role = settings["roles"][0] | {"secret": one.secret, "partner_secret": other.secret}
+        pair = {"roles": [role], "partner_region": REGION, "partner_endpoint_url": app.servers.url}
+        pair["results"] = str(one.place / "results.json")
+        (one.place / "settings.json").write_text(json.dumps(settings | pair))
+    writer, (first, second) = app.servers.answer, (app.rotated(), app.rotated())
+
+    app.servers.answer = {"may": False, "why": "standby", "epoch": 1, "term": 1, "clients": False}
+    assert (far.run(), far.run("--now")) == (0, 1)
+    assert [far.login("AWSPREVIOUS"), far.login()] == [login | {"ca": "far"} for login in (first, second)]
+
+    app.servers.answer = writer
+    third = far.rotated()
+    assert app.run() == 0
+    assert app.login() == third | {"ca": "kept"}
+    assert app.works(first, second, third) == [False, True, True]

@@ -13,7 +13,17 @@ from tests.runner import features
 ROOT = Path(__file__).resolve().parents[3]
 BASE = ROOT / ".config/molecule/config.yml"
 # These need a whole cluster, or change what it is; playbooks run them on lab clusters.
-ON_WHOLE_CLUSTERS = {"adopt", "prove_backup", "remove", "restore", "rolling", "scaling", "update", "upgrade"}
+ON_WHOLE_CLUSTERS = {
+    "adopt",
+    "partner",
+    "prove_backup",
+    "remove",
+    "restore",
+    "rolling",
+    "scaling",
+    "update",
+    "upgrade",
+}
 ONLY_VARIABLES = {"primacy"}
 ROLES = sorted(
     {path.name for path in (ROOT / "roles").iterdir() if path.is_dir()} - ON_WHOLE_CLUSTERS - ONLY_VARIABLES

@@ -67,11 +67,30 @@ primacy_password_files: >-
   {{ (postgresql_roles | default([], true) + primacy_pool_watch_roles) | selectattr('password_file', 'defined')
   | map(attribute='password_file') | select | list }}
 primacy_rotated_roles: "{{ postgresql_roles | default([]) | primacy.primacy.roles_rotated }}"
+# The partner as it was last described (src/primacy/partner/pairing.py), or empty until it has nodes.
+primacy_pair_file: "{{ primacy_secrets_dir }}/pair.json"
+primacy_pair_record: "{{ lookup('ansible.builtin.file', primacy_pair_file) | from_json if primacy_pair_file is file else {} }}"
+primacy_pair: "{{ (primacy_pair_record.partner | default({}, true)) if primacy_partner | default({}) else {} }}"
+primacy_is_paired: "{{ primacy_partner | default({}) is truthy or primacy_pair_file is file }}"
+# Known after playbooks/internal/partner_status.yml.
+primacy_is_standby: "{{ hostvars['localhost'].partner_is_standby | default(false) }}"
+primacy_witness: >-
+  {{ {'table': 'primacy-witness-' ~ [primacy_cluster, primacy_pair.cluster] | sort | join('.'), 'region': primacy_witness_region,
+  'endpoint_url': primacy_endpoint_urls.witness | default('', true)} if primacy_pair and primacy_witness_region != 'none' else {} }}
+primacy_partner_backup: "{{ primacy_pair.backup | default({}, true) if primacy_backup | default(false) | bool else {} }}"
+# {zone_id, name} of the writer's DNS record, or empty. provision.yml writes the file.
+primacy_writer_name: "{{ (primacy_writer_dns | default({}, true)).name | default('') }}"
+primacy_writer_dns_file: "{{ primacy_secrets_dir }}/writer-dns.json"
+primacy_writer_record: >-
+  {{ {'zone_id': (lookup('ansible.builtin.file', primacy_writer_dns_file) | from_json).zone_id, 'name': primacy_writer_name}
+  if primacy_writer_name and primacy_writer_dns_file is file else {} }}
 # With backups, pgBackRest archives WAL. Without --foreground, `timeout` would start its own process group and outlive the permission that
 # the agent grants first (roles/postgresql).
 primacy_backup_commands: >-
   {{ {'archive': 'timeout --foreground -k 5 300 pgbackrest --stanza=' ~ primacy_stanza ~ ' archive-push "%p"',
-  'restore': 'timeout --foreground -k 5 120 pgbackrest --stanza=' ~ primacy_stanza ~ ' archive-get %f "%p"'}
+  'restore': 'timeout --foreground -k 5 120 pgbackrest --stanza=' ~ primacy_stanza ~ ' archive-get %f "%p"'
+  ~ (' || timeout --foreground -k 5 120 pgbackrest --config=/etc/pgbackrest-partner.conf --stanza=' ~ primacy_partner_backup.stanza
+  ~ ' archive-get %f "%p"' if primacy_partner_backup else '')}
   if primacy_backup | default(false) | bool else {} }}
 # The host name in the Kerberos principal, as a list of one or none. Clients verify it in the nodes' certificates.
 primacy_kerberos_names: "{{ postgresql_kerberos_principal | default('', true) | regex_findall('/(.+)@') }}"
@@ -105,7 +124,7 @@ primacy_fence_acl_id: "{{ hostvars['localhost'].provision_fence_acl_id | default
 # (L6).
 # During an adoption only the adopting host gets a token, which names the data's system identifier and does not permit initdb.
 primacy_bootstrap_token: >-
-  {{ '' if primacy_identifier_file is file
+  {{ '' if primacy_identifier_file is file or primacy_pair
   else lookup('ansible.builtin.file', primacy_secrets_dir ~ '/bootstrap-token')
   if primacy_generation > 1 or not postgresql_adopt_host | default('')
   else '' if inventory_hostname != postgresql_adopt_host
@@ -118,4 +137,6 @@ primacy_s3_statements: "{{ primacy_s3_import_buckets | primacy.primacy.s3_statem
 primacy_audit_packages: "{{ ['postgresql-' ~ postgresql_version | default(17) | int ~ '-pgaudit'] if primacy_audit | bool else [] }}"
 # While this file exists, some node's pg_hba.conf may require certificates for replication, so every node must offer one.
 primacy_certificates_marker: "{{ primacy_secrets_dir }}/replication-by-certificate"
-primacy_replicates_by_certificate: "{{ primacy_replication_auth == 'certificate' or primacy_certificates_marker is file }}"
+primacy_replicates_by_certificate: >-
+  {{ primacy_replication_auth == 'certificate' or primacy_certificates_marker is file
+  or primacy_pair.offers_certificates | default(false) }}

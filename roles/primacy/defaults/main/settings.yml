@@ -1,7 +1,7 @@
 ---
 # Defaults of settings. They are not in playbooks/group_vars, which would override an inventory's group_vars/all.
 # Networks that the nodes' security group and pg_hba.conf allow to connect to PostgreSQL.
-primacy_client_cidrs: ["{{ primacy_vpc_cidr }}"]
+primacy_client_cidrs: "{{ [primacy_vpc_cidr] + ([primacy_pair.network] if primacy_pair else []) }}"
 primacy_store_table: primacy
 primacy_secrets: directory
 primacy_secrets_parameters: []
@@ -49,6 +49,10 @@ primacy_backup_copy_kms_key: ""
 primacy_backup_retention_days: 7
 primacy_backup_window: ""
 primacy_s3_ca_file: ""
+# A second region (docs/how-to/second-region.md).
+primacy_partner: {}
+primacy_witness_region: ""
+primacy_writer_dns: {}
 # The extension aws_s3 (docs/how-to/s3-import-export.md).
 primacy_s3_import_buckets: []
 primacy_s3_export_buckets: []

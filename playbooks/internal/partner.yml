@@ -1,0 +1,23 @@
+---
+- name: Attach the partner
+  hosts: "{{ 'prove_primary' if 'prove_primary' in groups else '!all' }}"
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Attach a partner that is still empty
+      ansible.builtin.include_role:
+        name: partner
+        tasks_from: attach
+      when: primacy_pair is truthy and not ansible_check_mode
+
+- name: Say what to run next
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    - name: Report the pair's next step
+      ansible.builtin.include_role:
+        name: partner
+        tasks_from: finish
+      when: primacy_is_paired or partner_former is defined

@@ -1,0 +1,14 @@
+---
+- name: Find out which cluster of the pair this is
+  hosts: db:&up
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Read the pair's state
+      ansible.builtin.include_role:
+        name: partner
+        tasks_from: status
+        apply: {run_once: true}
+      run_once: true # noqa: run-once[task]
+      when: primacy_pair is truthy and hostvars['localhost'].partner_is_standby is not defined

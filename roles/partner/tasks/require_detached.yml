@@ -1,0 +1,17 @@
+---
+# For teardown.yml. Only an agent that answers can object, so that a broken cluster can still be deleted.
+- name: Read the pair's state
+  ansible.builtin.command: failoverctl status --json
+  register: partner__read
+  changed_when: false
+  failed_when: false
+  check_mode: false
+
+- name: Check that the pair is not attached
+  ansible.builtin.assert:
+    that: (partner__status.partner | default({}, true)).state | default('detached') in ['unattached', 'detached']
+    quiet: true
+    fail_msg: >-
+      StillAttached: {{ primacy_cluster }} is attached to {{ partner__status.partner.cluster | default('') }}, as
+      {{ partner__status.partner.state | default('') }}. Nothing was changed. HINT: end the pair with `failoverctl region detach`.
+  when: partner__read.rc == 0

@@ -1,0 +1,15 @@
+---
+# Takes partner__step, a step of src/primacy/partner/__main__.py, and partner__more, its further arguments.
+- name: "Pair: {{ partner__step }}"
+  ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
+    argv: ["{{ ansible_playbook_python }}", -m, primacy.partner, "{{ partner__step }}"]
+    stdin: "{{ partner__wish | combine(partner__more | default({})) | to_json }}"
+  check_mode: false # the program changes nothing then
+  register: partner__done
+  changed_when: partner__done.rc == 0 and (partner__done.stdout | from_json).changed
+
+- name: Report a service that does not answer
+  ansible.builtin.debug:
+    msg: "{{ (partner__done.stdout | from_json).warning }}"
+  when: "'warning' in partner__done.stdout | from_json"

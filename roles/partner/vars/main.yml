@@ -1,0 +1,36 @@
+---
+partner__own:
+  cluster: "{{ primacy_cluster }}"
+  region: "{{ primacy_region }}"
+  partner: "{{ primacy_partner.cluster | default('') }}"
+  generation: "{{ primacy_generation | int }}"
+  network: "{{ primacy_vpc_cidr }}"
+  vips: "{{ primacy_endpoints | map(attribute='vip') | list }}"
+  nodes: "{{ primacy_node_count | int + primacy_replica_policy.max }}"
+  equal:
+    postgresql_version: "{{ postgresql_version | default(17) | int | string }}"
+    postgresql_port: "{{ postgresql_port | default(5432) | int | string }}"
+    failover_agent_replication_port: "{{ failover_agent_replication_port | default(5433) | int | string }}"
+    failover_agent_peer_port: "{{ failover_agent_peer_port | default(8009) | int | string }}"
+    primacy_witness_region: "{{ primacy_witness_region }}"
+  limits: "{{ {'max_connections': postgresql_max_connections | default(200)} | combine(postgresql_settings | default({}, true)) }}"
+  replication_auth: "{{ primacy_replication_auth }}"
+  brings_data: "{{ postgresql_adopt_host | default('', true) != '' and primacy_identifier_file is not file }}"
+  backup: >-
+    {{ {'bucket': primacy_backup_bucket, 'stanza': primacy_stanza, 'kms_key': primacy_backup_kms_key} if primacy_backup | bool else none }}
+  writer_name: "{{ primacy_writer_name }}"
+  rotated_roles: "{{ primacy_rotated_roles | map(attribute='name') | list }}"
+# This cluster's state in the pair when the run began (roles/primacy/tasks/compare_node.yml). Empty if no node answered.
+partner__nodes: >-
+  {{ groups['db'] | default([]) | map('extract', hostvars) | map(attribute='primacy__node.stdout', default='') | select | map('from_json')
+  | list }}
+partner__state: >-
+  {{ partner__nodes | select | map(attribute='pair_state') | select | first | default('unattached' if partner__nodes else '') }}
+partner__wish:
+  directory: "{{ primacy_secrets_dir | expanduser | realpath }}"
+  check_mode: "{{ ansible_check_mode }}"
+  partner: "{{ primacy_partner }}"
+  state: "{{ partner__state }}"
+  # Why the partner's region did not answer earlier in this run, which then does not ask again.
+  silence: "{{ hostvars['localhost'].partner_found.silence | default('') }}"
+partner__status: "{{ partner__read.stdout | from_json }}"

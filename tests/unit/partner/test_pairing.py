@@ -1,0 +1,173 @@
+"""A new cluster joins its partner's database or is refused, and the two keep the same passwords."""
+
+from __future__ import annotations
+
+import shutil
+
+import boto3
+import pytest
+from tests.unit.partner.clusters import EQUAL, Cluster
+
+from primacy.secret_store.account import Account
+from primacy.secret_store.working_copy import opened
+
+
+def test_a_cluster_whose_partner_has_no_nodes_is_an_ordinary_one(shop):
+    assert (shop.partner(), shop.step("check")["is_behind"]) == (None, True)
+
+
+def test_a_new_cluster_inherits_the_secrets_and_the_identifier_that_withholds_its_token(shop, new):
+    shop.write("bootstrap-token", "token")
+    shop.write("ssh/id_ed25519", "key")
+    assert not new.step("check")["changed"]
+    assert new.files() == {}
+
+    new.step("record")
+
+    shared = {"ca.crt", "ca.key", "system-identifier", "passwords/app", "passwords/replication"}
+    assert {name for name, text in new.files().items() if shop.files().get(name) == text} == shared
+    assert [member["name"] for member in new.partner()["members"]] == ["db1"]
+
+
+def test_the_partners_secrets_may_be_in_secrets_manager(shop, new):
+    with opened(Account(boto3.session.Session(region_name=shop.region), shop.name), shop.root) as copy:
+        copy.store()
+    del new.named["secrets_dir"]
+
+    new.step("record")
+
+    assert new.files()["ca.key"] == "ca.key of shop"
+
+
+def test_a_settled_pair_changes_nothing(shop, standby):
+    for cluster in (standby, shop):
+        assert cluster.step("record") == {"changed": False, "silence": "", "is_behind": False}
+
+
+def test_a_new_node_is_reported_until_the_partner_has_it_and_a_replica_never_is(shop, standby):
+    standby.launch("read1")
+    assert not standby.step("record")["is_behind"]
+    standby.launch("db2")
+    assert standby.step("record")["is_behind"]
+
+    shop.step("record")
+
+    assert [member["name"] for member in shop.partner()["members"]] == ["db1", "db2"]
+    assert not standby.step("check")["is_behind"]
+
+
+@pytest.mark.parametrize(
+    ("change", "named"),
+    [
+        ({"network": "10.1.128.0/17"}, "overlaps 10.1.0.0/16"),
+        ({"vips": ["172.16.1.1"]}, "virtual IP 172.16.1.1"),
+        ({"vips": ["10.1.9.9"]}, "virtual IP 10.1.9.9"),
+        ({"network": "172.16.0.0/16", "vips": []}, "virtual IP 172.16.1.1"),
+        ({"equal": EQUAL | {"postgresql_version": "18"}}, "postgresql_version is '18', but '17'"),
+        ({"equal": EQUAL | {"primacy_witness_region": "none"}}, "primacy_witness_region is 'none'"),
+        ({"limits": {"Max_Worker_Processes": "4"}}, "max_worker_processes is 4, but 8"),
+        ({"cluster": "third"}, "no third cluster"),
+        ({"brings_data": True}, "would adopt or restore"),
+    ],
+)
+def test_a_new_cluster_that_does_not_fit_is_refused(shop, new, change, named):
+    new.own |= change
+    assert named in new.refusal()
+
+
+@pytest.mark.parametrize(
+    ("missing", "named"),
+    [("pair.json", "does not name a partner"), ("system-identifier", "no database"), ("ca.crt", "not found")],
+)
+def test_a_new_cluster_never_creates_a_database_beside_a_partner_that_may_have_one(shop, new, missing, named):
+    (shop.root / missing).unlink()
+    assert named in new.refusal()
+
+
+def test_nor_while_the_partners_region_is_silent(shop, new):
+    shutil.rmtree(shop.root)
+    assert "timed out" in new.refusal(silence="timed out")
+
+
+@pytest.mark.parametrize("copied", [(), ("ca.crt", "system-identifier")], ids=["unrelated", "detached"])
+def test_two_clusters_that_each_have_a_database_never_pair(lab, tmp_path, shop, new, copied):
+    new.names(Cluster(lab, tmp_path, "nobody", "eu-central-1", 3))
+    new.build()
+    for name in copied:
+        new.write(name, shop.files()[name])
+    (new.root / "pair.json").unlink()
+    new.names(shop)
+
+    assert all("built separately" in cluster.refusal() for cluster in (new, shop))
+
+
+def test_a_paired_cluster_takes_no_other_partner(lab, tmp_path, shop, standby):
+    shop.names(Cluster(lab, tmp_path, "third", "eu-west-1", 3))
+    assert "no third cluster" in shop.refusal()
+
+
+def test_a_limit_is_raised_in_the_standby_cluster_first_and_lowered_there_last(shop, standby):
+    for value, first, second in ((300, standby, shop), (100, shop, standby)):
+        shop.own["limits"] = standby.own["limits"] = {"max_connections": value}
+        assert f"max_connections is {value}" in second.refusal()
+        assert first.step("record")["changed"]
+        assert second.step("record")["changed"]
+
+
+@pytest.mark.parametrize("loss", ["silent", "no secrets", "no instances"])
+def test_a_partner_that_is_lost_stays_as_it_was(shop, standby, loss):
+    before = shop.partner()
+    if loss == "no instances":
+        standby.ec2.terminate_instances(InstanceIds=[before["members"][0]["instance_id"]])
+    elif loss == "no secrets":
+        shutil.rmtree(standby.root)
+
+    shop.step("record", silence="timed out" if loss == "silent" else "")
+
+    assert shop.partner() == before
+
+
+def test_the_later_password_wins_also_if_the_clusters_swap_before_the_other_has_run(shop, standby):
+    for text in ("second", "third", "second"):
+        shop.write("passwords/app", text)
+        assert shop.step("record")["is_behind"]
+        shop.state, standby.state = "standby", "writer"
+        standby.step("record")
+        assert [one.files()["passwords/app"] for one in (shop, standby)] == [text, text]
+        assert not shop.step("record")["is_behind"]
+        shop, standby = standby, shop
+
+
+def test_a_password_that_no_run_has_seen_is_not_copied(shop, standby):
+    shop.write("passwords/app", "draft")
+    standby.step("record")
+    assert standby.files()["passwords/app"] == "passwords/app of shop"
+
+
+def test_a_password_is_not_changed_in_the_standby_cluster(shop, standby):
+    standby.write("passwords/app", "mine")
+    assert "changed in a standby cluster" in standby.refusal()
+
+    (standby.root / "passwords/app").unlink()
+    standby.step("record")
+    assert standby.files()["passwords/app"] == "passwords/app of shop"
+
+
+def test_a_password_that_both_changed_unseen_is_refused(shop, standby, tmp_path):
+    standby.state = "writer"
+    for cluster in (shop, standby):
+        cluster.write("passwords/app", cluster.name)
+        cluster.named["secrets_dir"] = str(tmp_path / "unreadable")
+        cluster.step("record")
+    shop.names(standby)
+
+    assert "both here and in shop-dr" in shop.refusal()
+
+
+def test_a_cluster_that_leaves_gets_replication_passwords_that_the_other_never_learns(shop, standby):
+    assert "no node confirms" in standby.refusal("leave", state="")
+    standby.step("leave", state="detached")
+    shop.step("record")
+
+    assert shop.files()["passwords/replication"] == "passwords/replication of shop"
+    assert len(standby.files()["passwords/replication"]) == 32
