@@ -78,7 +78,9 @@ class Catalog:
     def is_partners(self, wal_gap: WalGap) -> bool:
         """True if the gap ends in the partner's WAL. A term and its timelines are both odd or both even."""
         term = next((b.term for b in self.backups if wal_gaps.is_closed_by(wal_gap, b)), self.term)
-        return term > FIRST_TERMS and int(wal_gap.last[:8], 16) % 2 != term % 2
+        timeline = int(wal_gap.last[:8], 16)
+        own = {self.line.timeline if self.line else 0, *(backup.timeline for backup in self.backups)}
+        return term > FIRST_TERMS and timeline % 2 != term % 2 and timeline not in own
 
     def only(self, label: str) -> Catalog:
         """Return a catalog with only this backup, or unchanged for an empty label. Raises RestoreRefused."""

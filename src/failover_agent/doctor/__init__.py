@@ -11,12 +11,13 @@ from failover_agent.core.timings import impossible, relations
 from failover_agent.doctor.cloud import Cloud
 from failover_agent.doctor.host import Host
 from failover_agent.doctor.pacemaker import pacemaker
+from failover_agent.doctor.partner import PartnerChecks
 from failover_agent.doctor.peers import PeerChecks
 from failover_agent.doctor.store import Store
 from failover_agent.runtime.doctor import Check, Finding
+from failover_agent.storage import settings as storage_settings
 
 __all__ = ["checks"]
-from failover_agent.storage import settings as storage_settings
 
 
 def checks(config: Config, unit: Unit | None = None) -> tuple[Check, ...]:
@@ -50,6 +51,7 @@ def checks(config: Config, unit: Unit | None = None) -> tuple[Check, ...]:
         Check("fencing", cloud.fencing),
         *([Check("replicas", cloud.replicas)] if any(member.replica for member in config.members) else []),
         *([Check("storage", cloud.storage)] if storage_settings.PATH.exists() else []),
+        *(PartnerChecks(config, config.partner, store.item_or_none).checks() if config.partner else []),
         Check("pacemaker", lambda: pacemaker(None if config.me.replica else store.item_or_none())),
     )
 

@@ -71,6 +71,9 @@ class Cloud:
         errors = list(diagnostics.tables_exist(self._config.ec2.route_table_ids, tables))
         shown = []
         for endpoint in self._config.endpoints:
+            if lease and lease.follows and endpoint.leads_to == "primary":
+                shown.append(f"{endpoint.vip} is unused in a standby cluster")
+                continue
             for table in tables:
                 errors += diagnostics.route(endpoint.name, endpoint.vip, table, interfaces, endpoint.leads_to)
                 target = table.target_of(endpoint.vip)

@@ -55,6 +55,7 @@ class Store:
         holder = item.holder.name if item.holder else "nobody"
         found = f"held by {holder}, epoch {item.epoch}, system {item.system_identifier or 'not made yet'}"
         found += "" if item.clients else f"; generation {self._config.generation} does not have the clients"
+        found += f"; {item.pairing.state} in term {item.pairing.term}" if item.pairing else ""
         members = [member(part) for part in self._config.members]
         return Finding(found, (*errors, *diagnostics.holder_is_ours(item, members)))
 

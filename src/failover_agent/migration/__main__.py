@@ -44,6 +44,17 @@ def node_of(path: Path) -> Node:
     return Node(local, postgres.bin_dir, postgres.data_dir, postgres.socket_dir, RUN_DIR, address, gates)
 
 
+def refuse_pair(path: Path) -> None:
+    """Raise MigrationFailed in a pair: logical replication would not survive a change of region."""
+    settings = config.load(path)
+    if settings.partner:
+        message = f"{settings.cluster} has the partner {settings.partner.cluster}, and a pair cannot migrate"
+        hint = (
+            "Run `failoverctl region detach`, remove primacy_partner, and run site.yml. Nothing was changed."
+        )
+        raise MigrationFailed("HasPartner", message, hint)
+
+
 def _become_postgres() -> None:
     """Only root can read the agent's settings. The service gets a copy of them from systemd."""
     user = pwd.getpwnam(SUPERUSER)
@@ -83,6 +94,8 @@ def main() -> None:
     asked = _parser().parse_args()
     try:
         node = node_of(asked.config)
+        if asked.command in ("check", "start"):
+            refuse_pair(asked.config)
         if os.geteuid() == 0:
             _become_postgres()
         if asked.command == "run":

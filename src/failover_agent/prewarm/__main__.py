@@ -5,12 +5,13 @@ from __future__ import annotations
 import argparse
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import count
 
 import psycopg
 
 from failover_agent import config, wiring
+from failover_agent.adapters.linux.files import write_durably
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.errors import AgentError
@@ -24,7 +25,8 @@ DUMP = """
 CREATE FUNCTION pg_temp.dump() RETURNS int8 LANGUAGE c AS '$libdir/pg_prewarm', 'autoprewarm_dump_now';
 SELECT pg_temp.dump()
 """
-FETCH = "SELECT pg_read_binary_file('autoprewarm.blocks', %s, %s, true)"
+LIST = "autoprewarm.blocks"
+FETCH = f"SELECT pg_read_binary_file('{LIST}', %s, %s, true)"
 UPSTREAM = "SELECT pg_is_in_recovery(), current_setting('primary_conninfo')"
 
 
@@ -38,7 +40,12 @@ def run(plan: PostgresPlan, pause_s: float) -> int:
     host = re.search(r"\bhost=(\S+)", conninfo)
     if not is_standby or host is None:
         return 0
-    listed = blocks.parse(_fetch(plan, plan.member_at(host[1])))
+    upstream = plan.member_at(host[1])
+    chunks: Iterable[bytes] = _fetch(plan, upstream)
+    if upstream in plan.partners:  # a standby leader cannot list its own buffers for its standbys
+        chunks = list(chunks)
+        write_durably(plan.data_dir / LIST, b"".join(chunks).decode(errors="replace"), owner=plan.user)
+    listed = blocks.parse(chunks)
     return sum(
         blocks.read(path, listed[segment], pause_s)
         for segment in sorted(listed)

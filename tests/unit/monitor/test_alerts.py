@@ -156,6 +156,7 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("witness-unreachable", paired("standby", witness="unreachable"), paired("standby", witness="none")),
     ("partner-not-streaming", paired("writer", streaming=False), paired("unattached", streaming=False)),
     ("writer-dns-failing", replace(HEALTHY, writer_dns="throttled"), HEALTHY),
+    ("partner-not-streaming", paired("writer", streaming=None), paired("writer")),
     ("partner-lag", paired("standby", lag_s=31), paired("standby", lag_s=30)),
     ("events-not-delivered", replace(HEALTHY, failing_targets=["slack"]), HEALTHY),
     ("scheduled-switchover-failed", scheduled("failed"), scheduled("started")),

@@ -78,8 +78,9 @@ def _no_write_permission(seen: Seen, partner: Json, _: float) -> Findings:
 
 @_in_state("writer", "standby")
 def _not_streaming(_seen: Seen, partner: Json, _: float) -> Findings:
-    if partner["streaming"] is None:
-        return None
+    if partner["streaming"] is None:  # a standby cluster reports its missing leader as `no-primary`
+        is_leaderless = partner["state"] == "writer" and partner["reachable"]
+        return [Finding("", f"{partner['cluster']} has no standby leader")] if is_leaderless else None
     detail = f"the standby cluster receives no WAL from {partner['writer']}"
     return [] if partner["streaming"] else [Finding("", detail)]
 

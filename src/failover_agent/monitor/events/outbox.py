@@ -98,7 +98,8 @@ class Outbox:
             self._absent_since.pop(key, None)
             self._state["epoch"] = change["epoch"]
             if (at or 0) >= self._state["since"] and change["kind"] != "created":
-                yield self._event(key, "primary-changed", at, now, {name: change[name] for name in _CHANGE})
+                state = "leader-changed" if change.get("standby_leader") else "primary-changed"
+                yield self._event(key, state, at, now, {name: change[name] for name in _CHANGE})
 
     @property
     def epoch(self) -> int:

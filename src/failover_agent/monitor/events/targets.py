@@ -72,8 +72,8 @@ def text(event: Json) -> str:
         return f"[{cluster}] TEST: {event['summary']}"
     if state == "writer-changed":
         return f"[{cluster}] the writing region has changed: {event['writer']} writes in term {event['term']}"
-    if state == "primary-changed":
-        lines = [f"[{cluster}] {event['kind']}: {event['new']} is the primary", event["cause"]]
+    if role := {"primary-changed": "primary", "leader-changed": "standby leader"}.get(state):
+        lines = [f"[{cluster}] {event['kind']}: {event['new']} is the {role}", event["cause"]]
         lines += [f"Ordered by {event['by']}: {event['reason'] or 'no reason given'}"] if event["by"] else []
         return "\n".join([*lines, f"Lost: {event['lost']['text']}"])[:MOST_TEXT]
     where = f" ({event['node']})" if event["node"] else ""

@@ -31,6 +31,8 @@ PHASES = {
 }
 RELEASES = {  # by the old primary's rule
     "switchover": ("switchover", "an operator requested a switchover"),
+    "leader-switchover": ("switchover", "an operator requested a switchover"),
+    "leader-gives-way": ("switchover", "{old} had less WAL than another standby, or unusable data"),
     "step-down": ("switchover", "Pacemaker demoted {old}"),
     "disk-full": ("switchover", "the data volume of {old} was full"),
     "recover": ("failover", "PostgreSQL on {old} crashed or was stopped"),
@@ -44,6 +46,8 @@ CLAIMS = {  # by the new primary's rule
     "bootstrap": ("created", "the cluster was created"),
     "bootstrap-again": ("created", "the cluster was created"),
     "adopt": ("created", "the cluster was created from existing data"),
+    "join-partner": ("created", "the standby cluster was created"),
+    "rejoin-partner": ("created", "the standby cluster was created from existing data"),
     "restore-claims": ("restore", "an operator requested a point-in-time recovery"),
     "claim-with-loss": ("forced-failover", "an operator forced a failover and accepted the data loss"),
 }
@@ -95,7 +99,8 @@ def _change(epoch: int, new: str, previous: str, records: Mapping[str, Note]) ->
     claim, left = (_current(records.get(node, {}), held_to_the_end) for node in (new, old))
     kind, cause = _cause(epoch, old, new, claim, left)
     order, ordered = ("failover", claim) if kind == "forced-failover" else ("switchover", left)
-    if kind != "forced-failover" and (kind, left.get("give_up_rule")) != ("switchover", "switchover"):
+    is_ordered = kind == "switchover" and left.get("give_up_rule") in ("switchover", "leader-switchover")
+    if kind != "forced-failover" and not is_ordered:
         ordered = {}
     involved = {node: note for node, note in ((old, left), (new, claim)) if note}
     phases = sorted(
@@ -121,7 +126,35 @@ def _change(epoch: int, new: str, previous: str, records: Mapping[str, Note]) ->
             for name, file in sorted(note.items())
             if name.startswith("snapshot_")
         ],
-    }
+    } | _in_pair(old, claim, left)
+
+
+def _in_pair(old: str, claim: Note, left: Note) -> Change:
+    """Return the fields that differ in a pair. A cluster changes its role by a release to the same node."""
+    if "term" not in claim:  # also before the first lease
+        return (
+            {"standby_leader": True} if claim.get("claim_rule") in ("join-partner", "rejoin-partner") else {}
+        )
+    follows = claim.get("follows") == "true"
+    found: Change = {"term": int(claim["term"]), "standby_leader": follows}
+    if follows:
+        found |= _without_primary([], "", "") | {
+            "lost": _loss(0, "a standby cluster has no commits of its own")
+        }
+    if "term_state" not in left or claim.get("offered_to") != old:
+        return found
+    because = left["term_because"]
+    found |= {name: left.get(f"region_{name}") or None for name in ("by", "reason")}
+    if because == "a switchover":
+        lost = _loss(0, f"{left['term_writer']} had all WAL")
+    elif follows:
+        lost = _loss(None, "commits that only this cluster had are kept in diverged/ on its nodes")
+    else:
+        lost = _loss(None, "nothing after a switchover; otherwise whatever had not arrived from the partner")
+    role = (
+        "" if left["term_state"] == "detaching" else f"{left['term_writer']} writes in term {claim['term']}: "
+    )
+    return found | {"kind": "region-change", "cause": role + because, "lost": lost}
 
 
 def _current(note: Note, held_to_the_end: bool) -> Note:

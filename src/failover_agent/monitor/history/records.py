@@ -75,7 +75,7 @@ class Records:
             self._read_claim(values, following, at)
         elif event == "primary-change" and values["step"] == "give-up":
             self._set(following, {"give_up_rule": values["rule"], "at_decided": at})
-        elif event == "order":
+        elif event == "order" and (values["kind"] != "region" or values["by"]):  # not `region attach`
             self._set(following, {f"{values['kind']}_{name}": values[name] for name in ("by", "reason")})
         elif event == "snapshot-saved":
             self._set(following, {f"snapshot_{values['rule']}": values["file"]})
@@ -100,6 +100,7 @@ class Records:
 
     def _read_claim(self, values: Record, epoch: int, at: float) -> None:
         facts = {name: values.get(name, "") for name in CLAIM_FACTS}
+        facts |= {name: values[name] for name in ("term", "follows") if name in values}
         last_seen = values.get("last_seen_at", "")
         self._set(
             epoch, {"claim_rule": values["rule"], "at_claiming": at, "at_last-seen": last_seen, **facts}
@@ -112,6 +113,8 @@ class Records:
         event, following = values["event"], self.held + 1
         if event in ("handed-over", "stepped-down"):
             self._set(following, {"at_released": logged_at})
+        elif event == "term":
+            self._set(following, {f"term_{name}": values[name] for name in ("state", "writer", "because")})
         elif event == "job" and values["name"] in REPLACING_JOBS and values["step"] == "begins":
             self._set(following, {"rejoin": values["name"]})
         elif event == "diverged-kept":

@@ -23,6 +23,8 @@ def _lines(change: Change) -> Iterator[str]:
     nodes = change["new"] if change["kind"] == "created" else f"{change['old'] or '?'} → {change['new']}"
     kind = "" if change["kind"] == "unknown" else change["kind"].replace("-", " ")
     yield f"{when}  epoch {change['epoch']}  {nodes}  {kind}".rstrip()
+    if change.get("standby_leader"):
+        yield _row("role", "standby leader")
     yield _row("cause", change["cause"])
     if change["by"]:
         yield _row("requested by", change["by"])
@@ -30,7 +32,8 @@ def _lines(change: Change) -> Iterator[str]:
         yield _row("reason", change["reason"])
     if change["kind"] == "created":
         return
-    yield _row("no primary", _without_primary(change))
+    if not change.get("standby_leader") and change["kind"] != "region-change":
+        yield _row("no primary", _without_primary(change))
     yield _row("lost", change["lost"]["text"])
     for node in dict.fromkeys(phase["node"] for phase in change["phases"]):
         label = f"on {node}"

@@ -140,6 +140,7 @@ function changeOfPrimary(change, position) {
     "summary.line",
     el("strong", change.old && change.old !== change.new ? `${change.old} → ${change.new}` : change.new),
     badge(tone, change.kind === "unknown" ? "cause unknown" : change.kind.replace("-", " ")),
+    change.standby_leader && badge("plain", "standby leader"),
     state === "bytes" && badge("critical", "data lost"),
     change.without_primary_s != null && el("span", `${duration(change.without_primary_s)} without a primary`),
     el("span.end.muted", `epoch ${change.epoch}${change.at ? `, ${moment(change.at)}` : ""}`),

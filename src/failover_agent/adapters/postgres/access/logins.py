@@ -24,8 +24,8 @@ SELECT (SELECT count(*) FROM pg_ls_dir('.', true, false)), (pg_stat_file('PG_VER
 _OTHER = {REPLICATOR: ("replication=yes", b"IDENTIFY_SYSTEM"), REWINDER: ("dbname=postgres", _REWINDS)}
 
 
-def prove_login(plan: PostgresPlan, upstream: str, role: str) -> None:
-    """Log in to another member as the agent's tools do. Raises LoginRefused, which has no password."""
+def prove_login(plan: PostgresPlan, upstream: str, role: str) -> int:
+    """Log in as the agent's tools do, and return the major version. Raises LoginRefused, without password."""
     secret = secret_of(plan, role)
     more, statement = _OTHER[role]
     base = session.elsewhere(plan, upstream, role, f"doctor-{plan.node}")
@@ -40,6 +40,7 @@ def prove_login(plan: PostgresPlan, upstream: str, role: str) -> None:
         result = connection.pgconn.exec_(statement)
         if result.status != pq.ExecStatus.TUPLES_OK:
             raise refused(role, upstream, secret, result.get_error_message())
+        return connection.info.server_version // 10000
 
 
 def secret_of(plan: PostgresPlan, role: str) -> Path:

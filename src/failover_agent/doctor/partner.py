@@ -1,0 +1,122 @@
+"""Checks of the partner cluster and the witness. Until the pair is attached, a failure is only mentioned."""
+
+from __future__ import annotations
+
+import functools
+import threading
+from collections.abc import Callable
+
+from failover_agent.adapters.aws.inspect import prove_may_write
+from failover_agent.adapters.linux.clock import SystemClock
+from failover_agent.adapters.postgres.access.logins import prove_login
+from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER
+from failover_agent.config import Config, PartnerPart
+from failover_agent.core.model import LeaseItem, Server, Unknown
+from failover_agent.core.regions.partner import PartnerAnswer
+from failover_agent.core.requests import OperatorRequest
+from failover_agent.doctor.cloud import API_TIMEOUT_S, client
+from failover_agent.doctor.host import RUNS
+from failover_agent.errors import AgentError, ConfigRefused, PartnerUnreachable, WitnessUnreachable
+from failover_agent.json_values import NotUnderstood, decode
+from failover_agent.partner_wiring import make_partner_peers, open_witness
+from failover_agent.runtime.doctor import Check, Finding
+from failover_agent.runtime.regions import witness
+from failover_agent.runtime.threads import Threads
+from failover_agent.wiring import postgres_plan
+
+
+class PartnerChecks:
+    def __init__(self, config: Config, partner: PartnerPart, lease: Callable[[], LeaseItem | None]) -> None:
+        self._config, self._partner, self._lease = config, partner, lease
+        self._lock = threading.Lock()
+        self._answers: dict[str, PartnerAnswer | AgentError] = {}
+
+    def checks(self) -> list[Check]:
+        looks = {"partner": self._agents, "partner logins": self._logins, "witness": self._witness}
+        return [Check(name, functools.partial(self._once_attached, look)) for name, look in looks.items()]
+
+    def _once_attached(self, look: Callable[[], Finding]) -> Finding:
+        try:
+            finding = look()
+        except AgentError as error:
+            finding = Finding("", (error,))
+        if not finding.errors or ((item := self._lease()) and item.is_paired):
+            return finding
+        return Finding(f"not attached; {'; '.join(str(error.args[0]) for error in finding.errors)}")
+
+    def _agents(self) -> Finding:
+        """Check that each of the partner's agents answers, and knows this cluster as its partner."""
+        answers = self._asked()
+        found = [f"{name} {a.report.version}" for name, a in answers.items() if isinstance(a, PartnerAnswer)]
+        silent = tuple(answer for answer in answers.values() if isinstance(answer, AgentError))
+        return Finding(f"{', '.join(found)} answer" if found else "", silent)
+
+    def _logins(self) -> Finding:
+        """Check the replication port, the logins and the major version of each server that runs there."""
+        plan = postgres_plan(self._config)
+        running = [
+            name
+            for name, answer in self._asked().items()
+            if isinstance(answer, PartnerAnswer)
+            if isinstance(server := answer.report.server, Server) and server.state in RUNS
+        ]
+        errors: list[AgentError] = []
+
+        def login(name: str, role: str) -> None:
+            try:
+                if (version := prove_login(plan, name, role)) != plan.version:
+                    raise ConfigRefused.about(
+                        f"PostgreSQL on {name}",
+                        value=f"version {version}",
+                        expected=f"version {plan.version}, as here",
+                        hint="Physical replication needs one major version. Rebuild the standby cluster.",
+                    )
+            except AgentError as error:
+                errors.append(error)
+
+        Threads().all([functools.partial(login, n, role) for n in running for role in (REPLICATOR, REWINDER)])
+        found = f"PostgreSQL {plan.version} on {', '.join(running)}" if running else "no server runs there"
+        return Finding("" if errors else found, tuple(sorted(errors, key=lambda error: error.object)))
+
+    def _witness(self) -> Finding:
+        """Check that this node may read the witness, as the writer must, and write it, as a takeover must."""
+        table, store = self._partner.witness, open_witness(self._config)
+        if table is None or store is None:
+            return Finding("none: a writer that is cut off keeps writing after a takeover")
+        where, item = f"table {table.table} in {table.region}", witness.read(store)
+        if item is None or isinstance(item, Unknown):
+            raise WitnessUnreachable.about(
+                f"the witness, {where}",
+                value=item.why if item else "it has no item",
+                expected="the pair's term",
+                hint=WitnessUnreachable.remedy,
+            )
+        key = witness.partition_key(self._config.cluster, self._partner.cluster)
+        prove_may_write(client("dynamodb", table.region, table.endpoint_url), table.table, key)
+        return Finding(f"{where} names term {item.term}; dynamodb:Query, PutItem")
+
+    def _asked(self) -> dict[str, PartnerAnswer | AgentError]:
+        """Ask the partner's agents, once for all checks."""
+        with self._lock:
+            if not self._answers:
+                Threads().all([functools.partial(self._ask, name) for name in self._partner.addresses()])
+            return dict(sorted(self._answers.items()))
+
+    def _ask(self, name: str) -> None:
+        words = {"step": "look", "from": self._config.cluster, "for": self._partner.cluster}
+        try:
+            peers = make_partner_peers(self._config, SystemClock())
+            assert peers is not None, "there is a partner"
+            told = peers.forward(name, OperatorRequest("region", words), API_TIMEOUT_S, again=True)
+            if not isinstance(told, Unknown) and told.get("ok"):
+                self._answers[name] = decode(PartnerAnswer, told["answer"])
+                return
+            why = told.why if isinstance(told, Unknown) else str(told.get("why"))
+        except (OSError, NotUnderstood) as error:  # the `certificate` check explains the former
+            why = str(error)
+        self._answers[name] = PartnerUnreachable.about(
+            f"agent of {name} at {self._partner.addresses()[name]}:{self._config.peers.port}",
+            value=why,
+            expected="an answer",
+            hint=PartnerUnreachable.remedy,
+        )
