@@ -10,12 +10,13 @@
   register: partner__again
   changed_when: partner__again.rc == 0 and (partner__again.stdout | from_json).changed
   failed_when: false # a writer does not depend on its partner
-  when: partner__status.partner.state == 'writer' and partner__status.partner.partner_state != 'unattached'
+  when: partner__status.partner.state == 'writer' and partner__status.partner.partner_state != ''
 
 - name: Attach the partner
   when:
     - partner__status.partner.reachable
-    - partner__status.partner.state in ['unattached', 'detached', 'writer'] and partner__status.partner.partner_state == 'unattached'
+    - partner__status.partner.state in ['unattached', 'detached', 'writer']
+    - partner__status.partner.state == 'unattached' or partner__status.partner.partner_state == '' # it has no lease
   block:
     - name: Make the partner this cluster's standby cluster
       ansible.builtin.command: failoverctl region attach --json
