@@ -110,7 +110,11 @@ FEATURES = {
             "moving in from another server, and blue/green upgrades",
             "migrate monitor/test_migration_file.py",
         ),
-        Feature("region", "a standby cluster in a second region", "partner **/test_*region*.py"),
+        Feature(
+            "region",
+            "a standby cluster in a second region",
+            "partner **/test_*region*.py migrate/test_pair.py",
+        ),
         Feature("secrets", "Secrets Manager and rotation", "secrets roles/test_authority.py", "rotation"),
         Feature(
             "logins",

@@ -24,6 +24,7 @@ from failover_agent.migration.state import Options
 from failover_agent.migration.work import Node
 
 RUN_DIR = Path("/run/failover-migration")
+ENABLED = Path("/etc/systemd/system/multi-user.target.wants/failover-migration.service")  # until its end
 
 
 def node_of(path: Path) -> Node:
@@ -94,7 +95,7 @@ def main() -> None:
     asked = _parser().parse_args()
     try:
         node = node_of(asked.config)
-        if asked.command in ("check", "start"):
+        if asked.command in ("check", "start") or (asked.command == "status" and not ENABLED.is_symlink()):
             refuse_pair(asked.config)
         if os.geteuid() == 0:
             _become_postgres()

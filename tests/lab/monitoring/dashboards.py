@@ -17,6 +17,12 @@ INTERVALS = {"__rate_interval": "1m", "__interval": "15s", "__range": "6h"}
 MAY_BE_EMPTY = {"Firing alerts", "Takeovers", "Since the last verification", "Since the last restore test"}
 # Until their first event, only the reference lists these. Prometheus itself makes ALERTS.
 NOT_SCRAPED_YET = {"primacy_backup_verify_timestamp_seconds", "primacy_backup_proof_timestamp_seconds"}
+# Only a pair has these.
+MAY_BE_EMPTY |= {
+    "Lag of the standby cluster, if there is one",
+    "WAL that the standby cluster has not replayed",
+}
+NOT_SCRAPED_YET |= {"primacy_partner_info", "primacy_partner_lag_seconds", "primacy_partner_lag_bytes"}
 REFERENCE = Path(__file__).parents[3] / "docs/reference/metrics.md"
 
 

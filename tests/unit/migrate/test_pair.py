@@ -14,6 +14,7 @@ from tests.unit.test_config import PARTNER, but
     [
         ("failover_agent.migration", "--config", "agent.yml", "check"),
         ("failover_agent.migration", "--config", "agent.yml", "start"),
+        ("failover_agent.migration", "--config", "agent.yml", "status"),
         ("failover_agent.upgrade", "check", "--config", "agent.yml", "--json"),
     ],
 )
