@@ -104,11 +104,12 @@ def test_slots_ages_connections_and_pending_restarts_follow_the_server(servers: 
     database.close()
 
 
-def test_both_ends_of_the_partners_slot_measure_its_lag_and_an_idle_writer_has_none(servers: Servers) -> None:
+def test_primary_and_standby_leader_measure_the_lag_and_an_idle_writer_has_none(servers: Servers) -> None:
     writer, leader = servers.database(PRIMARY), servers.database(STANDBY)
     assert fresh(writer)["partner_lag_s"] is None
-    servers.sql(PRIMARY, "SELECT pg_create_physical_replication_slot('primacy_partner')")
-    servers.sql(STANDBY, "ALTER SYSTEM SET primary_slot_name = primacy_partner", "SELECT pg_reload_conf()")
+    servers.sql(PRIMARY, "CREATE ROLE replicator LOGIN REPLICATION")
+    source = f"host={servers.place} port={PRIMARY} user=replicator application_name=far.db1"
+    servers.sql(STANDBY, f"ALTER SYSTEM SET primary_conninfo = '{source}'", "SELECT pg_reload_conf()")
 
     def lags() -> list[Any]:
         return [fresh(writer)["partner_lag_s"], fresh(leader)["upstream_lag_s"]]

@@ -5,7 +5,9 @@ from __future__ import annotations
 import io
 import os
 import time
+from contextlib import closing
 
+import psycopg
 import pytest
 from rich.console import Console
 
@@ -14,6 +16,7 @@ from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.cli import healthy, table
 from failover_agent.monitor import pair
 from failover_agent.monitor.alerts.conditions import Seen
+from failover_agent.monitor.alerts.database import Database
 from failover_agent.monitor.alerts.table import ALERTS
 from failover_agent.monitor.history.changes import read_changes
 from failover_agent.monitor.history.store import Recorder
@@ -24,7 +27,7 @@ from failover_agent.runtime.threads import Threads
 from tests.contract.doctor.test_doctor_end_to_end import NOT_HERE
 from tests.contract.failover.test_agents import World, world
 from tests.contract.namespaces import entered
-from tests.contract.postgres_nodes import until
+from tests.contract.postgres_nodes import USER, until
 from tests.support.memory import MemoryLeaseStore
 
 from .test_pair_of_agents import CUT, attach, nft_in_west, order, streams
@@ -41,6 +44,14 @@ def findings(world: World, host: str) -> set[str]:
     seen = Seen(time.time(), "db1", status, status, {"db1": True}, partner=pair.with_lag(status, {}))
     found = {name for name, alert in ALERTS.items() if any(f.detail for f in alert.check(seen, {}) or ())}
     return found - {"node-alarm", "certificate-expiring"}
+
+
+def lag_s(world: World, host: str) -> object:
+    plan = world.nodes[host].plan
+    database = Database(lambda: psycopg.connect(host=str(plan.socket_dir), port=plan.port, user=USER), {})
+    with closing(database):
+        database.read()
+    return pair.with_lag(world.status(host), {"db1": database.facts()})["lag_s"]
 
 
 def diagnosed(world: World, host: str, **postgres: object) -> set[str]:
@@ -71,6 +82,7 @@ def test_both_clusters_are_healthy_before_and_after_a_switchover_which_their_his
         for host in (EAST, WEST):
             until(lambda: not list(healthy.problems(world.status(host), None, routed=True)))  # noqa: B023
             until(lambda: findings(world, host) == set() == diagnosed(world, host))  # noqa: B023
+            until(lambda: lag_s(world, host) == 0)  # noqa: B023
             table.show(world.status(host), Console(file=(text := io.StringIO()), width=200))
             print(text.getvalue())
             assert ("standby leader" in text.getvalue()) == (host != writer)

@@ -20,7 +20,8 @@ OUTDATED_S = 60.0
 
 # It reads only shared memory and pg_database, so no user's lock blocks it. `synced` is new in PostgreSQL 17.
 # A database whose DROP was interrupted (-2) is never vacuumed, and PostgreSQL ignores its age.
-# `upstream` is the sender's end of WAL, so it includes what is still under way.
+# `upstream` is the sender's end of WAL, so it includes what is still under way. Only a partner's node
+# has a dot in its name (X5); a clone reports no replay, and a lost standby leader may linger beside the new.
 _FACTS = """
 WITH databases AS (SELECT * FROM pg_database WHERE datconnlimit <> -2), wal AS (
   SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END AS lsn
@@ -31,9 +32,10 @@ SELECT json_build_object(
   'received', greatest(lsn, pg_last_wal_receive_lsn()) - '0/0',
   'upstream', (SELECT latest_end_lsn - '0/0' FROM pg_stat_wal_receiver WHERE status = 'streaming'),
   'partner_lag_s', (
-    SELECT CASE WHEN replay_lsn >= pg_current_wal_flush_lsn() THEN 0 ELSE extract(epoch FROM replay_lag) END
-    FROM pg_stat_replication JOIN pg_replication_slots ON active_pid = pid
-    WHERE slot_name = 'primacy_partner' AND NOT pg_is_in_recovery()),
+    SELECT min(CASE WHEN replay_lsn >= pg_current_wal_flush_lsn() THEN 0
+                    ELSE extract(epoch FROM replay_lag) END)
+    FROM pg_stat_replication
+    WHERE usename = 'replicator' AND application_name ~ '[.]' AND NOT pg_is_in_recovery()),
   'commit_age_s', extract(epoch FROM now() - pg_last_xact_replay_timestamp()),
   'replay_delay_s', extract(epoch FROM current_setting('recovery_min_apply_delay')::interval),
   'connections', (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'),
