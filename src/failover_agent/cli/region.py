@@ -91,19 +91,26 @@ def takeover(path: Path, accept_loss: bool, reason: str, yes: bool, as_json: boo
 
 
 @region.command()
+@click.option(
+    "--partner-is-gone",
+    is_flag=True,
+    help="On the writer: do not ask the witness. Confirms that the partner's instances will never run again.",
+)
 @reason_option
 @yes_option
 @json_option
 @click.pass_obj
 @report_errors
-def detach(path: Path, reason: str, yes: bool, as_json: bool) -> None:
+def detach(path: Path, partner_is_gone: bool, reason: str, yes: bool, as_json: bool) -> None:
     """End the pair for good. A standby cluster is promoted, with its subscriptions disabled.
 
     Both clusters then accept writes, independently. Afterwards remove the partner from both inventories.
     """
     if not yes:
         confirm("End the pair? Only a new full copy can pair the clusters again.", "detaching")
-    outcome = control_client(path).order("region", step="detach", by=operator(), reason=reason)
+    outcome = control_client(path).order(
+        "region", step="detach", partner_is_gone=partner_is_gone, by=operator(), reason=reason
+    )
     told = "detached; remove primacy_partner from both inventories, and run playbooks/site.yml with each"
     _tell(outcome, as_json, told if outcome["changed"] else "this cluster is not attached")
 

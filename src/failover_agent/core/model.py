@@ -322,6 +322,7 @@ class NodeReport:
     upgrading: Upgrading | None = None  # its part in the last major upgrade
     leads: bool = False  # it holds the lease of a standby cluster
     partner: str = ""  # the cluster that its configuration names
+    hears_partner: bool = False  # its last request there was answered
 
     @property
     def accepts_writes(self) -> bool:

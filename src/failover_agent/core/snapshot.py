@@ -160,7 +160,7 @@ class Claim:
     """Claim the lease if it still equals `seen`; with None, if there is no item."""
 
     seen: LeaseSeen | None
-    follows: bool = False  # the first item follows the partner
+    follows: bool = False  # the new item follows the partner, in the partner's term
 
 
 @dataclass(frozen=True, slots=True)

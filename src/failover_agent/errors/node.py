@@ -77,6 +77,12 @@ class RewindNotBegun(PostgresFailed):
     remedy = "Nothing: the agent retries. The message gives the reason, such as a lack of disk space."
 
 
+class RewindPostponed(RewindNotBegun):
+    """In a pair, a rewind could not reach its source. This is no reason for a copy across the regions."""
+
+    remedy = "The agent retries. If this persists, `failoverctl doctor` checks the logins on the source."
+
+
 class ReplayHeld(AgentError):
     """This standby receives WAL, but replay is paused because a setting is lower than on the primary.
 

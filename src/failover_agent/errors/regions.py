@@ -37,7 +37,8 @@ class NoWritePermission(AgentError):
 
     remedy = (
         "Restore this region's egress or the peering, or run `failoverctl region takeover` in the partner."
-        " In a pair without a witness, that command also makes this cluster write again."
+        " In a pair without a witness, that command also makes this cluster write again. If both other"
+        " regions are lost for good, run `failoverctl region detach --partner-is-gone` here."
     )
 
 

@@ -202,7 +202,7 @@ class Agent:
 
     def report(self) -> NodeReport:
         """Return a fresh report of this node's state."""
-        return self._report_of(self.context.ports.postgres.observe())
+        return self._report_of(self.context.observe())
 
     def report_to(self, name: str, epoch: int) -> NodeReport:
         """Return a report for member `name`, which says that it holds the lease in `epoch` (F1, F6).
@@ -282,6 +282,7 @@ class Agent:
             archiving=self.context.slots.archiving,
             certificates=settings.certificates,
             upgrading=self.context.upgrades.part,
+            hears_partner=self.context.regions is not None and self.context.regions.hears_partner,
             leads=self.keeper.leading_epoch() != 0,
             partner=self.context.ports.partner.cluster if self.context.ports.partner else "",
         )

@@ -52,7 +52,7 @@ def may_back_up(context: AgentContext) -> dict[str, object]:
     `epoch`: 0 unless this node holds the lease; a backup that started in another epoch is aborted.
     `serves`: false during a handover, which stops PostgreSQL and the backup before the lease ends.
     `clients`: false in a generation without the clients, which must not rotate the shared passwords.
-    `term`: of a cluster that has had a partner, else 0; the archive has a gap between two of its terms.
+    `term`: of a cluster in a pair, else 0; the archive has a gap between two of its terms.
     `went_back_at`: when this node last finished an in-place restore; a full backup must follow.
     """
     mine, order = context.keeper.alone(), context.restores.order
@@ -65,7 +65,9 @@ def may_back_up(context: AgentContext) -> dict[str, object]:
         "epoch": epoch,
         "serves": serves,
         "clients": has_clients(context),
-        "term": item.pairing.term if (item := context.generations.item) and item.pairing else 0,
+        "term": item.pairing.term
+        if (item := context.generations.item) and item.pairing and item.is_paired
+        else 0,
         "went_back_at": went_back_at,
     }
 

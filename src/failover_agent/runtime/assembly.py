@@ -137,6 +137,7 @@ def _regions(
     regions = Regions(
         settings.cluster,
         ports.partner,
+        members=ports.peers,
         keeper=keeper,
         clock=ports.clock,
         notes=ports.run_notes,

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from failover_agent.core.failover.fencing import OFF, Fencing
 from failover_agent.core.lease.turns import partition_key
-from failover_agent.core.model import Endpoint, Member, Mode, PeerReport, Timings, Unknown
+from failover_agent.core.model import Endpoint, Member, Mode, PeerReport, Server, Timings, Unknown
 from failover_agent.core.monitoring.health import BALANCED, Limits
 from failover_agent.core.network.nat import EgressKind
 from failover_agent.core.replication.blocked_commits import LEAVE_AFTER_S
@@ -196,6 +196,10 @@ class AgentContext:
 
     def wake(self) -> None:
         self.waker.set()
+
+    def observe(self) -> Server | Unknown:
+        server = self.ports.postgres.observe()
+        return self.regions.verified(server) if self.regions else server
 
     def bind_vips(self) -> None:
         """Bind the primary's virtual IPs. On failure clients can still use the node's own address."""

@@ -164,7 +164,7 @@ class Observer:
         return self._server_before.timeline if self._server_before else 0
 
     def _server(self) -> Server | Unknown:
-        server = self._with_wal_end(self._context.ports.postgres.observe())
+        server = self._with_wal_end(self._context.observe())
         if isinstance(server, Server):
             self._server_before, self._blind_since = server, None
             self._time_streaming(server)

@@ -103,7 +103,7 @@ class SlotKeeper:
         replicas = replicas_served(replace(found, primary=found.primary or leads), silent_s, theirs)
         names = [*(member.name for member in seen.others), *replicas]
         if seen.partner is not None and (item is None or item.is_paired):  # also while the lease is unknown
-            far = [lsn for name, lsn in found.flushed.items() if name.startswith(f"{seen.partner.cluster}.")]
+            far = [lsn for name, lsn in found.flushed.items() if _is_of(seen.partner.cluster, name)]
             found = replace(found, flushed={**found.flushed, SLOT_OWNER: min(far, default=0)})
             names += [SLOT_OWNER] if item or found.kept.of(SLOT_OWNER) else []
         upstream = SLOT_OWNER if leads else holder.name if holder else ""
@@ -121,6 +121,10 @@ class SlotKeeper:
         if text != self._at_risk:
             self._at_risk = text
             self._journal.event("logical-slots-at-risk", slots=text or "none")
+
+
+def _is_of(cluster: str, application_name: str) -> bool:
+    return application_name.startswith((f"{cluster}.", f"clone-{cluster}."))
 
 
 def _words(change: Change) -> str:

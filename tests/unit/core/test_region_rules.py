@@ -29,8 +29,9 @@ from failover_agent.core.lease import lease_writes
 from failover_agent.core.lease.reads import reads_until
 from failover_agent.core.model import Fork, Holder, LeaseSeen, Pairing, Server, ServerState, SyncSet
 from failover_agent.core.regions import terms
-from failover_agent.core.regions.partner import PartnerLease, PartnerView, Witness
+from failover_agent.core.regions.partner import PartnerLease, PartnerView, Witness, with_verified_stream
 from failover_agent.core.regions.problems import problems
+from failover_agent.core.replication.slots import RetainedWal
 from failover_agent.core.rules import decide
 from failover_agent.core.rules.regions import CLAIMING, HOLDING
 from failover_agent.core.snapshot import HeldLease, Snapshot, SwitchoverRequest
@@ -142,6 +143,46 @@ def test_readers_wait_until_a_former_writer_has_streamed(streamed: bool) -> None
     item = seen.mine.item.but(pairing=Pairing("far", 1, "standby", streamed=streamed))
 
     assert (reads_until(seen.but(lease=LeaseSeen(item, NOW, NOW))) is not None) == streamed
+
+
+@pytest.mark.parametrize(
+    ("received_lsn", "oldest_wal", "streams"), [(400, 100, True), (401, 100, False), (400, 401, False)]
+)
+def test_a_connected_receiver_streams_only_if_the_partner_can_continue_its_wal(
+    received_lsn: int, oldest_wal: int, streams: bool
+) -> None:
+    source = replace(FAR, server=ON_THREE, kept=RetainedWal(oldest_wal=oldest_wal))
+
+    assert with_verified_stream(replace(LEADING, received_lsn=received_lsn), source).streaming == streams
+    assert with_verified_stream(STANDBY, source) == STANDBY
+
+
+@pytest.mark.parametrize(("theirs", "claims"), [("writer", True), ("taking over", False)])
+def test_an_empty_former_writer_follows_once_the_partner_writes(theirs: str, claims: bool) -> None:
+    expired = LeaseSeen(ITEM.but(mode="quorum", pairing=Pairing("far", 2, "writer")), NOW - 100, NOW)
+    seen = following.but(server=ABSENT, lease=expired, heard=(), partner=view(theirs, 3))
+
+    assert decide(seen).actions == ((a.Claim(expired, follows=True),) if claims else ())
+    assert terms.joined(expired.item, view("writer", 3)).pairing == Pairing("far", 3, "standby", "quorum")
+
+
+@pytest.mark.parametrize(("hears_partner", "rule"), [(True, "leader-gives-way"), (False, "connecting")])
+def test_a_stalled_leader_gives_way_to_a_node_that_reaches_the_partner(
+    hears_partner: bool, rule: str
+) -> None:
+    heard = report(DB1, STANDBY)
+    heard = replace(heard, report=replace(heard.report, hears_partner=hears_partner))
+
+    assert (
+        decide(holding("standby", 1, view("writer", 1), server=APART, heard=(heard,), unmoved_s=120)).rule
+        == rule
+    )
+
+
+def test_a_standby_cluster_restarts_at_once_for_a_higher_limit() -> None:
+    held = replace(LEADING, held="max_connections is 100, the primary's 200")
+
+    assert decide(holding("standby", 1, view("writer", 1), server=held)).rule == "restart-held"
 
 
 def test_a_cluster_with_an_attached_partner_never_runs_initdb() -> None:

@@ -8,7 +8,7 @@ import pwd
 import signal
 import subprocess
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -96,6 +96,20 @@ def _run_with_lines(
     if overdue:
         raise TookTooLong(f"{Path(argv[0]).name} took longer than {timeout_s:g} s")
     return Finished(status, "", "".join(last))
+
+
+def lines(argv: Sequence[str], *, timeout_s: float) -> Iterator[str]:
+    """Yield a program's standard output line by line, whatever its exit status. Raises TookTooLong."""
+    process = _start(argv, None, None, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
+    late = threading.Timer(timeout_s, _kill_group, args=(process,))
+    late.start()
+    try:
+        yield from process.stdout or ()
+        if not late.is_alive():
+            raise TookTooLong(f"{Path(argv[0]).name} took longer than {timeout_s:g} s")
+    finally:
+        late.cancel()
+        _kill_group(process)
 
 
 def _start(

@@ -231,6 +231,10 @@ def i_do_not_stream(s: Snapshot) -> bool:
     return isinstance(s.server, Server) and not s.server.streaming
 
 
+def no_commit_waits_for_me(s: Snapshot) -> bool:
+    return i_do_not_stream(s) or ((item := s.item()) is not None and item.follows)
+
+
 def my_replay_is_held(s: Snapshot) -> bool:
     return isinstance(s.server, Server) and s.server.held != ""
 

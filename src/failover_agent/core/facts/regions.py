@@ -13,6 +13,8 @@ from failover_agent.core.regions.partner import FRESH_S
 from failover_agent.core.replication.rejoin import is_behind
 from failover_agent.core.snapshot import Snapshot
 
+STALLED_S = 120.0  # longer than a standby waits before it clones for lack of WAL
+
 
 def held_pairing(s: Snapshot) -> Pairing | None:
     """Return the pairing in the lease, while this node holds that."""
@@ -97,7 +99,8 @@ def our_term_may_begin(s: Snapshot) -> bool:
 def better_leader(s: Snapshot) -> str:
     """Return the standby that should lead instead of this node, or "".
 
-    That is any healthy one if this node's data is unusable, and one with more WAL if it gets none.
+    That is any healthy one if this node's data is unusable. If it gets no WAL, it is one that has more or,
+    after a while, one that reaches the partner: the fault may be on this node's path alone.
     """
     assert s.mine is not None, "asked only of the standby leader"
     is_gone = f.i_have_no_data(s) or f.a_rewind_was_interrupted(s) or f.my_promotion_was_abandoned(s)
@@ -105,7 +108,9 @@ def better_leader(s: Snapshot) -> str:
     standbys = list(o.successors(s))
     if not (f.my_storage_hangs(s) or (not s.job and (is_gone or fails))):
         gets_none = f.i_am_a_standby(s) and f.i_do_not_stream(s) and not o.another_node_serves(s)
-        standbys = [r for r in standbys if gets_none and not s.job and _has_more(s, r)]
+        is_stalled = s.unmoved_s >= STALLED_S and _state(s) == "standby" and the_partner_writes(s)
+        others = (r for r in standbys if (gets_none and _has_more(s, r)) or (is_stalled and r.hears_partner))
+        standbys = [] if s.job else list(others)
     return elect(map(o.candidate_of, standbys), s.mine.item, s.lag_limit_bytes).winner
 
 
@@ -130,13 +135,21 @@ def the_partner_is_silent(s: Snapshot) -> bool:
     return s.partner is not None and s.partner.silent_s > FRESH_S
 
 
+def the_partner_writes_in_a_later_term(s: Snapshot) -> bool:
+    """True if this cluster's lease is outdated, and no longer protects any commit."""
+    item, theirs = s.item(), s.partner.pairing if s.partner else None
+    if item is None or item.pairing is None or not item.is_paired or theirs is None:
+        return False
+    return theirs.state == "writer" and theirs.term > item.pairing.term
+
+
 def no_standby_can_lead(s: Snapshot) -> bool:
     """True if no node has won the election for a while, and this one is as good as any to rebuild."""
-    if not isinstance(s.lease, LeaseSeen) or s.me.replica or s.nofailover:
-        return False
-    if s.lease.item.pairing is None or s.lease.item.pairing.state != "standby":
+    if not isinstance(s.lease, LeaseSeen) or s.lease.item.pairing is None or s.me.replica or s.nofailover:
         return False
     if s.now < free_since(s.lease, s.me.name) + o.READY_WAIT_S or s.state() is ServerState.STARTING:
         return False
-    is_worse = not i_could_be_promoted(s) and o.a_successor_answers(s)
-    return not is_worse and not claiming.verdict(s).winner
+    if not i_could_be_promoted(s) and o.a_successor_answers(s):
+        return False
+    is_standby = s.lease.item.pairing.state == "standby"
+    return the_partner_writes_in_a_later_term(s) or (is_standby and not claiming.verdict(s).winner)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from failover_agent.core.model import NodeReport, Pairing
+from failover_agent.core.model import NodeReport, Pairing, Server, Unknown
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_way, is_behind
 
 SLOT_OWNER = "partner"  # in place of a member's name: all nodes of the partner share one slot
 FRESH_S = 5.0  # how long the report of the partner's holder counts
@@ -18,6 +19,22 @@ def qualified(cluster: str, node: str) -> str:
 
 def is_qualified(name: str) -> bool:
     return "." in name
+
+
+def with_verified_stream(server: Server | Unknown, source: NodeReport | None) -> Server | Unknown:
+    """Clear `streaming` unless the partner's holder, as last heard, can continue this server's WAL.
+
+    A WAL receiver calls itself streaming as soon as it has connected. Across regions, one whose requests
+    keep failing therefore seems to stream for much of the time.
+    """
+    if not isinstance(server, Server) or not server.streaming or not is_qualified(server.upstream):
+        return server
+    if source is None or not isinstance(theirs := source.server, Server):
+        return replace(server, streaming=False)
+    follows = choose_way(server, server.received_lsn, theirs) is RejoinMethod.FOLLOW or is_behind(
+        theirs, server
+    )
+    return replace(server, streaming=follows and server.received_lsn >= source.kept.oldest_wal)
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +63,6 @@ class PartnerAnswer:
 
     lease: PartnerLease | None  # None: the partner has none yet
     report: NodeReport
-    hears_us: bool  # its own last request to this cluster was answered
 
 
 @dataclass(frozen=True, slots=True)

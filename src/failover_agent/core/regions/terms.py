@@ -54,13 +54,16 @@ def attached(old: LeaseItem, partner: str, term: int) -> LeaseItem:
     return old.but(pairing=Pairing(partner, term, "writer"))
 
 
-def first_item(new: LeaseItem, view: PartnerView) -> LeaseItem:
-    """Make a cluster's first lease follow the partner, in the partner's term."""
+def joined(claim: LeaseItem, view: PartnerView) -> LeaseItem:
+    """Make a claim follow the partner, in the partner's term. A first lease takes its system identifier."""
     theirs = view.lease
     assert theirs is not None
     assert theirs.pairing is not None, "only an attached partner is followed"
-    paired = new.but(system_identifier=theirs.system_identifier, reserved_timeline=theirs.highest_timeline)
-    return following(attached(paired, view.cluster, 0), theirs.pairing.term, view.parity)
+    if claim.pairing is None:
+        claim = attached(claim, view.cluster, 0).but(
+            system_identifier=theirs.system_identifier, reserved_timeline=theirs.highest_timeline
+        )
+    return following(claim, theirs.pairing.term, view.parity)
 
 
 def following(old: LeaseItem, term: int, parity: int) -> LeaseItem:

@@ -26,7 +26,8 @@ class Obstacle:
 def obstacle(s: Snapshot, accepts_single_copy: bool) -> Obstacle | None:
     """Return what keeps this node from being rebuilt now, or None."""
     me, item, holder = s.me.name, s.item(), o.serving_holder(s)
-    if s.mine is not None or s.claiming or f.i_am_primary(s) or (item and item.last_holder == me):
+    holds = s.mine is not None or s.claiming or (item and item.last_holder == me)
+    if f.i_am_primary(s) or (holds and not f.i_lead(s)):  # a standby leader copies the partner's primary
         return Obstacle(
             f"{me} is the primary, or the last node that held the lease",
             f"Make another node the primary (`failoverctl switchover`), {_AGAIN}",

@@ -11,6 +11,7 @@ from failover_agent.core.facts import node as f
 from failover_agent.core.facts import peers as o
 from failover_agent.core.facts import regions as x
 from failover_agent.core.failover import pausing as u
+from failover_agent.core.model import LeaseSeen
 from failover_agent.core.rules import details as p
 from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.snapshot import Action, ChangePair, Claim, Release, Snapshot, StopPostgres
@@ -26,6 +27,11 @@ def _shut_out(s: Snapshot) -> tuple[Action, ...]:
 
 def _leave_term(s: Snapshot) -> tuple[Action, ...]:
     return (*p.SHUT_OUT, StopPostgres(), ChangePair("follow", x.later_term(s)))
+
+
+def _claim_to_rebuild(s: Snapshot) -> tuple[Action, ...]:
+    assert isinstance(s.lease, LeaseSeen), "asked only of a free lease"
+    return (Claim(s.lease, follows=x.the_partner_writes_in_a_later_term(s)),)
 
 
 HOLDING = (
@@ -73,7 +79,8 @@ HOLDING = (
         "leader-gives-way",
         when=(f.i_lead, u.failover_is_not_paused, x.another_standby_should_lead),
         then=lambda s: (Release(x.better_leader(s)),),
-        because="another standby has more WAL, or this node's data is unusable: making it the leader",
+        because="this node's data is unusable, or it gets no WAL and another standby is better off:"
+        " making it the leader",
         detail=x.better_leader,
     ),
     Rule(
@@ -148,7 +155,7 @@ CLAIMING = (
             u.a_pause_lets_me_claim,
             lambda s: not f.i_am_bound_by_a_promise(s),
         ),
-        then=p.claim,
+        then=_claim_to_rebuild,
         because="claiming the lease of a standby cluster: no node is eligible, so this one rejoins the"
         " partner first",
     ),

@@ -111,13 +111,13 @@ STANDBY = (
         because="this is a standby cluster now: streaming without a slot, as a standby has no logical"
         " slots to synchronize",
     ),
-    # Only when not streaming: otherwise commits may wait for this node, so the operator picks the time.
+    # Only if no commit can wait for this node; otherwise the operator picks the time.
     Rule(
         "restart-held",
-        when=(f.i_am_a_standby, o.another_node_serves, f.i_do_not_stream, f.my_replay_is_held),
+        when=(f.i_am_a_standby, o.another_node_serves, f.no_commit_waits_for_me, f.my_replay_is_held),
         then=do(StopPostgres()),
-        because="replay is paused because a setting is lower than on the primary, and this node is not"
-        " streaming: restarting with the primary's value",
+        because="replay is paused because a setting is lower than on the primary, and no commit waits for"
+        " this node: restarting with the primary's value",
         detail=p.what_holds_replay,
     ),
     Rule(

@@ -12,8 +12,8 @@ from failover_agent.core.backup.archive import Unarchived, unarchived
 from failover_agent.core.facts.node import a_claim_would_be_early
 from failover_agent.core.model import Server, ServerState, Unknown
 from failover_agent.core.regions.partner import is_qualified
-from failover_agent.core.regions.terms import first_item
-from failover_agent.errors import AgentError, PeerRefused, PostgresFailed, RewindNotBegun
+from failover_agent.core.regions.terms import joined
+from failover_agent.errors import AgentError, PeerRefused, PostgresFailed, RewindNotBegun, RewindPostponed
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress
 from failover_agent.runtime.actions.handover import recover_primary, switch_over
@@ -92,7 +92,7 @@ class Executor:
         if self._context.sealer.against():
             crash_point("sealed-before-claim")
         view = self._seen.partner if self._seen and action.follows else None
-        self._context.keeper.claim(action.seen, partial(first_item, view=view) if view else None)
+        self._context.keeper.claim(action.seen, partial(joined, view=view) if view else None)
         self._context.wake()
 
     def _release(self, action: s.Release) -> None:
@@ -266,6 +266,9 @@ class Executor:
             self._context.journal.event(
                 "diverged-kept", at=kept.get("kept"), lost=json.dumps(kept.get("lost"))
             )
+        except RewindPostponed:
+            self._context.ports.state_notes.forget(HALF_REWOUND)
+            raise
         except RewindNotBegun:
             self._refused_rewinds += 1
             if self._refused_rewinds < CLONE_AFTER_REFUSALS:

@@ -16,6 +16,7 @@ from failover_agent.runtime.regions.steps import Step, Steps
 STEPS: dict[str, tuple[str, Steps]] = {
     "attach": ("attach the partner", membership.attach),
     "detach": ("detach this cluster", membership.detach),
+    "permission": ("tell the write permission", lambda step: step.regions.told_permission()),
     "switchover": ("switch over to the other region", switching.switch_over),
     "takeover": ("take over from the partner", switching.take_over),
 }
@@ -32,6 +33,9 @@ class Region(Command):
     def check(self, order: OperatorRequest, members: Collection[str]) -> None:  # noqa: ARG002  # inherited
         if order.text("step") not in STEPS:
             raise impossible("step", repr(order.text("step")), f"one of {', '.join(STEPS)}")
+
+    def acts_here(self, asked: CommandContext) -> bool:
+        return asked.order.text("step") == "permission" or super().acts_here(asked)
 
     def why_nobody(self, asked: CommandContext) -> str:  # noqa: ARG002  # inherited
         return "no node of this cluster holds the lease"

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.model import Server
 from failover_agent.core.replication.delayed_standby import delayed_first
 from failover_agent.core.replication.reinit import Obstacle, consequences, obstacle
@@ -50,7 +51,7 @@ class ReinitCommand(Command):
         seen = self._checked(asked, single_copy)
         item = seen.item()
         assert item is not None, "a rebuild without a lease has an obstacle"
-        context.ports.postgres.prove_upstream(item.last_holder, to_clone=True)
+        context.ports.postgres.prove_upstream(_source(asked), to_clone=True)
         if step == "check":
             return _progress(asked) | {"step": "checked", "warnings": consequences(seen)}
         context.reinit.take(item.epoch, single_copy)
@@ -79,19 +80,24 @@ class ReinitCommand(Command):
         return self.refused(asked.order, found.why, expected=expected, hint=hint, error=ReinitRefused)
 
 
+def _source(asked: CommandContext) -> str:
+    holder = serving_holder(asked.seen) if asked.seen else None
+    return holder.name if holder else asked.holder
+
+
 def _progress(asked: CommandContext) -> dict[str, object]:
     context = asked.context
     request = context.reinit.request  # first: `copied` must not be paired with the old server's streaming
     doing, server = context.jobs.doing(), context.ports.postgres.observe(fresh=True)
     follows = (
         isinstance(server, Server)
-        and server.upstream == asked.holder
+        and server.upstream == _source(asked)
         and (server.streaming or delayed_first(context.settings.replay_delay_min, server))
     )
     return {
         "ok": True,
         "node": context.me,
-        "source": asked.holder,
+        "source": _source(asked),
         "step": "streaming" if request.step == "copied" and follows and not doing else request.step,
         "doing": doing if request.step != "requested" or context.jobs.permit_from else "",
         "failure": request.why if request.step == "failed" else "",

@@ -33,7 +33,7 @@ def answer_partner(
     item = context.ports.store.read()
     if isinstance(item, Unknown):
         return {"ok": False, "why": f"it cannot read its lease: {item.why}"}
-    answer = PartnerAnswer(_told(item) if item else None, report(), regions.hears_partner)
+    answer = PartnerAnswer(_told(item) if item else None, report())
     return {"ok": True, "answer": encode(answer)}
 
 

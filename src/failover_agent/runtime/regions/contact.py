@@ -12,9 +12,15 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 
-from failover_agent.core.model import LeaseItem, Member, Unknown
+from failover_agent.core.model import LeaseItem, Member, NodeReport, Server, Unknown
 from failover_agent.core.regions import terms
-from failover_agent.core.regions.partner import FRESH_S, PartnerAnswer, PartnerView, Witness
+from failover_agent.core.regions.partner import (
+    FRESH_S,
+    PartnerAnswer,
+    PartnerView,
+    Witness,
+    with_verified_stream,
+)
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
@@ -48,6 +54,7 @@ class Regions:
         cluster: str,
         partner: Partner,
         *,
+        members: Peers,
         keeper: LeaseKeeper,
         clock: Clock,
         notes: StateFiles,
@@ -57,7 +64,7 @@ class Regions:
         boot_id: str,
         wake: Callable[[], None],
     ) -> None:
-        self.cluster, self.partner = cluster, partner
+        self.cluster, self.partner, self._members = cluster, partner, members
         self._keeper, self._clock, self._notes, self._workers = keeper, clock, notes, workers
         self._journal, self._margin_s, self._wake = journal, margin_s, wake
         self._scope = {"boot_id": boot_id, "partner": partner.cluster, "witness": bool(partner.witness)}
@@ -68,6 +75,7 @@ class Regions:
         self._served_at, self._started_at = -math.inf, clock.now()
         self._waits: tuple[int, int, float] = (0, 0, 0.0)  # epoch, term, and since when it takes over
         self._epoch = 0  # in which this node last held the lease
+        self._source: NodeReport | None = None  # the partner's holder, when its PostgreSQL last answered
         self.hears_partner = self.hears_witness = False  # at the last attempt
         self.waker = threading.Event()
 
@@ -109,6 +117,10 @@ class Regions:
         waited_s = seen.now - self._waits[2] if is_taking else 0.0
         return seen.but(partner=replace(self.view(), waited_s=waited_s, order=order))
 
+    def verified(self, server: Server | Unknown) -> Server | Unknown:
+        """Return this node's state, as not streaming if the partner cannot be sending it WAL."""
+        return with_verified_stream(server, self._source)
+
     # The partner
 
     def round(self) -> None:
@@ -116,6 +128,20 @@ class Regions:
         self.poll()
         if self.partner.witness is None and began - self._served_at <= UNSERVED_S:
             self._learn(0, began)
+
+    def told_permission(self) -> dict[str, object]:
+        view = self.view()
+        left_s = max(0.0, view.permitted_until - self._clock.now())
+        return {"term": view.highest_term, "taken_term": view.taken_term, "left_s": left_s}
+
+    def _borrow_permission(self, name: str) -> None:
+        """Count a member's reads as this holder's own, if only this node is cut off from both (P4)."""
+        sent_at, order = self._clock.now(), OperatorRequest("region", {"step": "permission"})
+        told = self._members.forward(name, order, REQUEST_S, again=True)
+        match told:
+            case {"term": int(term), "taken_term": int(taken), "left_s": float(left_s)} if left_s > 0:
+                self._learn(taken, sent_at, is_taken=True, for_s=0.0)
+                self._learn(term, sent_at, for_s=left_s)
 
     def pause_s(self) -> float:
         is_urgent = self._keeper.mine() is not None or not (self.hears_partner or self.hears_witness)
@@ -168,6 +194,8 @@ class Regions:
                 self._view, self._asked_at = replace(self._view, lease=answer.lease), sent_at
             if _is_from_the_holder(answer) and sent_at >= self._holder_at:
                 self._view, self._holder_at = replace(self._view, holder=answer.report), sent_at
+                if isinstance(server := answer.report.server, Server) and server.received_lsn:
+                    self._source = answer.report
         if _role(before) != _role(self._view):
             self._wake()
 
@@ -175,6 +203,8 @@ class Regions:
 
     def witness_round(self) -> None:
         self.read_witness()
+        if self._keeper.mine() and not self.hears_witness and not self.hears_partner:
+            self._workers.all([partial(self._borrow_permission, name) for name in self._members.reports()])
 
     def witness_pause_s(self) -> float:
         return READ_S if self.hears_witness or self.hears_partner else HOLDER_READ_S
@@ -202,15 +232,15 @@ class Regions:
         self._served_at = now = self._clock.now()
         self._learn(term, now, is_taken=True)
 
-    def _learn(self, term: int, sent_at: float, *, is_taken: bool = False) -> None:
+    def _learn(self, term: int, sent_at: float, *, is_taken: bool = False, for_s: float = math.inf) -> None:
         """Record a read that was sent at `sent_at` and showed `term`, and let the gate follow."""
         with self._keeper.gate.lock, self._lock:  # the gate must not seem to have failed in between (G5)
-            old = self._view
+            old, until = self._view, min(terms.permitted_until(sent_at, self._margin_s), sent_at + for_s)
             self._view = new = replace(
                 old,
                 highest_term=max(old.highest_term, term),
                 taken_term=max(old.taken_term, term if is_taken else 0),
-                permitted_until=max(old.permitted_until, terms.permitted_until(sent_at, self._margin_s)),
+                permitted_until=max(old.permitted_until, until),
             )
             self._keeper.follow_with_gate()
             self._save(new)

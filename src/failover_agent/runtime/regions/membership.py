@@ -131,13 +131,16 @@ def _tell_witness(step: Step, own: Pairing) -> None:
 
 
 def _end_as_writer(step: Step, own: Pairing) -> None:
-    if step.regions.partner.witness is None:
-        step.regions.poll()
-    before = step.read_witness() if step.regions.partner.witness else None
+    is_gone = step.asked.order.words.get("partner_is_gone") is True
+    asks_witness = step.regions.partner.witness is not None and not is_gone
+    if not asks_witness and isinstance(step.regions.poll(), PartnerAnswer) and is_gone:
+        hint = "Nothing was changed. Detach in the standby cluster instead."
+        raise step.refused(f"{step.partner} still answers", "a partner that is gone", hint)
+    before = step.read_witness() if asks_witness else None
     if step.regions.view().highest_term > own.term:
         hint = f"{AGAIN} when `failoverctl status` shows this cluster as the standby."
         raise step.refused(f"{step.partner} has begun a takeover", "this cluster to be the writer", hint)
-    if step.regions.partner.witness:
+    if asks_witness:
         step.write_witness(Witness(own.term, ended=True), before)
 
     def is_written() -> bool:

@@ -86,7 +86,12 @@ def _refuse_unready(step: Step, own: Pairing) -> None:
     if not theirs or (theirs.state, theirs.term) != ("standby", own.term) or not answer.report.leads:
         raise step.refused(f"{step.partner} has no standby leader in term {own.term}", "one", hint)
     me = qualified(step.regions.cluster, context.me)
-    if not isinstance(leader, Server) or not leader.streaming or leader.upstream != me or not answer.hears_us:
+    if (
+        not isinstance(leader, Server)
+        or not leader.streaming
+        or leader.upstream != me
+        or not answer.report.hears_partner
+    ):
         raise step.refused(f"{name} is not streaming from {me}, or cannot reach its agent", "streaming", hint)
     if (lag := server.received_lsn - leader.replayed_lsn) > context.settings.lag_limit_bytes:
         raise step.refused(f"{name} lags by {lag} bytes", f"at most {context.settings.lag_limit_bytes}", hint)

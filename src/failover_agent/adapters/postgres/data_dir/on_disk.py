@@ -279,7 +279,6 @@ def waldump(
     last: str,
     *,
     most: int = 0,
-    timeout_s: float = WALDUMP_TIMEOUT_S,
 ) -> list[str]:
     """Return pg_waldump's line for each record from `start` in `first` to the end of `last`, up to `most`.
 
@@ -295,7 +294,7 @@ def waldump(
             first,
             last,
         ),
-        timeout_s=timeout_s,
+        timeout_s=WALDUMP_TIMEOUT_S,
     )
     return [line for line in done.out.splitlines() if line.startswith("rmgr")]
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,14 +17,16 @@ from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.data_dir.on_disk import ControlFile
 from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.core.model import Fork
 from failover_agent.core.replication import lsn
 
 WALDUMP_TIMEOUT_S = 60.0
+WALDUMP_BYTES_PER_S = 5 << 20  # a region that was cut off may have diverged by gigabytes
 CATALOG_TIMEOUT_S = 30.0
 _SMALL = {"shared_buffers": "16MB", "huge_pages": "off"}  # starts sooner
 MOST_DATABASES = 8  # each one requires starting a single-user server
 
-_COMMIT = re.compile(r"^rmgr: Transaction .* tx:\s*(\d+),.* desc: COMMIT(?:_PREPARED)?\b")
+_COMMIT = re.compile(r"^rmgr: Transaction .* desc: COMMIT(?:_PREPARED)?\b")
 _ROW = re.compile(r"^rmgr: (?:Heap2?) .* desc: (?:INSERT|UPDATE|HOT_UPDATE|DELETE|MULTI_INSERT|TRUNCATE)\b")
 _RELATION = re.compile(r"blkref #\d+: rel (\d+)/(\d+)/(\d+)")
 _VALUE = re.compile(r'^\s*\d+: (\w+) = "(.*)"\s*\(typeid')
@@ -40,14 +42,14 @@ class Summary:
 
 def summarise(lines: Iterable[str]) -> Summary:
     """Count the committed transactions, and the row changes by table, in pg_waldump's output."""
-    committed: set[str] = set()
+    committed = 0
     rows: Counter[Relation] = Counter()
     for line in lines:
-        if found := _COMMIT.search(line):
-            committed.add(found.group(1))
+        if _COMMIT.search(line):
+            committed += 1
         elif _ROW.search(line) and (relation := _RELATION.search(line)):
             rows[int(relation.group(2)), int(relation.group(3))] += 1
-    return Summary(len(committed), dict(rows))
+    return Summary(committed, dict(rows))
 
 
 def report(plan: PostgresPlan, place: Path, control: ControlFile, fork: int, end: int) -> dict[str, object]:
@@ -56,18 +58,10 @@ def report(plan: PostgresPlan, place: Path, control: ControlFile, fork: int, end
         return {"unreadable": "the fork is not known, so the diverged WAL cannot be identified"}
     told: dict[str, object] = {"from": lsn.show(fork), "bytes": max(0, end - fork)}
     try:
-        kept = [
-            s
-            for s in on_disk.written_segments(place, control.segment_bytes)
-            if s.timeline == control.timeline
-        ]
-        first = on_disk.segment_name(control.timeline, fork, control.segment_bytes)
-        if first not in (s.path.name for s in kept):
-            return told | {"unreadable": f"{first}, which contains the fork, is not in {place}"}
-        lines = on_disk.waldump(plan, place, fork, first, kept[-1].path.name, timeout_s=WALDUMP_TIMEOUT_S)
+        timeout_s = WALDUMP_TIMEOUT_S + max(0, end - fork) / WALDUMP_BYTES_PER_S
+        summary = summarise(_records(plan, place, control, fork, timeout_s))
     except (programs.TookTooLong, OSError) as error:
         return told | {"unreadable": str(error)}
-    summary = summarise(lines)
     names = _names(plan, {database for database, _ in summary.rows}) if summary.rows else {}
     tables = [
         {"table": names.get(relation, f"{relation[0]}/{relation[1]}"), "rows": count}
@@ -75,6 +69,23 @@ def report(plan: PostgresPlan, place: Path, control: ControlFile, fork: int, end
         if not names.get(relation, "").startswith("pg_catalog.") and relation[0] != 0
     ]
     return told | {"transactions": summary.transactions, "tables": tables}
+
+
+def _records(
+    plan: PostgresPlan, place: Path, control: ControlFile, fork: int, timeout_s: float
+) -> Iterator[str]:
+    """Yield pg_waldump's lines from `fork` on, through every later timeline. Raises TookTooLong, OSError."""
+    kept, start = on_disk.written_segments(place, control.segment_bytes), fork
+    ends = (end for end in on_disk.read_history(place, control.timeline) if end.lsn > fork)
+    for end in (*ends, Fork(control.timeline, 0)):
+        names = [segment.path.name for segment in kept if segment.timeline == end.timeline]
+        first = on_disk.segment_name(end.timeline, start, control.segment_bytes)
+        if first not in names:
+            raise FileNotFoundError(f"{first}, which contains the fork, is not in {place}")
+        limits = (f"--start={lsn.show(start)}", *([f"--end={lsn.show(end.lsn)}"] if end.lsn else []))
+        argv = (plan.program("pg_waldump"), f"--path={place}", *limits, first, names[-1])
+        yield from programs.lines(argv, timeout_s=timeout_s)
+        start = end.lsn
 
 
 def _names(plan: PostgresPlan, databases: set[int]) -> dict[Relation, str]:

@@ -13,6 +13,7 @@ import re
 import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 import psycopg
 
@@ -32,8 +33,10 @@ from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild import diverged
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import utc_name
 from failover_agent.adapters.postgres.server import settings
+from failover_agent.core.model import Fork, Server, ServerState
 from failover_agent.core.replication import lsn
-from failover_agent.errors import AgentError, PostgresFailed, RewindNotBegun
+from failover_agent.core.replication.rejoin import last_shared
+from failover_agent.errors import AgentError, LoginRefused, PostgresFailed, RewindNotBegun, RewindPostponed
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress
 
@@ -41,6 +44,7 @@ RECOVERY_TIMEOUT_S = 3600.0
 REWIND_TIMEOUT_S = 6 * 3600.0
 SOURCE_TIMEOUT_S = 10
 CHECKPOINT_S = 1800.0
+FETCH_S = 120.0
 # The source's timeline. A standby shows it to this role only in the names of its segments.
 _TIMELINE = """
 SELECT ('x' || left(CASE WHEN pg_is_in_recovery()
@@ -53,6 +57,9 @@ SELECT CASE WHEN %s THEN NOT pg_is_in_recovery() OR greatest(timeline_id, min_re
             ELSE timeline_id >= t.id END
   FROM pg_control_checkpoint(), pg_control_recovery(), ({_TIMELINE}) t (id)
 """  # noqa: S608  # of constants
+_NO_SOURCE = re.compile(
+    r"could not connect|connection (to server|failed|timeout)|server closed the|SSL SYSCALL"
+)
 _LACKS_WAL = re.compile(r"could not (open file \S*pg_wal/|find previous WAL record|read WAL record)")
 
 
@@ -68,7 +75,8 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
         note_rewind(plan, upstream, str(kept))
     except AgentError as error:
         settings.put_standby_signal(plan)
-        raise RewindNotBegun(
+        is_postponed = plan.partners and (isinstance(error, LoginRefused) or _NO_SOURCE.search(error.args[0]))
+        raise (RewindPostponed if is_postponed else RewindNotBegun)(
             str(error.args[0]),
             hint=error.hint,
             object=error.object,
@@ -116,6 +124,8 @@ def _prepare(plan: PostgresPlan, upstream: str, progress: Progress) -> tuple[str
     if plan.version < 16 or plan.partners:
         _await_checkpoint(plan, upstream, progress)
     progress("rewind: looking for the fork")
+    if upstream in plan.partners:
+        _refuse_without_wal(plan, upstream)
     try:
         return _dry_run(plan, upstream)
     except PostgresFailed as error:
@@ -146,6 +156,42 @@ def _await_checkpoint(plan: PostgresPlan, upstream: str, progress: Progress) -> 
                     hint=f"Run CHECKPOINT on {upstream}; the agent retries.",
                 )
             progress("rewind: waiting for the primary's checkpoint")
+
+
+def _refuse_without_wal(plan: PostgresPlan, upstream: str) -> None:
+    """Refuse if the source's WAL from the fork on is gone: the rewound node could never become consistent."""
+    control, (timeline, text) = on_disk.read_control(plan), history_of(plan, upstream)
+    if not (fork := _fork(plan, upstream, control.timeline)):
+        return
+    ends = (*on_disk.parse_history(text), Fork(timeline, 1 << 64))
+    last = fork - fork % control.segment_bytes + control.segment_bytes - 1  # a later timeline has all of it
+    name = on_disk.segment_name(
+        next(end.timeline for end in ends if end.lsn > last), fork, control.segment_bytes
+    )
+    if _ask(plan, upstream, "SELECT (pg_stat_file(%s, true)).size", f"pg_wal/{name}") or _is_archived(
+        plan, name
+    ):
+        return
+    raise PostgresFailed(
+        f"{name}, which contains the fork, is neither on {upstream} nor in an archive",
+        hint="Nothing to do: the agent clones instead.",
+    )
+
+
+def _is_archived(plan: PostgresPlan, name: str) -> bool:
+    show = (plan.program("postgres"), "-C", "restore_command", "-D", str(plan.data_dir))
+    command = _run(plan, (*show, "-c", f"config_file={plan.config_file}"), SOURCE_TIMEOUT_S).out.strip()
+    copy = plan.wal_dir / "RECOVERYXLOG"
+    values = {"%f": name, "%p": str(copy), "%r": name, "%%": "%"}
+    argv = ("/bin/sh", "-c", re.sub("%[fpr%]", lambda found: values[found[0]], command))
+    try:
+        return (
+            bool(command) and programs.run(argv, timeout_s=FETCH_S, env={FOR_REWIND: "1"}, user=plan.user).ok
+        )
+    except programs.TookTooLong:
+        return False
+    finally:
+        copy.unlink(missing_ok=True)
 
 
 def _dry_run(plan: PostgresPlan, upstream: str, *options: str) -> tuple[str, ...]:
@@ -268,30 +314,37 @@ def _keep_diverged(plan: PostgresPlan, upstream: str, progress: Progress) -> tup
 
 
 def _fork(plan: PostgresPlan, upstream: str, timeline: int) -> int:
-    """Return where `upstream` forked from `timeline`; 0 (keep everything) if its history does not say."""
-    forks = on_disk.parse_history(history_of(plan, upstream)[1])
-    return next((fork.lsn for fork in forks if fork.timeline == timeline), 0)
+    """Return where the histories of `upstream` and `timeline` part; 0 (keep everything) if they do not."""
+    theirs, text = history_of(plan, upstream)
+    mine = Server(
+        ServerState.STOPPED, timeline=timeline, history=on_disk.read_history(plan.wal_dir, timeline)
+    )
+    return last_shared(
+        mine, Server(ServerState.PRIMARY, timeline=theirs, history=on_disk.parse_history(text))
+    )[1]
 
 
 def history_of(plan: PostgresPlan, upstream: str) -> tuple[int, str]:
     """The timeline of `upstream`, and its history file. Raises PostgresFailed."""
+    theirs = int(_ask(plan, upstream, _TIMELINE))
+    if theirs <= 1:
+        return theirs, ""
+    read = "SELECT convert_from(pg_read_binary_file(%s), 'UTF8')"
+    return theirs, _ask(plan, upstream, read, f"pg_wal/{theirs:08X}.history")
+
+
+def _ask(plan: PostgresPlan, upstream: str, query: str, *values: str) -> Any:
+    """Return the value of a query on `upstream`. Raises PostgresFailed."""
     source = _source(plan, upstream)
     try:
         # root can read PostgreSQL's passfile, too
         with psycopg.connect(source, connect_timeout=SOURCE_TIMEOUT_S, autocommit=True) as connection:
-            row = connection.execute(_TIMELINE).fetchone()
-            theirs = row[0] if row else 0
-            if theirs <= 1:
-                return theirs, ""
-            row = connection.execute(
-                "SELECT convert_from(pg_read_binary_file(%s), 'UTF8')", (f"pg_wal/{theirs:08X}.history",)
-            ).fetchone()
+            return connection.execute(query, values or None).fetchall()[0][0]
     except psycopg.Error as error:
         raise PostgresFailed(
             f"the history of {upstream} cannot be read: {str(error).strip()}",
             hint="Nothing to do: the agent retries.",
         ) from error
-    return theirs, row[0] if row else ""
 
 
 def _run(plan: PostgresPlan, argv: tuple[str, ...], timeout_s: float) -> programs.Finished:

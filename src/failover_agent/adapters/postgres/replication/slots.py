@@ -37,7 +37,7 @@ _LOOK = """
 SELECT pg_is_in_recovery() AS in_recovery,
        (SELECT coalesce(jsonb_agg(to_jsonb(s)), '[]') FROM pg_replication_slots s) AS slots,
        (SELECT coalesce(jsonb_agg(jsonb_build_array(application_name, flush_lsn)), '[]')
-          FROM pg_stat_replication WHERE state = 'streaming') AS senders,
+          FROM pg_stat_replication WHERE state IN ('streaming', 'catchup')) AS senders,
        (SELECT min(substr(name, 9)) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$') AS oldest,
        pg_size_bytes(current_setting('wal_segment_size')) AS segment_bytes,
        (SELECT redo_lsn::text FROM pg_control_checkpoint()) AS redo,

@@ -60,7 +60,7 @@ class Shutdown:
     def _shuts_down(self, pid: int, timeout_s: float, archives: bool, successor: str) -> bool:
         is_busy = successor and busy.may_skip_shutdown_checkpoint(self._plan, self._sql, archives)
         if not (is_busy and quiesce.shut_down(self._plan, self._unit, self._sql, pid, successor)):
-            senders = self._senders_to_replicas()
+            senders = self._senders_to((*self._plan.replicas, *(self._plan.partners if successor else ())))
             if not process.signals(pid, signal.SIGINT):
                 return False
             for sender in senders:  # only now, when no replica can reconnect
@@ -71,11 +71,11 @@ class Shutdown:
             process.signals(pid, signal.SIGQUIT)
         return self._ends(pid, IMMEDIATE_S, bool(successor))
 
-    def _senders_to_replicas(self) -> list[int]:
-        """Return the walsenders that a replica which lags or has lost power would keep waiting (S11)."""
-        if not self._plan.replicas:
+    def _senders_to(self, names: tuple[str, ...]) -> list[int]:
+        """Return the walsenders of nodes that never count, which may lag or have lost power (S11, X5)."""
+        if not names:
             return []
-        statement = _SENDERS.format(", ".join(map(quote, self._plan.replicas)))
+        statement = _SENDERS.format(", ".join(map(quote, names)))
         try:
             row = self._sql.together("walsenders", lambda ask: ask(statement), ASK_S, commits=False)
         except PostgresFailed:
