@@ -19,7 +19,9 @@ from rehearsal.waiting import wait_for
 from tests.support.unsafe import Unsafe
 
 NODES = 2
-SPEC = ClusterSpec(nodes=NODES, stack="agents", backup=True, variables=EGRESS)
+WRITER_NAME = "shop.db.internal"
+VARIABLES = {**EGRESS, "primacy_writer_dns": {"name": WRITER_NAME}}
+SPEC = ClusterSpec(nodes=NODES, stack="agents", backup=True, variables=VARIABLES)
 PERMISSION_S = 20.0  # X1
 
 

@@ -8,10 +8,24 @@ from rehearsal.pair import SETTLE_S, WITNESS_REGION, partner
 from rehearsal.scenarios.phases import read_phases
 from rehearsal.waiting import wait_for
 
-from .promises import NODES, PERMISSION_S, assert_kept, assert_kept_but_for, assert_replicates, failed_over
+from .promises import (
+    NODES,
+    PERMISSION_S,
+    assert_kept,
+    assert_kept_but_for,
+    assert_replicates,
+    copied_at,
+    failed_over,
+)
 
 pytestmark = pytest.mark.lab
 
+# Stands in for gigabytes of writes: the slot no longer keeps the WAL, and a new segment begins.
+SKIP_THE_SLOT = """
+    select pg_terminate_backend(active_pid, 5000) from pg_replication_slots
+    where slot_name = 'primacy_partner';
+    select pg_switch_wal(), pg_replication_slot_advance('primacy_partner', pg_current_wal_lsn())
+"""
 # Each fault with the words that end it, and what the writer's status then shows.
 OUTAGES = {
     "the witness is unreachable": (("witness", "{}"), ("witness", "unreachable")),
@@ -81,3 +95,22 @@ def test_a_writer_that_reaches_neither_stops_until_one_answers(pair, writers):
     writers.wait_for_write(writing)
     assert writers.acks(standby) == []
     assert_kept(writers, writing)
+
+
+def test_a_region_that_outlasts_its_slot_catches_up_from_the_partners_archive(pair, writers):
+    writing, standby = pair.wait_until_healthy(NODES)
+    before, primary = copied_at(standby), writing.primary()
+    needed = writing.ask(primary, "select pg_walfile_name(pg_current_wal_lsn() + 1)")
+    pair.fault("region", "down", standby.lab.region)
+
+    def is_removed():
+        writing.ask(primary, SKIP_THE_SLOT)
+        writing.change("checkpoint")
+        return needed not in writing.ask(primary, "select name from pg_ls_waldir()")
+
+    wait_for("the writer to remove WAL that the partner needs", is_removed, SETTLE_S)
+    pair.fault("region", "up", standby.lab.region)
+
+    pair.wait_until_healthy(NODES, writing)
+    assert_replicates(writing, standby)
+    assert copied_at(standby) == before
