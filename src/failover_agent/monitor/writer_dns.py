@@ -109,7 +109,7 @@ def start(monitor: Monitor) -> None:
     route53 = functools.partial(
         aws.client,
         "route53",
-        region=config.store.region,  # only selects the partition's global endpoint
+        region="us-east-1",  # the only one of its control plane
         endpoint_url=config.writer_dns.endpoint_url,
         timeout_s=TIMEOUT_S,
         credentials=monitor.credentials(),
