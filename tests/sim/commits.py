@@ -36,6 +36,7 @@ class Sender:
     signalled: bool = False  # told to read it again: it does so before it sends more
     flushed: int = 0  # what its standby says
     alive: bool = True
+    slot: str = ""
 
 
 class Commits:

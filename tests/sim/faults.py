@@ -17,6 +17,7 @@ from tests.sim.faults_network import NetworkFaults, Undo
 from tests.sim.faults_together import Together
 from tests.sim.host import Host
 from tests.sim.kill_points import ELSEWHERE, IN_A_REPAIR
+from tests.sim.life import Life
 from tests.sim.operators import Operators
 from tests.sim.pacemaker import Stacks
 from tests.sim.pausing import Pauses
@@ -257,18 +258,22 @@ class Faults(NetworkFaults):
         """Whoever next passes one of the agent's points of no return dies there."""
         elsewhere = ELSEWHERE | (set() if self._world.egresses else IN_A_REPAIR)
         points = sorted(killpoints.POINTS.keys() - elsewhere)
-        killpoints.arm(self._dice.choice(points), self._die)
+        return self.dies_at(self._dice.choice(points))
+
+    def dies_at(self, point: str) -> Undo:
+        killpoints.arm(point, self._die)
         return lambda: killpoints.arm("", self._die)
 
     def _die(self) -> None:
         task = self._world.scheduler.current
         if task is None:
             return
-        host = self._world.hosts[task.actor.name]
-        self._world.trace(host.name, "dies-at", {})
+        assert isinstance(task.actor, Life), "only an agent passes kill points"
+        world, host = task.actor.world, task.actor.host  # in a pair, of either cluster
+        world.trace(host.name, "dies-at", {})
         if host.life is task.actor:
             host.life.kill()
-            host.after(self._dice.uniform(0.5, 1.5), self._world.starter(host))
+            host.after(self._dice.uniform(0.5, 1.5), world.starter(host))
         self._world.scheduler.never()
 
     def agent_stopped(self, host: Host, _: float) -> Undo | None:

@@ -169,7 +169,7 @@ class Addresses:
 class Host:
     def __init__(self, scheduler: Scheduler, name: str, index: int, az: str, dice: random.Random) -> None:
         self.scheduler = scheduler
-        self.name = name
+        self.name = self.full_name = name  # the latter is CLUSTER.NODE in a pair
         self.index = index
         self.az = az
         self.dice = dice

@@ -104,7 +104,7 @@ class Life(Actor):
     def _settings(self) -> Settings:
         world, members = self.world, self.world.members
         return Settings(
-            cluster="c",
+            cluster=world.name,
             me=members[self.host.name],
             others=tuple(members[name] for name in self.host.knows if name != self.host.name),
             replicas=tuple(members[name] for name in world.history.replicas if name != self.host.name),

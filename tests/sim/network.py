@@ -40,6 +40,10 @@ class Network:
         self.ec2_ways: dict[str, list[Way]] = {}
         self.ec2_changed: dict[str, float] = {}  # when a fault of a host's way to EC2 last began or ended
 
+    def end(self, host: Host) -> str:
+        """Return the name of `host` in links."""
+        return host.name
+
     def touch(self, a: str, b: str) -> None:
         self.changed[(a, b)] = self._scheduler.now
 
@@ -78,7 +82,7 @@ class Network:
 
         def serve() -> None:
             result = work()
-            if (back := self.delay(b.name, a.name)) is not None:
+            if (back := self.delay(self.end(b), self.end(a))) is not None:
                 self._scheduler.after(back, lambda: deliver(result))
 
         def deliver(result: T) -> None:
@@ -87,7 +91,7 @@ class Network:
                 wake()
 
         is_parked = b.replica and not b.up  # this draws no chance, so runs with and without it compare
-        if not is_parked and (there := self.delay(a.name, b.name)) is not None:
+        if not is_parked and (there := self.delay(self.end(a), self.end(b))) is not None:
             self._scheduler.after(there, arrive)
         self._scheduler.block(waiters, timeout_s / a.rate)
         return box[0] if box else silence

@@ -63,7 +63,7 @@ class SimPostgres(Cutting):
         self.host.reassess()
         if self.wal is not None:
             writer = (self.state is ServerState.PRIMARY or self.orphans) and (
-                self.wal.line.writer == self.host.name
+                self.wal.line.writer == self.host.full_name
             )
             self.wal.crash(writer=writer)
             self.redo_from_restartpoint()
@@ -211,8 +211,8 @@ class SimPostgres(Cutting):
         self.state = becomes
         self.replay()
         if becomes is ServerState.PRIMARY:
-            if self.wal.line.writer != self.host.name:
-                line = self.world.lines.begin(self.wal.timeline, self.host.name)
+            if self.wal.line.writer != self.host.full_name:
+                line = self.world.lines.begin(self.wal.timeline, self.host.full_name)
                 self.wal.pieces.append(w.Piece(line, self.wal.written))
             self.wal.append(CHECKPOINT_BYTES)
             self.wal.flush(self.wal.written)
@@ -282,7 +282,7 @@ class SimPostgres(Cutting):
             return
         self.wal.written = self.wal.flushed  # what the receiver had not flushed is read from disk no more
         self.wal.crash(writer=False)
-        self.wal.fork(self.world.lines.begin(max(self.wal.known_timeline, above) + 1, self.host.name))
+        self.wal.fork(self.world.lines.begin(max(self.wal.known_timeline, above) + 1, self.host.full_name))
         self.state, self.upstream, self.streaming = ServerState.PRIMARY, "", False
         self.end_senders()
         self.world.promoted(self.host)
@@ -352,7 +352,7 @@ class SimPostgres(Cutting):
         assert self.wal is None, "initdb never runs over data"
         self.host.disk_busy(0.5, 2.0)
         self.system = self.world.new_system(self.host.name)
-        self.wal = w.fresh(self.world.lines, self.host.name)
+        self.wal = w.fresh(self.world.lines, self.host.full_name)
         self.state, self.clean = ServerState.STOPPED, True
 
     def clone(self, upstream: str, progress: Progress) -> None:
@@ -385,7 +385,7 @@ class SimPostgres(Cutting):
             copied, _ = self._copy_of(upstream, 0.2, 2.0, lacks=self._rewinds.choice((0, 1, 40)))
             self.wal, self.half_rewound = copied, False
         if not copied.is_healthy:
-            self.world.trigger(self.world.hosts[upstream], "rewound")
+            source.world.trigger(source.host, "rewound")
         return {"kept": "diverged", "lost": {}}
 
     def _copy_of(self, upstream: str, least_s: float, most_s: float, lacks: int = 0) -> tuple[w.Wal, str]:

@@ -69,15 +69,11 @@ class Promises:
             self._answered[host.name] = (note["epoch"], note["version"], against)
         self._world.trigger(host, "seal")
 
-    def takes(self, host: Host, source: Host) -> None:
+    def takes(self, host: Host, source: str) -> None:
         """`host` receives WAL of `source`. Whoever counts its seal would be deceived (F2, F3, F4)."""
         epoch, version, against = self._answered.get(host.name, (0, 0, ""))
         item = self._world.item()
-        if (
-            against == source.name
-            and item is not None
-            and (item.epoch, item.sync.version) == (epoch, version)
-        ):
+        if against == source and item is not None and (item.epoch, item.sync.version) == (epoch, version):
             self._world.mistake(
                 host, "F2", f"it sealed version {version} against {against} and takes WAL from it"
             )

@@ -79,13 +79,17 @@ class Receiver:
 
     def _packets_pass(self, source: Host) -> bool:
         """From here to the source's PostgreSQL."""
-        free = self._network.passes(self._host.name, source.name)
-        return free and source.name != self._host.postgres.dropped
+        network, here, there = self._link(source)
+        return network.passes(here, there) and there != self._host.postgres.dropped
 
     def _reaches(self, source: Host) -> bool:
-        there, back = (self._host.name, source.name), (source.name, self._host.name)
-        cut = self._host.postgres.dropped == source.name
-        return source.talks() and not cut and self._network.passes(*there) and self._network.passes(*back)
+        network, here, there = self._link(source)
+        cut = self._host.postgres.dropped == there
+        return source.talks() and not cut and network.passes(here, there) and network.passes(there, here)
+
+    def _link(self, source: Host) -> tuple[Network, str, str]:
+        """Return the network that leads to `source`, and both ends' names in it."""
+        return self._network, self._host.name, source.name
 
     def _connect(self, pg: SimPostgres) -> None:
         now, source = self._host.scheduler.now, self._hosts.get(pg.upstream)
@@ -101,11 +105,12 @@ class Receiver:
             return
         if leaves_too_early(pg.wal, theirs.wal):
             pg.crash()  # "unexpected timeline ID … before reaching minimum recovery point"
-        elif theirs.system == pg.system and fits(pg.wal, theirs.wal):
-            sender = theirs.attach(self._host.name)
-            if sender is not None:
-                self._sender, self._source = sender, source
-                pg.streaming, self._heard_at = True, now
+        elif theirs.system == pg.system and (sender := self._attach(pg.wal, source, theirs.wal)):
+            self._sender, self._source = sender, source
+            pg.streaming, self._heard_at = True, now
+
+    def _attach(self, wal: Wal, source: Host, theirs: Wal) -> Sender | None:
+        return source.postgres.attach(self._host.name) if fits(wal, theirs) else None
 
     def _stream(self, pg: SimPostgres) -> None:
         sender, source, now = self._sender, self._source, self._host.scheduler.now
@@ -127,7 +132,7 @@ class Receiver:
         assert wal is not None
         assert theirs.wal is not None
         if upto > wal.written:
-            pg.world.promises.takes(self._host, source)
+            pg.world.promises.takes(self._host, self._link(source)[2])
             wal.take(theirs.wal, upto)
             pg.received = True
         process = pg.process
@@ -151,7 +156,8 @@ class Receiver:
         return pg.wal is not None and pg.wal.replayed < pg.wal.flushed and not pg.replay_blocked
 
     def _tell(self, theirs: SimPostgres, sender: Sender, flushed: int) -> None:
-        way = self._network.delay(self._host.name, theirs.host.name)
+        network, here, there = self._link(theirs.host)
+        way = network.delay(here, there)
         if way is not None:
             self._host.scheduler.after(way, lambda: theirs.hears(sender, flushed))
 

@@ -58,6 +58,10 @@ class Wal:
     def timeline(self) -> int:
         return self.line.timeline
 
+    def line_at(self, lsn: int) -> Line:
+        """Return the line of the record that ends at `lsn`, or else the last one."""
+        return next((piece.line for piece in self.pieces if lsn <= piece.end), self.line)
+
     def append(self, size: int, number: int = 0) -> int:
         """Of the node that writes this line; returns the LSN behind the record."""
         self.written += size

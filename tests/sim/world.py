@@ -9,12 +9,11 @@ from __future__ import annotations
 
 import hashlib
 import itertools
-import json
 import random
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass, field
 
-from failover_agent.core.lease.lease_writes import schema_version, with_stack
 from failover_agent.core.lease.promises import Promise
 from failover_agent.core.model import (
     Absent,
@@ -23,14 +22,12 @@ from failover_agent.core.model import (
     Member,
     Mode,
     ServerState,
-    SyncSet,
     Timings,
     Version,
     WriteAccepted,
     WriteOutcome,
 )
 from failover_agent.core.replication.quorum import NOBODY, show
-from failover_agent.core.replication.sync_choice import acknowledgements
 from failover_agent.core.timings import PROFILES
 from failover_agent.errors import PostgresFailed
 from tests.sim import claims, pacemaker, profiles, readers, replicas, upgrades
@@ -43,6 +40,7 @@ from tests.sim.history import Ack, History, LeaseWrite, Mistake, Promised, Promo
 from tests.sim.host import Host, Session
 from tests.sim.life import VIP, Life
 from tests.sim.network import Network
+from tests.sim.past import as_if_it_had_run
 from tests.sim.postgres import SimPostgres
 from tests.sim.promises import Promises
 from tests.sim.replication import Receiver
@@ -52,13 +50,26 @@ from tests.support.memory import MemoryLeaseStore
 
 TABLES = ("rtb-a", "rtb-b")
 _NODES = (*[2] * 6, *[3] * 9, 4, 4, 5, 5, 7)
+_NODES_IN_A_PAIR = (1, 2, 2, 2, 3, 3)
 _MODES: tuple[Mode, ...] = ("async", "quorum", "quorum", "strict")
 _PROFILES = ("fast", "fast", "fast", "balanced", "balanced", "balanced", "patient")
 
 
+@dataclass(slots=True)
+class Shared:
+    """Time, the trace and the numbering, which the two clusters of a pair have in common."""
+
+    scheduler: Scheduler = field(default_factory=Scheduler)
+    events: list[tuple[float, str, str, dict[str, object]]] = field(default_factory=list)
+    lines: w.Lines = field(default_factory=w.Lines)
+    numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
+
+
 class World:
-    def __init__(self, seed: int, replica_count: int | None = None) -> None:
-        self.seed = seed
+    name = "c"  # of the cluster
+
+    def __init__(self, seed: int, replica_count: int | None = None, pair: Shared | None = None) -> None:
+        self.seed, shared = seed, pair or Shared()
         dice = self.dice_for("shape")
         self.profile, self.profile_to = profiles.draw(self.dice_for("timings"), dice.choice(_PROFILES))
         self.timings: Timings = PROFILES[self.profile]  # that it begins with
@@ -66,28 +77,27 @@ class World:
         self.slowest = max(given := (self.timings, self.timings_to), key=lambda t: t.ttl_s)
         self.lag_limit_bytes = dice.choice((0, 200, 1 << 24))
         stack = self.dice_for("stack")
-        has_pacemaker, self.pacemaker_decides = pacemaker.draw(stack)
+        has_pacemaker, self.pacemaker_decides = (False, False) if pair else pacemaker.draw(stack)
         self.fencing = pacemaker.FENCING if has_pacemaker else fencing_of(self.dice_for("fencing"))
         self.data_lost, self.heals = False, 0  # whether a volume has failed; how often faults were taken back
-        sizes = upgrades.NODES if seed >= upgrades.FIRST_SEED else _NODES
+        sizes = _NODES_IN_A_PAIR if pair else upgrades.NODES if seed >= upgrades.FIRST_SEED else _NODES
         names = [f"db{i + 1}" for i in range(dice.choice(sizes))]
         heartbeats = self.dice_for("pulses")
         self.deaf_to_heartbeats = heartbeats.choice(names) if heartbeats.random() < DEAF else ""
-        spare = [f"db{len(names) + 1}"] if len(names) < 7 and self.dice_for("spare").random() < 0.25 else []
-        self.mode: Mode = self.dice_for("mode").choice(_MODES)
+        has_spare = len(names) == 1 or (len(names) < 7 and self.dice_for("spare").random() < 0.25)
+        spare = [f"db{len(names) + 1}"] if has_spare else []
+        self.mode: Mode = self.dice_for("mode").choice(_MODES if len(names) > 1 else _MODES[:2])
         second_ways = self.dice_for("second ways")
         self.failsafe, self.relay = second_ways.random() < 0.85, second_ways.random() < 0.6
         self.leave_after_s = self.dice_for("silence").choice((2.0, 5.0, 10.0))  # S6
         self.history = History(seed, self.mode, self.timings.ttl_s, self.lag_limit_bytes, tuple(names))
         self.history.suspect_after_s = min(t.shortest_suspect_after_s for t in given)
         self.history.waits_for_fences = self.fencing.on and self.fencing.when_unanswered == "wait"
-        self.events: list[tuple[float, str, str, dict[str, object]]] = []
-        self.scheduler = Scheduler()
+        self.events, self.scheduler, self.lines = shared.events, shared.scheduler, shared.lines
         self.network = Network(self.scheduler, self.dice_for("network"))
         self.store = MemoryLeaseStore()
         self.tables = dict.fromkeys(TABLES, "")
         self.stale_routes: dict[str, str] | None = None
-        self.lines = w.Lines()
         self.touched_at = 0.0
         self.acked: dict[int, Ack] = {}
         self.lost: set[int] = set()  # acknowledged, and missing in a node that was promoted
@@ -95,7 +105,7 @@ class World:
         self.lives: list[Life] = []
         self._handing_over: list[Life] = []  # whose agents a person told to
         self.triggered_faults: list[Callable[[Host, str], bool]] = []
-        self._numbers, self._first_sent = itertools.count(1), dict[str, float]()
+        self._numbers, self._first_sent = shared.numbers, dict[str, float]()
         self.windows = Windows(self.history)
         self._touching: dict[str, Life] = {}  # whose data directory is being replaced, by which process
         self.history.replicas = extra = replicas.names_of(self, len(names + spare), replica_count)
@@ -105,11 +115,10 @@ class World:
         self.receivers = {name: self._receiver(name) for name in self.hosts}
         self.replicas = replicas.Replicas(self)
         self.readers = readers.routes_of(self, TABLES)
-        self.egresses = EgressPaths(self) if self.dice_for("ways out").random() < SHARE else None
-        if dice.random() < 0.85:
-            self._as_if_it_had_run(self.dice_for("past"))
+        self.egresses = EgressPaths(self) if not pair and self.dice_for("ways out").random() < SHARE else None
+        self._fill(dice)
         self.pacemaker = pacemaker.SimPacemaker(self, stack) if has_pacemaker else None
-        self.upgrades = upgrades.Upgrades(self) if upgrades.happen_at(seed) else None
+        self.upgrades = upgrades.Upgrades(self) if not pair and upgrades.happen_at(seed) else None
         self._clients(dice)
         for host in self.in_service():
             self.scheduler.after(dice.uniform(0, 1), self.starter(host))
@@ -129,32 +138,12 @@ class World:
     def _receiver(self, name: str) -> Receiver:
         return Receiver(self.hosts[name], self.hosts, self.network, self.dice_for(f"receiver {name}"))
 
-    def _as_if_it_had_run(self, dice: random.Random) -> None:
-        """Everything was stopped in an orderly way, db1 as the last primary."""
-        wal = w.fresh(self.lines, "db1")
-        for name, host in self.hosts.items():
-            if not (host.member or host.replica):
-                host.token = False
-                continue
-            host.postgres.wal, host.postgres.system = wal.copy(), "system of old"
-            host.postgres.state, host.token = ServerState.STOPPED, False
-            host.state_notes.pages["incarnation"] = json.dumps({"id": f"copy of {name}"})
-        item = LeaseItem("c", "system of old", None, 1, "old", self.timings.ttl_s, 1, w.START)
-        if self.pacemaker_decides:
-            item = with_stack(item, "pacemaker")
-        if self.mode != "async":
-            others = tuple(sorted(h.name for h in self.in_service() if h.name != "db1"))
-            others = others if dice.random() < 0.7 else ()
-            copies = tuple(f"copy of {name}" for name in others)
-            item = item.but(
-                mode=self.mode,
-                schema_version=schema_version(self.mode, stack=item.stack),
-                released_by="db1",
-                may_claim=("db1", *others),
-                sync=SyncSet(others, acknowledgements(len(others)), 1, copies),
-            )
-        assert isinstance(self.store.write(item, only_if=Absent()), WriteAccepted)
-        self.history.writes.append(LeaseWrite(0.0, "", item, 0.0))
+    def _fill(self, dice: random.Random) -> None:
+        if dice.random() < 0.85:
+            as_if_it_had_run(self, self.dice_for("past"))
+
+    def _life(self, host: Host) -> Life:
+        return Life(self, host)
 
     def _clients(self, dice: random.Random) -> None:
         for table in TABLES:
@@ -170,9 +159,12 @@ class World:
     def run(self, seconds: float, stop: Callable[[], bool] | None = None) -> bool:
         return self.scheduler.run(self.scheduler.now + seconds, stop)
 
-    def close(self) -> None:
+    def end_windows(self) -> None:
         for host in self.hosts.values():
             self.windows.end(host)
+
+    def close(self) -> None:
+        self.end_windows()
         actors = [self.pacemaker.actor] if self.pacemaker else []
         self.scheduler.close(iter([*self.lives, *actors]))
 
@@ -181,7 +173,7 @@ class World:
 
         def start() -> None:
             if host.up and (host.member or host.replica) and (host.life is None or not host.life.alive):
-                host.life = Life(self, host)
+                host.life = self._life(host)
                 self.lives.append(host.life)
                 self.trace(host.name, "agent-starts", {})
 
