@@ -10,6 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from failover_agent.core.lease.promises import anybody_may_claim
+from failover_agent.core.model import LeaseItem
 from tests.sim.history import Ack, ClaimLanded, FenceSeen, History, LeaseWrite, Promotion
 from tests.sim.pause_checks import (
     nobody_takes_over_while_paused,
@@ -285,10 +286,15 @@ def modes_are_ordered(h: History) -> list[str]:
     """The mode of the lease changes by a person's order alone: no claim and no restart brings another."""
     found = []
     for before, after in itertools.pairwise(h.writes):
-        asked = any(o.mode == after.item.mode and o.at <= after.first_sent for o in h.modes_ordered)
-        if after.item.mode != before.item.mode and not asked:
+        mode = _mode_as_writer(after.item)
+        asked = any(o.mode == mode and o.at <= after.first_sent for o in h.modes_ordered)
+        if mode != _mode_as_writer(before.item) and not asked:
             found.append(f"{after} after {before}")
     return found
+
+
+def _mode_as_writer(item: LeaseItem) -> str:
+    return item.pairing.mode if item.pairing and item.follows else item.mode
 
 
 def replicas_never_count(h: History) -> list[str]:

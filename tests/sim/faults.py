@@ -143,8 +143,9 @@ class Faults(NetworkFaults):
             after(dice.uniform(0, seconds), order)
 
     def victim(self) -> Host:
-        hosts = self._world.in_service()
-        serving = [h for h in hosts if h.postgres.state is ServerState.PRIMARY]
+        hosts, item = self._world.in_service(), self._world.item()
+        leader = item.last_holder if item is not None and item.follows else ""
+        serving = [h for h in hosts if h.postgres.state is ServerState.PRIMARY or h.name == leader]
         return self._dice.choice(serving if serving and self._dice.random() < 0.7 else hosts)
 
     def _strike(

@@ -10,10 +10,13 @@ from collections.abc import Iterable, Iterator
 from tests.sim import replicas, upgrades
 from tests.sim.checkers import UnusableHistory
 from tests.sim.mutants import Catch, load, mutated
+from tests.sim.regions import run as regions
 from tests.sim.run import Result, run_seed, threaded_modules
 from tests.sim.values import unlock_values
 
-FIRST_SEEDS = {"U1": upgrades.FIRST_SEED, "S11": replicas.FIRST_SEED}  # earlier ones never meet these rules
+# Earlier seeds never meet these rules.
+FIRST_SEEDS = {"U1": upgrades.FIRST_SEED, "S11": replicas.FIRST_SEED}
+FIRST_SEEDS |= dict.fromkeys(("X1", "X2", "X3", "X4", "X5"), regions.FIRST_SEED)
 COLLECT_EVERY = 20  # seeds between two collections of what they left
 
 

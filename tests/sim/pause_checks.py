@@ -39,7 +39,7 @@ def nothing_is_handed_over_while_paused(h: History) -> list[str]:
     found = []
     for before, after in itertools.pairwise(h.writes):
         given = before.item.holder is not None and after.item.holder is None and after.item.paused
-        to_itself = after.item.upgrade is not None and after.item.offered_to == after.by  # a new epoch (U1)
+        to_itself = after.item.offered_to == after.by and (after.item.upgrade or after.item.pairing)  # U1, X3
         if given and not to_itself and after.item.stack == "agents" and not _was_ordered(h, after):
             found.append(f"{after} after {before}")
     return found

@@ -195,7 +195,7 @@ class SimPeers:
             self.ask(name)
             self._host.scheduler.sleep(self._ask_s / self._host.rate)
 
-    def _request(self, name: str, work: Callable[[Agent], T]) -> T | Unknown:
+    def _request(self, name: str, work: Callable[[Agent], T], within_s: float = 0.0) -> T | Unknown:
         target = self._world.hosts[name]
 
         def there() -> T:
@@ -203,7 +203,7 @@ class SimPeers:
             assert target.life.agent is not None
             return work(target.life.agent)
 
-        return self._world.network.ask(self._host, target, there, self._host.timings.request_timeout_s)
+        return self._world.network.ask(self._host, target, there, within_s or self._host.timings.request_timeout_s)
 
     def reports(self) -> Mapping[str, PeerReport | Unknown]:
         timings = self._host.timings
@@ -267,7 +267,7 @@ class SimPeers:
     def forward(
         self, name: str, order: OperatorRequest, within_s: float, *, again: bool
     ) -> Mapping[str, object] | Unknown:
-        del within_s, again  # an answer that is lost stays lost here
+        del again  # an answer that is lost stays lost here
 
         def given(agent: Agent) -> Mapping[str, object]:
             life = self._world.hosts[name].life
@@ -275,7 +275,7 @@ class SimPeers:
             with self._world.handover_of(life) if order.kind == "switchover" else nullcontext():
                 return agent.order(order, from_member=True)
 
-        return self._request(name, given)
+        return self._request(name, given, within_s if order.kind == "region" else 0.0)
 
     def ask_vote(self, name: str, seal: Seal) -> str | Unknown:
         return self._request(name, lambda agent: agent.vote(seal))

@@ -53,6 +53,8 @@ class Promises:
         if world.upgrades is not None and before is not None:
             world.upgrades.landed(host, before, item)
         self._note_bare(before, item)
+        if item.follows:
+            self._last = None  # a takeover may have lost it
         if self._last is not None and (self._last.node == host.name or _has(host, self._last)):
             self._look(item, self._last, "the item lands")
 

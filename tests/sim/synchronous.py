@@ -53,6 +53,10 @@ class Synchronous(Commits):
         if self.state not in states or self.stopping or self.hangs or self.doomed:
             raise failed("PostgreSQL does not answer")
 
+    def disable_subscriptions(self) -> int:
+        self.command(ServerState.PRIMARY)
+        return 0
+
     def set_sync(self, wait: CommitQuorum) -> int:
         self.world.trigger(self.host, "waits")
         before = self.sync()

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from tests.sim.health import is_healthy, primary_of
 from tests.sim.hunt import run_all
 from tests.sim.replicas import FIRST_SEED, MOST_NODES
-from tests.sim.run import is_healthy, primary_of, threaded_modules
+from tests.sim.run import threaded_modules
 from tests.sim.sched import threading_of
 from tests.sim.world import World
 

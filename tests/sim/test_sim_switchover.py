@@ -7,8 +7,9 @@ from itertools import count
 
 import pytest
 
+from tests.sim.health import is_healthy, primary_of
 from tests.sim.host import Host
-from tests.sim.run import is_healthy, primary_of, threaded_modules
+from tests.sim.run import threaded_modules
 from tests.sim.sched import threading_of
 from tests.sim.world import World
 from tests.support.requests import give

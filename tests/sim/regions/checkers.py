@@ -1,0 +1,121 @@
+"""What must be true of every history of a pair, besides what must be true of each of its clusters."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+
+from failover_agent.core.replication import lsn
+from tests.sim import checkers
+from tests.sim.checkers import Anomaly, UnusableHistory
+from tests.sim.history import History
+from tests.sim.regions.history import Order, PairHistory
+
+
+def _as_one(h: PairHistory) -> History:
+    """Merge the windows and acknowledgements of both clusters, for as long as only one may write."""
+    until = h.parted_at
+    if not h.has_witness:  # then it is the operator who makes sure that the writer has stopped
+        until = min([until, *(o.begin for o in h.orders if o.step == "takeover")])
+    both = History(0, "", 0.0, 0, ())
+    for name, own in h.clusters.items():
+        both.windows += [replace(x, node=f"{name}.{x.node}") for x in own.windows if x.begin < until]
+        both.acks += [replace(x, node=f"{name}.{x.node}") for x in own.acks if x.at < until]
+    return both
+
+
+def no_two_regions_write(h: PairHistory) -> list[str]:
+    """No two nodes of the pair can acknowledge at once, nor an older line after a newer one (X1, X2)."""
+    both = _as_one(h)
+    return checkers.no_two_writers(both) + checkers.acknowledgements_of_one_line_never_mix(both)[:1]
+
+
+def a_region_switchover_loses_nothing(h: PairHistory) -> list[str]:
+    """Unless the new writer, in async mode, failed over locally before its first promotion (X2, S9)."""
+    return [
+        f"{c}" for c in h.crossings if c.how == "switchover" and c.missing and (c.is_leader or not c.is_async)
+    ]
+
+
+def a_region_switchover_rewinds_nothing(h: PairHistory) -> list[str]:
+    spans = [q for q in h.quiet if q.what == "switchover"]
+    return [f"{r} in {q}" for q in spans for r in h.replaced if q.begin <= r.at <= q.end]
+
+
+def only_an_operator_accepts_a_loss(h: PairHistory) -> list[str]:
+    """Each takeover and each detach follows an order to that very cluster."""
+    return [
+        f"{c}"
+        for c in h.crossings
+        if c.how != "switchover"
+        and not any((o.cluster, o.step) == (c.cluster, c.how) and o.begin < c.at for o in h.orders)
+    ]
+
+
+def the_reported_loss_is_right(h: PairHistory) -> list[str]:
+    """A takeover names the position at which its term began, and no more lost bytes than there were."""
+    found = []
+    for o in h.orders:
+        told = o.answer or {}
+        loss = told.get("loss")
+        if o.step != "takeover" or not told.get("changed") or not isinstance(loss, Mapping):
+            continue
+        for c in (
+            c for c in h.crossings if (c.cluster, c.term) == (o.cluster, told["term"]) and c.at > o.begin
+        ):
+            is_there = bool(loss) and (loss["timeline"], lsn.parse(loss["lsn"])) == (
+                c.fork.timeline,
+                c.fork.lsn,
+            )
+            if not is_there or (loss["bytes"] or 0) > max(0, o.partner_lsn - c.fork.lsn):
+                found.append(f"{o} and {c}")
+    return found
+
+
+def timelines_are_not_shared(h: PairHistory) -> list[str]:
+    """No timeline ID is used in both clusters (X4)."""
+    first, second = ({p.timeline: p for p in own.promotions} for own in h.clusters.values())
+    return [f"{first[number]} and {second[number]}" for number in sorted(first.keys() & second.keys())]
+
+
+def one_loss_makes_no_gap(h: PairHistory) -> list[str]:
+    """The writer's gate stays open while only the witness, the peering or the standby cluster is lost."""
+    return [
+        f"{q}"
+        for q in h.quiet
+        if q.what == "one is lost"
+        and not any(x.begin <= q.begin and q.end <= x.end for x in h.clusters[q.cluster].windows)
+    ]
+
+
+def orders_succeed_without_faults(h: PairHistory) -> list[str]:
+    found = []
+    for q in (q for q in h.quiet if q.what != "one is lost"):
+        given: Order = next(o for o in h.orders if o.begin >= q.begin)
+        if not (given.answer or {}).get("changed") or given.end > q.end:
+            found.append(f"{given}")
+    return found
+
+
+CHECKS: tuple[Callable[[PairHistory], list[str]], ...] = (
+    no_two_regions_write,
+    a_region_switchover_loses_nothing,
+    a_region_switchover_rewinds_nothing,
+    only_an_operator_accepts_a_loss,
+    the_reported_loss_is_right,
+    timelines_are_not_shared,
+    one_loss_makes_no_gap,
+    orders_succeed_without_faults,
+)
+
+
+def judge_pair(h: PairHistory) -> list[Anomaly]:
+    """Return every anomaly of the pair and of each cluster. Raises UnusableHistory."""
+    found = [Anomaly(check.__name__, what) for check in CHECKS for what in check(h)]
+    for name, own in h.clusters.items():
+        found += [
+            Anomaly(check.__name__, f"{name}: {what}") for check in checkers.CHECKS for what in check(own)
+        ]
+    if not found and not any(own.acks for own in h.clusters.values()):
+        raise UnusableHistory("no write was acknowledged in either cluster")
+    return found

@@ -1,0 +1,68 @@
+"""What happened between the two clusters of a pair, as values. Each cluster has its own history as well."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from failover_agent.core.model import Fork
+from tests.sim.history import History
+
+
+@dataclass(frozen=True, slots=True)
+class Crossing:
+    """The first promotion of a term, or of a standby cluster that was detached."""
+
+    at: float
+    cluster: str
+    node: str
+    term: int
+    how: str  # switchover, takeover or detach
+    is_leader: bool  # the node began the term itself; if not, a local failover came between
+    is_async: bool
+    fork: Fork  # the end of the WAL that it had
+    missing: tuple[int, ...]  # numbers of acknowledged writes that it lacks
+
+
+@dataclass(slots=True)
+class Order:
+    """An operator's `failoverctl region STEP` on a node of `cluster`. No `answer`: its agent died."""
+
+    begin: float
+    cluster: str
+    step: str
+    words: Mapping[str, object]
+    end: float = math.inf
+    answer: Mapping[str, object] | None = None
+    partner_lsn: int = 0  # the furthest that any lease or node of the partner had got by the end
+
+
+@dataclass(frozen=True, slots=True)
+class Replaced:
+    """The data of a node was rewound, or cloned over."""
+
+    at: float
+    node: str
+    how: str
+
+
+@dataclass(frozen=True, slots=True)
+class Quiet:
+    """A time in which only `what` happened, to a healthy pair whose writer was `cluster`."""
+
+    what: str
+    cluster: str
+    begin: float
+    end: float
+
+
+@dataclass(slots=True)
+class PairHistory:
+    has_witness: bool
+    clusters: dict[str, History] = field(default_factory=dict)
+    crossings: list[Crossing] = field(default_factory=list)
+    orders: list[Order] = field(default_factory=list)
+    replaced: list[Replaced] = field(default_factory=list)
+    quiet: list[Quiet] = field(default_factory=list)
+    parted_at: float = math.inf  # when a standby cluster was detached: both may write from then on

@@ -1,0 +1,96 @@
+"""Two simulated clusters in two regions, with the peering between them and a witness in a third."""
+
+from __future__ import annotations
+
+import random
+
+from failover_agent.core.model import LeaseItem
+from tests.sim import wal as w
+from tests.sim.host import Host
+from tests.sim.regions.cluster import Cluster
+from tests.sim.regions.history import Crossing, PairHistory
+from tests.sim.regions.peering import Peering
+from tests.sim.world import Shared
+from tests.support.memory import MemoryLeaseStore
+
+WITH_WITNESS = 0.88  # share of the runs
+
+
+class Pair:
+    """The first of `clusters` has the data, and the other none. They are not attached yet."""
+
+    def __init__(self, seed: int) -> None:
+        self.seed, self.shared = seed, Shared()
+        self.scheduler = self.shared.scheduler
+        dice = self.dice_for("pair")
+        self.history = PairHistory(has_witness=dice.random() < WITH_WITNESS)
+        self.peering = Peering(self.scheduler, self.dice_for("peering"))
+        self.witness = MemoryLeaseStore()
+        self._begun: dict[str, tuple[str, str]] = {}  # by cluster: how and by which node, until a promotion
+        names = dice.sample(("a", "b"), 2)
+        first, second = Cluster(self, names[0], has_data=True), Cluster(self, names[1], has_data=False)
+        first.meet(second)
+        second.meet(first)
+        self.clusters = (first, second)
+        self.history.clusters = {cluster.name: cluster.history for cluster in self.clusters}
+
+    def dice_for(self, what: str) -> random.Random:
+        return random.Random(f"{self.seed} {what}")  # noqa: S311  # chance that can be repeated
+
+    def run(self, seconds: float) -> None:
+        self.scheduler.run(self.scheduler.now + seconds)
+
+    def close(self) -> None:
+        for cluster in self.clusters:
+            cluster.end_windows()
+        self.scheduler.close(life for cluster in self.clusters for life in cluster.lives)
+
+    def roles(self) -> tuple[Cluster, Cluster]:
+        """Return the cluster that writes or last wrote, and the other."""
+        first, second = self.clusters
+        return (second, first) if _rank(second) > _rank(first) else (first, second)
+
+    # What the ports tell
+
+    def landed(self, cluster: Cluster, host: Host, before: LeaseItem | None, item: LeaseItem) -> None:
+        was, own = before.pairing if before else None, item.pairing
+        if own is None or own == was:
+            return
+        cluster.trace(host.name, "pairing", {"is": own})
+        if was is not None and before is not None and before.follows and not item.follows:
+            how = "takeover" if was.state == "taking over" else "switchover"
+            self._begun[cluster.name] = (how if own.is_attached else "detach", host.name)
+            if not own.is_attached:
+                self.history.parted_at = min(self.history.parted_at, self.scheduler.now)
+        if was is None or (was.state, was.term) != (own.state, own.term):
+            cluster.trigger(host, own.state)
+
+    def promoted(self, cluster: Cluster, host: Host) -> None:
+        """At the first promotion of a term, the cluster inherits the promises that its WAL keeps."""
+        wal, item, partner = host.postgres.wal, cluster.item(), cluster.partner
+        if wal is None or item is None or item.pairing is None or cluster.name not in self._begun:
+            return
+        how, leader = self._begun.pop(cluster.name)
+        has = w.commits_of(wal)
+        self.history.crossings.append(
+            Crossing(
+                self.scheduler.now,
+                cluster.name,
+                host.name,
+                item.pairing.term,
+                how,
+                host.name == leader,
+                item.mode == "async",
+                wal.history[-1],
+                tuple(sorted(partner.acked.keys() - partner.lost - has)),
+            )
+        )
+        cluster.acked = {n: ack for n, ack in (cluster.acked | partner.acked).items() if n in has}
+        cluster.lost = set()
+
+
+def _rank(cluster: Cluster) -> tuple[bool, int]:
+    item = cluster.item()
+    if item is None or item.pairing is None:
+        return (False, 0)
+    return (not item.follows, item.pairing.term - (item.pairing.state == "standby"))
