@@ -236,7 +236,7 @@ def fenced_before_a_promotion(h: History) -> list[str]:
             found += [f"{event} while {', '.join(sorted(still))} was not fenced"] if still else []
         else:
             still |= _left_without_a_word(before, event)
-            still.discard(event.by)
+            still -= still if event.item.follows else {event.by}  # a standby cluster has no primary to fence
             before = event
     return found
 

@@ -63,7 +63,8 @@ def _start_what_was_fenced(world: World) -> None:
 
     It need not serve yet: in mode strict it may be this very node that its clients wait for.
     """
-    promoted = [h for h in world.in_service() if h.postgres.state is ServerState.PRIMARY]
+    follows = (item := world.item()) is not None and item.follows  # then its standby leader will do
+    promoted = [h for h in world.in_service() if follows or h.postgres.state is ServerState.PRIMARY]
     if world.fencing.undo == "person" and any(h.life is not None and h.life.holds_lease() for h in promoted):
         for host in world.hosts.values():
             if host.stopped:

@@ -203,7 +203,9 @@ class SimPeers:
             assert target.life.agent is not None
             return work(target.life.agent)
 
-        return self._world.network.ask(self._host, target, there, within_s or self._host.timings.request_timeout_s)
+        return self._world.network.ask(
+            self._host, target, there, within_s or self._host.timings.request_timeout_s
+        )
 
     def reports(self) -> Mapping[str, PeerReport | Unknown]:
         timings = self._host.timings

@@ -254,7 +254,9 @@ class World:
                 self.mistake(host, "N3", "the lease is given away while PostgreSQL here may still write")
             stands, alone = self.item(), item.mode != "async" and set(item.may_claim) <= {host.name}
             gives = stands is not None and stands.holder is not None and item.stack == "agents"
-            to_itself = item.offered_to == host.name and (item.upgrade or item.pairing)  # a new epoch (U1, X3)
+            to_itself = item.offered_to == host.name and (
+                item.upgrade or item.pairing
+            )  # a new epoch (U1, X3)
             if alone and gives and host.postgres.wal is not None and not to_itself:
                 self.mistake(host, "N4", "the lease is given up, and nobody else may take it")
             self.trigger(host, "release")

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from typing import Any
 
+from failover_agent.core.model import Fork
 from failover_agent.core.replication import lsn
 from tests.sim import checkers
 from tests.sim.checkers import Anomaly, UnusableHistory
 from tests.sim.history import History
-from tests.sim.regions.history import Order, PairHistory
+from tests.sim.regions.history import Crossing, Order, PairHistory
+
+FORWARDED_S = 2.0  # an order reaches the lease holder within this time
 
 
 def _as_one(h: PairHistory) -> History:
@@ -60,16 +65,16 @@ def the_reported_loss_is_right(h: PairHistory) -> list[str]:
         loss = told.get("loss")
         if o.step != "takeover" or not told.get("changed") or not isinstance(loss, Mapping):
             continue
-        for c in (
-            c for c in h.crossings if (c.cluster, c.term) == (o.cluster, told["term"]) and c.at > o.begin
-        ):
-            is_there = bool(loss) and (loss["timeline"], lsn.parse(loss["lsn"])) == (
-                c.fork.timeline,
-                c.fork.lsn,
-            )
-            if not is_there or (loss["bytes"] or 0) > max(0, o.partner_lsn - c.fork.lsn):
-                found.append(f"{o} and {c}")
+        began = (c for c in h.crossings if (c.cluster, c.term) == (o.cluster, told["term"]))
+        found += [f"{o} and {c}" for c in began if not _is_right(h, o, loss, c)]
     return found
+
+
+def _is_right(h: PairHistory, order: Order, loss: Mapping[str, Any], crossing: Crossing) -> bool:
+    if not loss:  # the term had begun already
+        return crossing.begun_at < order.begin + FORWARDED_S
+    most = max(0, crossing.partner_lsn - crossing.fork.lsn) if h.has_witness else math.inf
+    return Fork(loss["timeline"], lsn.parse(loss["lsn"])) == crossing.fork and (loss["bytes"] or 0) <= most
 
 
 def timelines_are_not_shared(h: PairHistory) -> list[str]:

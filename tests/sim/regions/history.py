@@ -15,6 +15,7 @@ class Crossing:
     """The first promotion of a term, or of a standby cluster that was detached."""
 
     at: float
+    begun_at: float  # when the lease ceased to follow
     cluster: str
     node: str
     term: int
@@ -22,6 +23,7 @@ class Crossing:
     is_leader: bool  # the node began the term itself; if not, a local failover came between
     is_async: bool
     fork: Fork  # the end of the WAL that it had
+    partner_lsn: int  # the furthest that any lease or node of the partner had got
     missing: tuple[int, ...]  # numbers of acknowledged writes that it lacks
 
 
@@ -35,7 +37,6 @@ class Order:
     words: Mapping[str, object]
     end: float = math.inf
     answer: Mapping[str, object] | None = None
-    partner_lsn: int = 0  # the furthest that any lease or node of the partner had got by the end
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,7 +22,7 @@ def order(cluster: Cluster, dice: random.Random, step: str, **words: object) -> 
     def run() -> None:
         assert life.agent is not None
         answer = give(life.agent, "region", step=step, **words)
-        given.answer, given.end, given.partner_lsn = answer, scheduler.now, _furthest(cluster.partner)
+        given.answer, given.end = answer, scheduler.now
         cluster.trace(life.host.name, "region-answer", answer if answer["ok"] else {"why": answer["why"]})
 
     life.spawn("request", lambda: life.run_thread(run))
@@ -31,8 +31,3 @@ def order(cluster: Cluster, dice: random.Random, step: str, **words: object) -> 
 
 def take_over(cluster: Cluster, dice: random.Random) -> Order | None:
     return order(cluster, dice, "takeover", accept_loss=True)
-
-
-def _furthest(cluster: Cluster) -> int:
-    on_disk = (host.postgres.wal.written for host in cluster.hosts.values() if host.postgres.wal)
-    return max([0, *on_disk, *(write.item.lsn for write in cluster.history.writes)])

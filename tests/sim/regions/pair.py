@@ -26,7 +26,7 @@ class Pair:
         self.history = PairHistory(has_witness=dice.random() < WITH_WITNESS)
         self.peering = Peering(self.scheduler, self.dice_for("peering"))
         self.witness = MemoryLeaseStore()
-        self._begun: dict[str, tuple[str, str]] = {}  # by cluster: how and by which node, until a promotion
+        self._begun: dict[str, tuple[str, str, float]] = {}  # how, by which node and when; until a promotion
         names = dice.sample(("a", "b"), 2)
         first, second = Cluster(self, names[0], has_data=True), Cluster(self, names[1], has_data=False)
         first.meet(second)
@@ -59,7 +59,7 @@ class Pair:
         cluster.trace(host.name, "pairing", {"is": own})
         if was is not None and before is not None and before.follows and not item.follows:
             how = "takeover" if was.state == "taking over" else "switchover"
-            self._begun[cluster.name] = (how if own.is_attached else "detach", host.name)
+            self._begun[cluster.name] = (how if own.is_attached else "detach", host.name, self.scheduler.now)
             if not own.is_attached:
                 self.history.parted_at = min(self.history.parted_at, self.scheduler.now)
         if was is None or (was.state, was.term) != (own.state, own.term):
@@ -70,11 +70,12 @@ class Pair:
         wal, item, partner = host.postgres.wal, cluster.item(), cluster.partner
         if wal is None or item is None or item.pairing is None or cluster.name not in self._begun:
             return
-        how, leader = self._begun.pop(cluster.name)
+        how, leader, begun_at = self._begun.pop(cluster.name)
         has = w.commits_of(wal)
         self.history.crossings.append(
             Crossing(
                 self.scheduler.now,
+                begun_at,
                 cluster.name,
                 host.name,
                 item.pairing.term,
@@ -82,6 +83,7 @@ class Pair:
                 host.name == leader,
                 item.mode == "async",
                 wal.history[-1],
+                _furthest(partner),
                 tuple(sorted(partner.acked.keys() - partner.lost - has)),
             )
         )
@@ -94,3 +96,8 @@ def _rank(cluster: Cluster) -> tuple[bool, int]:
     if item is None or item.pairing is None:
         return (False, 0)
     return (not item.follows, item.pairing.term - (item.pairing.state == "standby"))
+
+
+def _furthest(cluster: Cluster) -> int:
+    on_disk = (host.postgres.wal.written for host in cluster.hosts.values() if host.postgres.wal)
+    return max([0, *on_disk, *(write.item.lsn for write in cluster.history.writes)])
