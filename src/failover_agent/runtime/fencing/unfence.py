@@ -65,7 +65,7 @@ class Unfencer:
         # A fenced instance that was replaced, or whose node was removed, does not come back.
         notes = {name: note for name, note in found.items() if note.instance_id in self._machines}
         self.fenced = {name: note for name, note in notes.items() if note.state == FENCED}
-        epoch = self._promoted()
+        epoch = self._keeper.leading_epoch() or self._promoted()  # the term may have ended since the fence
         for note in notes.values() if epoch else ():
             if note.state != LET_BACK and self._keeper.holds(epoch):
                 self._end_fence(note)

@@ -27,9 +27,8 @@ def attach(step: Step) -> dict[str, object]:
             " teardown.yml and build it again.",
         )
     before = step.read_witness() if step.regions.partner.witness else None
-    term = terms.next_own(
-        max(step.regions.view().highest_term, item.pairing.term if item.pairing else 0), parity
-    )
+    ended = max(item.pairing.term if item.pairing else 0, before.term if before and before.ended else 0)
+    term = terms.next_own(max(step.regions.view().highest_term - 1, ended), parity)  # an attempt's is reused
     if step.regions.partner.witness:
         step.write_witness(Witness(term), before)
     else:

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from failover_agent.core.model import LeaseItem, NodeReport, Pairing, Unknown
+from failover_agent.core.model import LeaseItem, NodeReport, Pairing, Server, Unknown
 from failover_agent.core.regions.partner import Witness
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, RegionRefused
@@ -86,6 +86,12 @@ class Step:
             return self.context.me
         reports: list[NodeReport] = [heard.report for heard in self.context.fresh_heard()]
         return next((report.name for report in reports if report.serving), "")
+
+    def primary_server(self) -> Server | None:
+        name, context = self.primary(), self.context
+        heard = (h.report.server for h in context.fresh_heard() if h.report.name == name)
+        server = context.ports.postgres.observe() if name == context.me else next(heard, None)
+        return server if isinstance(server, Server) else None
 
 
 Steps = Callable[[Step], dict[str, object]]

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import math
 
-from failover_agent.core.model import Pairing, Server, ServerState, Unknown
+from failover_agent.core.model import LeaseItem, Pairing, Server, ServerState, Unknown
 from failover_agent.core.regions import terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness, qualified
-from failover_agent.core.replication.lsn import show
+from failover_agent.core.replication.lsn import parse, show
 from failover_agent.core.replication.slots import NOTHING_TOLD, lost_by_promotion
 from failover_agent.runtime.actions.handover import HandedOver
 from failover_agent.runtime.commands.command import LOOK_FIRST, log_order
@@ -106,15 +106,19 @@ def take_over(step: Step) -> dict[str, object]:
     if before is not None and before.ended:
         why = f"{step.partner} has ended the pair"
         raise step.refused(why, "a pair", "To promote this cluster, run `failoverctl region detach`.")
+    if own.state == "writer" and regions.view().highest_term > own.term:  # its loss cannot be shown yet
+        hint = f"{AGAIN} when `failoverctl status` shows this cluster as the standby."
+        raise step.refused(f"{step.partner} has begun a takeover", "a standby cluster", hint)
     loss = _loss(step, own) if own.state != "writer" else {}
     if step.asked.order.words.get("accept_loss") is not True:
         return {"changed": False, "writer": regions.cluster if not loss else step.partner, "loss": loss}
     log_order(step.context, step.asked.order, step.held().epoch)
+    highest = step.held().item.highest_timeline
     began, view = step.context.ports.clock.now(), regions.view()
     is_ours = own.state != "standby" and view.highest_term <= own.term
     term = own.term if is_ours else terms.term_to_take(own, view.highest_term, view.parity)
     if regions.partner.witness is None:
-        regions.take_without_witness(term)
+        _take_without_witness(step, own, term)
     elif not is_ours and before != Witness(term):
         step.write_witness(Witness(term), before)
     step.wait(lambda: _serves(step, term), TAKEOVER_S, "no node serves")
@@ -126,7 +130,19 @@ def take_over(step: Step) -> dict[str, object]:
         "primary": step.primary(),
         "took_s": took_s,
     }
-    return told | {"loss": _as_promoted(step, loss)}
+    return told | {"loss": _as_promoted(step, loss, highest)}
+
+
+def _take_without_witness(step: Step, own: Pairing, term: int) -> None:
+    """Write the term to the lease first. One that only this agent knew of might begin days later."""
+
+    def change(item: LeaseItem) -> LeaseItem:
+        return terms.following(item, term, step.regions.view().parity) if item.pairing == own else item
+
+    if term > own.term and not step.context.keeper.write_change(step.held().epoch, change):
+        raise step.refused("DynamoDB did not confirm the new term", "a confirmation", LOOK_FIRST)
+    if step.attached().term == term:
+        step.regions.take_without_witness(term)
 
 
 def _serves(step: Step, term: int) -> bool:
@@ -160,14 +176,23 @@ def _loss(step: Step, own: Pairing) -> dict[str, object]:
     }
 
 
-def _as_promoted(step: Step, loss: dict[str, object]) -> dict[str, object]:
-    """Replace the position by the one at which the new timeline began: WAL may have arrived meanwhile."""
-    item = step.lease()
-    fork = next((f for f in item.history if f.timeline == loss.get("timeline")), None) if item else None
-    if fork is None:
+def _as_promoted(step: Step, loss: dict[str, object], before: int) -> dict[str, object]:
+    """Replace the position by the one at which the term began: WAL may have arrived meanwhile.
+
+    `before` is the highest timeline of the lease at the order. This cluster's later ones are of the new term.
+    """
+    view, server = step.regions.view(), step.primary_server()
+
+    def is_old(timeline: int) -> bool:
+        return timeline <= before or timeline % 2 != view.parity
+
+    forks = [fork for fork in server.history if is_old(fork.timeline)] if server else []
+    if not loss or not forks:
         return loss
-    end = view.lease.lsn if (view := step.regions.view()).lease else 0
+    fork, end = forks[-1], parse(str(loss["partner_lsn"])) if loss["partner_lsn"] else 0
+    if view.lease and is_old(view.lease.timeline):  # or else it follows already
+        end = max(end, view.lease.lsn)
     known = (
         {"partner_lsn": show(end), "bytes": max(0, end - fork.lsn)} if end and loss["has_streamed"] else {}
     )
-    return loss | {"lsn": show(fork.lsn)} | known
+    return loss | {"timeline": fork.timeline, "lsn": show(fork.lsn)} | known
