@@ -134,6 +134,8 @@
   any_errors_fatal: true
   become: true
   gather_facts: false
+  roles:
+    - role: primacy # for its settings
   tasks:
     - name: Check that the writer endpoint reaches a primary, or that a standby cluster serves reads
       ansible.builtin.command:
