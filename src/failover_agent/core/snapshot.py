@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from failover_agent.core.backup.archiving import Archiving
@@ -160,7 +160,7 @@ class Claim:
     """Claim the lease if it still equals `seen`; with None, if there is no item."""
 
     seen: LeaseSeen | None
-    follows: bool = False  # the new item follows the partner, in the partner's term
+    follows: bool = field(default=False, repr=False)  # the new item follows the partner, in its term
 
 
 @dataclass(frozen=True, slots=True)

@@ -36,7 +36,6 @@ READ_S = 5.0  # between two reads of every node, so that a local failover waits 
 HOLDER_READ_S = 1.0  # also after a failed read
 UNSERVED_S = 60.0  # without a witness, silence permits writing only this soon after the cluster last served
 NOTE = "permission"
-PARTNER, WITNESS = "reaching the partner", "reading the witness"
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,6 +75,7 @@ class Regions:
         self._waits: tuple[int, int, float] = (0, 0, 0.0)  # epoch, term, and since when it takes over
         self._epoch = 0  # in which this node last held the lease
         self._source: NodeReport | None = None  # the partner's holder, when its PostgreSQL last answered
+        self._answered: dict[str, bool] = {}  # as last logged
         self.hears_partner = self.hears_witness = False  # at the last attempt
         self.waker = threading.Event()
 
@@ -158,10 +158,7 @@ class Regions:
             self._workers.all([partial(lambda n: answers.append(self._ask(n, wake)), n) for n in others])
         best = max(answers, key=lambda a: (_is_from_the_holder(a), isinstance(a, PartnerAnswer)))
         self.hears_partner = isinstance(best, PartnerAnswer)
-        if isinstance(best, Unknown):
-            self._journal.problem(PARTNER, best)
-        else:
-            self._journal.resolved(PARTNER)
+        self._say("partner", best)
         return best
 
     def send(self, name: str, words: Mapping[str, object], within_s: float) -> Mapping[str, object] | Unknown:
@@ -214,16 +211,22 @@ class Regions:
         sent_at = self._clock.now()
         found = witness.read(self.partner.witness)
         self.hears_witness = isinstance(found, Witness)
-        if isinstance(found, Unknown):
-            self._journal.problem(WITNESS, found)
-            return found
-        self._journal.resolved(WITNESS)
-        if found is not None:
+        self._say("witness", found or Unknown("its item is missing"))
+        if isinstance(found, Witness):
             with self._lock:
                 if sent_at >= self._witness_at:
                     self._view, self._witness_at = replace(self._view, witness=found), sent_at
             self._learn(found.term, sent_at, is_taken=True)
         return found
+
+    def _say(self, whom: str, answer: object) -> None:
+        """Log when answers stop or resume. Only a longer silence is a problem (`core.regions.problems`)."""
+        answers = not isinstance(answer, Unknown)
+        if self._answered.get(whom) != answers:
+            self._answered[whom] = answers
+            self._journal.event(
+                whom, answers=answers, **({"why": answer.why} if isinstance(answer, Unknown) else {})
+            )
 
     # The permission
 

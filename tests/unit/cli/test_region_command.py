@@ -1,0 +1,50 @@
+"""`failoverctl region` shows a loss before it accepts one, and changes nothing unconfirmed."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from tests.support.one_agent import OneAgent
+
+LOSS = {
+    "timeline": 3,
+    "lsn": "0/4000000",
+    "partner_lsn": "0/4001000",
+    "bytes": 4096,
+    "partner_silent_s": 42.0,
+    "partner_reachable": False,
+    "has_streamed": True,
+    "has_witness": True,
+}
+DONE = {"ok": True, "changed": True, "writer": "west", "term": 2, "primary": "db1", "outage_s": 1.0}
+
+
+@pytest.fixture
+def standby(agent: OneAgent) -> OneAgent:
+    agent.answers["/region"] = lambda body: DONE | ({"loss": LOSS} if body["step"] == "takeover" else {})
+    return agent
+
+
+def changes(agent: OneAgent) -> list[str]:
+    return [body["step"] for _, body in agent.asked if body.get("accept_loss") is not False]
+
+
+def test_without_accept_loss_a_takeover_only_shows_the_loss(standby: OneAgent) -> None:
+    done = standby.hears("region", "takeover", "--yes", "--json")
+
+    assert (done.exit_code, json.loads(done.stdout)["loss"], changes(standby)) == (1, LOSS, [])
+
+
+@pytest.mark.parametrize("words", [("takeover", "--accept-loss"), ("switchover",), ("detach",)])
+@pytest.mark.parametrize(("typed", "is_sent"), [(None, False), ("n\n", False), ("y\n", True)])
+def test_a_change_is_sent_once_and_only_after_a_yes(standby: OneAgent, words, typed, is_sent: bool) -> None:
+    done = standby.hears("region", *words, terminal=typed)
+
+    assert (done.exit_code == 0, changes(standby)) == (is_sent, [words[0]] if is_sent else [])
+
+
+def test_the_loss_is_shown_before_the_question(standby: OneAgent) -> None:
+    done = standby.hears("region", "takeover", "--accept-loss", terminal="n\n")
+
+    assert all(str(LOSS[field]) in done.stderr for field in ("lsn", "partner_lsn", "bytes"))
