@@ -42,3 +42,7 @@ host_base__without_pgdg:
   - {path: /etc/apt/sources.list.d/primacy-pgdg.sources, state: absent}
   - {path: /etc/apt/preferences.d/primacy-pgdg.pref, state: absent}
   - {path: /etc/apt/keyrings/primacy-pgdg.asc, state: absent}
+# Replication uses one connection, which moves at most one buffer per round trip: with Linux's 4 MB, 27 MB/s at 150 ms.
+host_base__pair_sysctls: >-
+  {{ {'net.ipv4.tcp_rmem': '4096 131072 67108864', 'net.ipv4.tcp_wmem': '4096 16384 67108864'}
+  if primacy_pair | default({}) and 'db' in group_names else {} }}

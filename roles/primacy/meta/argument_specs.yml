@@ -288,7 +288,7 @@ argument_specs:
       primacy_writer_dns:
         type: dict
         description:
-          - "`name`: a private [DNS name](../how-to/second-region.md#one-name-for-the-writer) that follows the primary, in any region."
+          - "`name`: a private [DNS name](../how-to/connect.md#one-dns-name-for-the-writer) that follows the primary, in any region."
           - Reissues PostgreSQL's certificates; PostgreSQL keeps running.
       primacy_secrets:
         type: str

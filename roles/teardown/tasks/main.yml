@@ -33,7 +33,7 @@
 - name: Remove the peering and the witness
   ansible.builtin.include_role:
     name: partner
-    tasks_from: disconnect
+    tasks_from: teardown
   when: primacy_pair_file is file
 
 - name: Give up the writer's DNS name

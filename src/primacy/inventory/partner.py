@@ -30,6 +30,9 @@ def check(values: Values) -> None:
     if values.get("ha_stack") == "pacemaker":
         what = "ha_stack is 'pacemaker', which knows nothing of a partner"
         raise _refused(what, "change the stack first, with change_stack.yml")
+    if int(values.get("postgresql_version") or 17) < 14:
+        what = "postgresql_version is 13, whose pg_rewind cannot rewind to a standby leader"
+        raise _refused(what, "upgrade first, with upgrade_postgresql.yml")
     _check_room(values)
     witness = values.get("primacy_witness_region") or ""
     if witness == "none":

@@ -41,9 +41,10 @@ def connect(wish: Wish, root: Path) -> dict[str, Any]:
     return {"changed": bool(changed)}
 
 
-def disconnect(wish: Wish, root: Path) -> dict[str, Any]:
+def _disconnect(wish: Wish, root: Path) -> dict[str, Any]:
     known = shared_secrets.record(shared_secrets.of_directory(root))
     own, other, changed = known["own"], known["partner"], []
+    own["vpc_id"] = own["vpc_id"] or wish.get("vpc_id")  # the record has none before the first instance
     if other and own["vpc_id"]:
         changed += network.disconnect(client("ec2", own["region"]), own, other, wish["client_cidrs"])
     if other and (region := own["equal"]["primacy_witness_region"]) != "none":
@@ -85,8 +86,14 @@ def leave(wish: Wish, root: Path) -> dict[str, Any]:
     if other and wish["name"]:
         route53 = client("route53", other["region"])
         writer_dns.check_unshared(route53, wish["name"], other["cluster"], _vpc(other))
-    done = disconnect(wish, root)
+    done = _disconnect(wish, root)
     pairing.forget(root, was_shared=bool(other))
+    return done | {"changed": True}
+
+
+def tear_down(wish: Wish, root: Path) -> dict[str, Any]:
+    done = _disconnect(wish, root)
+    pairing.forget(root, was_shared=False)  # the volumes that are kept have the old passwords
     return done | {"changed": True}
 
 
@@ -99,8 +106,8 @@ def run(step: str, wish: Wish) -> dict[str, Any]:
     if step in ("check", "record"):
         return record(wish, root, writes=step == "record" and not wish["check_mode"])
     if wish["check_mode"]:
-        return {"changed": step in ("leave", "disconnect")}
-    return {"connect": connect, "name": name, "leave": leave, "disconnect": disconnect}[step](wish, root)
+        return {"changed": step in ("leave", "teardown")}
+    return {"connect": connect, "name": name, "leave": leave, "teardown": tear_down}[step](wish, root)
 
 
 def main(step: str, wish: Wish) -> None:

@@ -17,12 +17,14 @@ from typing import Any
 
 from botocore.exceptions import BotoCoreError, ClientError
 
+from failover_agent.errors import AgentError
+from failover_agent.restore.preview import existing_systems
 from primacy.partner import BRIEF, PATIENT, Refused, client, description, network, shared_secrets
 from primacy.partner.description import Description
 from primacy.partner.shared_secrets import RECORD, Files
 
 Wish = Mapping[str, Any]  # `partner__wish` in roles/partner/vars/main.yml
-UNANSWERED = (BotoCoreError, ClientError, OSError)
+UNANSWERED = (AgentError, BotoCoreError, ClientError, OSError)
 CERTIFICATES_MARKER = "replication-by-certificate"
 
 
@@ -138,6 +140,12 @@ def _first_files(
             f"{name} has a database, and this cluster would adopt or restore another",
             "remove postgresql_adopt_host and restore_cluster: a standby cluster copies its partner",
         )
+    if own["backup"] and existing_systems(own["region"], own["backup"]["bucket"], own["backup"]["stanza"]):
+        # Even with the same system identifier, it may hold timelines that the pair would use again (N2).
+        raise Refused(
+            f"the bucket {own['backup']['bucket']} has the backups of an earlier cluster of this name",
+            "choose another primacy_cluster or primacy_backup_bucket",
+        )
     files = shared_secrets.inherited(partner.files, other["generation"], own["cluster"])
     if own["replication_auth"] == "certificate":  # its agents offer them from the start
         files = {CERTIFICATES_MARKER: b"Every node offers its certificate for replication.\n"} | files
@@ -150,7 +158,10 @@ def _check_related(
     """Refuse unless one of the two was built as the other's standby cluster."""
     is_related = (
         other
-        and any(shared_secrets.record(files).get("partner") for files in (ours, theirs))
+        and (
+            shared_secrets.record(ours).get("partner")
+            or (own["members"] and shared_secrets.record(theirs)["partner"])
+        )
         and ours["ca.crt"] == theirs["ca.crt"]
         and shared_secrets.identifier(ours, own["generation"])
         == shared_secrets.identifier(theirs, other["generation"])

@@ -8,6 +8,7 @@ import boto3
 import pytest
 from tests.unit.partner.clusters import EQUAL, Cluster
 
+from primacy.partner import pairing
 from primacy.secret_store.account import Account
 from primacy.secret_store.working_copy import opened
 
@@ -171,3 +172,19 @@ def test_a_cluster_that_leaves_gets_replication_passwords_that_the_other_never_l
 
     assert shop.files()["passwords/replication"] == "passwords/replication of shop"
     assert len(standby.files()["passwords/replication"]) == 32
+
+
+def test_a_cluster_that_was_torn_down_joins_again_only_as_a_new_one(shop, standby):
+    standby.ec2.terminate_instances(InstanceIds=[shop.partner()["members"][0]["instance_id"]])
+    standby.step("teardown")
+
+    assert "delete its secrets" in standby.refusal()
+
+
+def test_a_new_cluster_does_not_continue_the_backups_of_an_earlier_one(shop, new, monkeypatch):
+    new.own["backup"] = {"bucket": "old", "stanza": new.name}
+    monkeypatch.setattr(
+        pairing, "existing_systems", lambda *place: ["7001"] * (place == (new.region, "old", new.name))
+    )
+
+    assert "backups of an earlier cluster" in new.refusal()

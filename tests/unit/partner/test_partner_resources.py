@@ -57,12 +57,11 @@ def test_the_witness_stays_until_the_second_cluster_has_left(lab, connected, ord
     first, second = connected[::order]
     dynamodb = lab.client("dynamodb", region=WITNESS)
 
-    first.step("disconnect")
+    first.step("teardown")
     assert (len(dynamodb.list_tables()["TableNames"]), first.route_to(second)) == (1, {})
     assert "active" not in peering_states(first)
-    assert not first.step("disconnect")["changed"]
 
-    second.step("disconnect")
+    second.step("teardown")
     assert (dynamodb.list_tables()["TableNames"], second.route_to(first)) == ([], {})
 
 
@@ -74,7 +73,7 @@ def test_a_peering_of_the_users_is_used_and_kept(shop, standby):
     standby.ec2.accept_vpc_peering_connection(VpcPeeringConnectionId=name)
 
     shop.step("connect")
-    shop.step("disconnect")
+    shop.step("teardown")
 
     assert (peering_states(shop), shop.route_to(standby)["VpcPeeringConnectionId"]) == (["active"], name)
 
@@ -90,7 +89,7 @@ def test_the_partners_rules_go_unless_its_clients_are_admitted_anyway(connected,
         rule = {"IpProtocol": "tcp", "FromPort": port, "ToPort": port, "IpRanges": ranges}
         shop.ec2.authorize_security_group_ingress(GroupId=group, IpPermissions=[rule])
 
-    shop.step("disconnect", client_cidrs=client_cidrs)
+    shop.step("teardown", client_cidrs=client_cidrs)
 
     rules = shop.ec2.describe_security_groups(GroupIds=[group])["SecurityGroups"][0]["IpPermissions"]
     found = sorted((one["CidrIp"], rule["FromPort"]) for rule in rules for one in rule["IpRanges"])

@@ -41,6 +41,7 @@ def test_these_are_accepted(change):
             "ABSOLUTE_PATH",
         ),
         ({"primacy_cluster": "shop-dr"}, "both clusters are called"),
+        ({"postgresql_version": 13}, "pg_rewind"),
         ({"ha_stack": "pacemaker"}, "change_stack.yml"),
         ({"primacy_witness_region": ""}, "not a third region"),
         ({"primacy_witness_region": "eu-west-1"}, "not a third region"),
