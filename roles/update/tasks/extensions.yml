@@ -15,7 +15,9 @@
   changed_when: update__extensions.rc == 0 and (update__extensions.stdout | from_json).extensions | length > 0
   failed_when: false
   check_mode: false
-  when: inventory_hostname == (update__status.stdout | from_json).holder
+  when:
+    - inventory_hostname == (update__status.stdout | from_json).holder
+    - (update__status.stdout | from_json).partner.state | default('') != 'standby' # the writer's update reaches it as WAL
 
 - name: Fail if an extension was not updated
   ansible.builtin.fail:

@@ -185,9 +185,11 @@ def apply(asked: Request) -> Result:
     _refuse_the_primary(asked)
     if server and asked.lower:
         server.await_replay()
+    # The only node of a standby cluster restarts like any standby.
+    in_place = asked.alone and POSTGRES in units and not (server and server.is_standby())
     if not reboot:
-        _restart(asked, set(units), set(before["services"]))
-    return {"reboot": reboot, "in_place": not reboot and asked.alone and POSTGRES in units}
+        _restart(asked, set(units) - ({POSTGRES} if in_place else set()), set(before["services"]))
+    return {"reboot": reboot, "in_place": in_place and not reboot}
 
 
 def _restart(asked: Request, units: set[str], ran: set[str]) -> None:
@@ -204,7 +206,7 @@ def _restart(asked: Request, units: set[str], ran: set[str]) -> None:
     if units & {*PACEMAKER}:
         for unit in reversed(stack):  # a clean exit is not fenced; Pacemaker stops PostgreSQL first
             systemctl("stop", unit)
-    elif POSTGRES in units and not asked.alone:
+    elif POSTGRES in units:
         systemctl("stop", POSTGRES)
     for unit in stack:
         systemctl("start", unit)

@@ -146,6 +146,9 @@ class Server:
     def is_primary(self) -> bool:
         return self.value("SELECT pg_is_in_recovery()") == "f"
 
+    def is_standby(self) -> bool:
+        return self.value("SELECT pg_is_in_recovery()") == "t"
+
     def reload(self) -> None:
         before = self.value("SELECT pg_conf_load_time()")
         if self.value("SELECT pg_reload_conf()"):
