@@ -8,6 +8,12 @@
   check_mode: false # the program changes nothing then
   register: partner__done
   changed_when: partner__done.rc == 0 and (partner__done.stdout | from_json).changed
+  failed_when: false
+
+- name: Fail with the step's message
+  ansible.builtin.fail:
+    msg: "{{ partner__done.stderr or partner__done.msg }}"
+  when: partner__done.rc != 0
 
 - name: Report a service that does not answer
   ansible.builtin.debug:
