@@ -293,3 +293,23 @@ def test_a_reason_cannot_drive_the_terminal_or_add_a_line(tmp_path: Path) -> Non
 
     assert "\x1b" not in hostile
     assert hostile.count("\n") == harmless.count("\n")
+
+
+@pytest.mark.parametrize(
+    ("rule", "follows", "kind", "lost"),
+    [("claim-to-rebuild", False, "region-change", "unknown"), ("claim", True, "failover", "nothing")],
+)
+def test_a_standby_leader_is_not_told_as_a_primary(
+    tmp_path: Path, rule: str, follows: bool, kind: str, lost: str
+) -> None:
+    store = MemoryLeaseStore()
+    recorder = Recorder("db2", tmp_path / "db2.json", lambda: store)
+    claim = {"step": "claim", "rule": rule, "epoch": 4, "old": "db1", "released": False, "term": 2}
+    for line in (logfmt.line("primary-change", claim | {"follows": follows}), claimed(5)):
+        recorder.read(1000.0, line)
+    recorder.store()
+
+    (change,) = read_changes(store)
+
+    assert (change["standby_leader"], change["kind"], change["lost"]["state"]) == (True, kind, lost)
+    assert "no primary" not in as_text([change])

@@ -51,6 +51,7 @@ CLAIMS = {  # by the new primary's rule
     "restore-claims": ("restore", "an operator requested a point-in-time recovery"),
     "claim-with-loss": ("forced-failover", "an operator forced a failover and accepted the data loss"),
 }
+DIVERGED = "commits that only this cluster had are kept in diverged/ on its nodes"
 
 Note = Mapping[str, str]
 Change = dict[str, Any]
@@ -136,6 +137,15 @@ def _in_pair(old: str, claim: Note, left: Note) -> Change:
             {"standby_leader": True} if claim.get("claim_rule") in ("join-partner", "rejoin-partner") else {}
         )
     follows = claim.get("follows") == "true"
+    if not follows and claim.get("claim_rule") == "claim-to-rebuild":  # it logs the lease that it replaces
+        cause = f"the partner took over while no node held the lease of term {claim['term']}"
+        lost_term = {
+            "standby_leader": True,
+            "kind": "region-change",
+            "cause": cause,
+            "lost": _loss(None, DIVERGED),
+        }
+        return lost_term | _without_primary([], "", "")
     found: Change = {"term": int(claim["term"]), "standby_leader": follows}
     if follows:
         found |= _without_primary([], "", "") | {
@@ -148,7 +158,7 @@ def _in_pair(old: str, claim: Note, left: Note) -> Change:
     if because == "a switchover":
         lost = _loss(0, f"{left['term_writer']} had all WAL")
     elif follows:
-        lost = _loss(None, "commits that only this cluster had are kept in diverged/ on its nodes")
+        lost = _loss(None, DIVERGED)
     else:
         lost = _loss(None, "nothing after a switchover; otherwise whatever had not arrived from the partner")
     role = (
