@@ -281,6 +281,13 @@ class Follow:
 
 
 @dataclass(frozen=True, slots=True)
+class RemoveSlots:
+    """Stop this standby, and remove the files of these logical slots."""
+
+    names: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class Rewind:
     upstream: str
 
@@ -318,6 +325,7 @@ Action = (
     | LeaveFullDisk
     | StartStandby
     | Follow
+    | RemoveSlots
     | Rewind
     | Clone
 )

@@ -199,6 +199,9 @@ class Postgres(Protocol):
         Raises PostgresFailed at the first that fails; those before it are done.
         """
 
+    def remove_slots(self, names: Sequence[str]) -> None:
+        """Remove slots from the stopped server's data directory. Raises PostgresFailed."""
+
     def mend_roles(self) -> tuple[str, ...]:
         """Grant the internal roles on this primary all that standbys need; return what was missing.
 

@@ -25,6 +25,8 @@ def may_archive(context: AgentContext, name: str) -> dict[str, object]:
 
 
 def may_restore(context: AgentContext, name: str, segment_bytes: int) -> dict[str, object]:
+    if context.regions and name.endswith(".history"):  # an archive may have a stand-in for the partner's (X4)
+        return _answer("in a pair, timeline histories are only streamed")
     line = _line(context)
     why = why_not_restore(line, name, segment_bytes)
     return _answer(why or _why_stream(context, line, name, segment_bytes))

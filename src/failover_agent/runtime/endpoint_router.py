@@ -328,12 +328,12 @@ class EndpointRouter:
         )
 
     def _candidates(self, endpoint: Endpoint) -> list[e.Candidate]:
-        me, found = self._context.me, []
+        me, found, leads = self._context.me, [], self._context.keeper.leading_epoch() != 0
         for name, az in self._azs.items():
             # This node binds on demand. A node yet to report may have the address, but is not yet eligible.
             has_address = name == me or (endpoint.vip, name) not in self._lacking
             fitness, lag = self._fitness_of(endpoint.leads_to, name), self._lags.get(name, 0)
-            found.append(e.Candidate(name, az, fitness, name == me, has_address, lag))
+            found.append(e.Candidate(name, az, fitness, name == me, has_address, lag, leads))
         return found
 
     def _tables_with_choice(

@@ -46,6 +46,8 @@ def test_a_node_is_rewound_to_a_standby_and_keeps_only_what_it_lost(pair) -> Non
     db2.sql("CREATE TABLE kept AS SELECT 1 AS i")
     db2.postgres.stop(10)
     db2.postgres.start_standby("")
+    segment = on_disk.written_segments(db2.plan.wal_dir, 16 << 20)[-1].path
+    segment.with_name(f"00000003{segment.name[8:]}").touch()  # as its own rewind leaves them behind
 
     with entered(db1.namespace):
         note = with_partner(db1, 1).rewind("db2", lambda _: None)
@@ -108,3 +110,14 @@ def test_nothing_is_overwritten_unless_the_source_answers_and_the_wal_after_the_
 
     assert not isinstance(gone.value, RewindPostponed)
     until(lambda: follows(db1, db2))
+
+
+def test_a_removed_slot_is_gone_after_the_next_start(pair) -> None:
+    _, db2 = pair
+    db2.sql("SELECT pg_create_physical_replication_slot(name) FROM unnest('{gone,kept}'::name[]) name")
+    db2.postgres.stop(10)
+
+    db2.postgres.remove_slots(["gone", "never_there"])
+    db2.postgres.start_standby("db1")
+
+    assert db2.sql("SELECT slot_name FROM pg_replication_slots") == [("kept",)]

@@ -31,7 +31,7 @@ from failover_agent.core.model import Fork, Holder, LeaseSeen, Pairing, Server, 
 from failover_agent.core.regions import terms
 from failover_agent.core.regions.partner import PartnerLease, PartnerView, Witness, with_verified_stream
 from failover_agent.core.regions.problems import problems
-from failover_agent.core.replication.slots import RetainedWal
+from failover_agent.core.replication.slots import RetainedWal, Slot
 from failover_agent.core.rules import decide
 from failover_agent.core.rules.regions import CLAIMING, HOLDING
 from failover_agent.core.snapshot import HeldLease, Snapshot, SwitchoverRequest
@@ -62,7 +62,7 @@ def holding(state: str, term: int, partner: PartnerView | None, **more) -> Snaps
 def led_by(leader: Server, **more) -> Snapshot:
     heard = report(DB1, leader, holds=True)
     item = ITEM.but(pairing=Pairing("far", 1, "standby", streamed=True), timeline=leader.timeline)
-    told = replace(heard, report=replace(heard.report, serving=False, leads=True))
+    told = replace(heard, report=replace(heard.report, serving=False, leads=True, reads_open=True))
     return following.but(lease=LeaseSeen(item, NOW, NOW), heard=(told,), partner=view("writer", 1), **more)
 
 
@@ -183,6 +183,14 @@ def test_a_standby_cluster_restarts_at_once_for_a_higher_limit() -> None:
     held = replace(LEADING, held="max_connections is 100, the primary's 200")
 
     assert decide(holding("standby", 1, view("writer", 1), server=held)).rule == "restart-held"
+
+
+@pytest.mark.parametrize(("synced", "actions"), [(True, (a.RemoveSlots(("cdc",)),)), (False, ())])
+def test_a_standby_cluster_removes_only_its_failover_slots(synced: bool, actions: tuple) -> None:
+    kept = RetainedWal((Slot("cdc", logical=True, synced=synced),))
+
+    assert decide(holding("standby", 1, view("writer", 1), kept=kept)).actions == actions
+    assert decide(following.but(kept=kept)).actions == ()
 
 
 def test_a_cluster_with_an_attached_partner_never_runs_initdb() -> None:

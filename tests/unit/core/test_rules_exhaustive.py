@@ -231,7 +231,11 @@ def test_no_snapshot_lets_a_node_write_without_a_lease_it_can_prove(decided: Dec
             )
 
     fired |= {rule.name for rule in UPGRADING}  # test_upgrade_rules.py enumerates their snapshots
-    fired |= {"cascade", *(rule.name for rule in (*HOLDING, *CLAIMING))}  # and test_region_rules.py theirs
+    fired |= {
+        "cascade",
+        "stranded-slots",
+        *(rule.name for rule in (*HOLDING, *CLAIMING)),
+    }  # and test_region_rules.py theirs
     assert fired == {rule.name for rule in RULES}, "a rule that never fires is dead code"
 
 

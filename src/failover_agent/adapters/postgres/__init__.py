@@ -186,6 +186,9 @@ class LocalPostgres:
     def change_slots(self, changes: Sequence[Change]) -> None:
         self._slots.change(changes)
 
+    def remove_slots(self, names: Sequence[str]) -> None:
+        self._slots.remove(names)
+
     def mend_roles(self) -> tuple[str, ...]:
         return self._roles.mend()
 

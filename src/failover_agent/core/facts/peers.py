@@ -191,7 +191,7 @@ def serving_holder(s: Snapshot) -> NodeReport | None:
         return None
     named = isinstance(s.lease, LeaseSeen) and report.server.timeline <= s.lease.item.timeline
     if named and report.leads and isinstance(s.lease, LeaseSeen) and s.lease.item.follows:
-        return report if _may_follow_standby(s, report.server) else None
+        return report if _may_follow_standby(s, report) else None
     return report if named and report.server.state is ServerState.PRIMARY else None
 
 
@@ -204,28 +204,29 @@ def _partners_holder(s: Snapshot) -> NodeReport | None:
     if lease is None or theirs is None or report is None or not isinstance(report.server, Server):
         return None
     if theirs.handed_at is not None and theirs.term == own.term + 1:
-        return report if _may_follow_standby(s, report.server) else None
+        return report if _may_follow_standby(s, report) else None
     writes = theirs.state == "writer" and theirs.term == own.term == view.highest_term
     is_named = report.server.timeline <= lease.timeline and report.name.endswith(f".{lease.holder}")
     return report if writes and is_named and report.server.state is ServerState.PRIMARY else None
 
 
-def _may_follow_standby(s: Snapshot, theirs: Server) -> bool:
+def _may_follow_standby(s: Snapshot, leader: NodeReport) -> bool:
     """True unless that would replace this node's data by a standby's that may be older.
 
     A standby that streams from the writer is current. One that is merely behind this node catches up.
+    A copy waits until the leader's gate is open, because opening it destroys every connection (G7).
     """
-    mine = s.server
-    if theirs.state is not ServerState.STANDBY:
+    mine, theirs = s.server, leader.server
+    if not isinstance(theirs, Server) or theirs.state is not ServerState.STANDBY:
         return False
     if not isinstance(mine, Server) or mine.state is ServerState.ABSENT:
-        return True
+        return leader.reads_open
     if mine.state is not ServerState.STARTING and not f.a_rewind_was_interrupted(s):
         if choose_way(mine, mine.received_lsn, theirs) is RejoinMethod.FOLLOW:
             return True
         if is_behind(theirs, mine):
             return False
-    return theirs.streaming and is_qualified(theirs.upstream)
+    return leader.reads_open and theirs.streaming and is_qualified(theirs.upstream)
 
 
 def i_cascade_through_a_slot(s: Snapshot) -> bool:

@@ -39,6 +39,18 @@ def my_slot_may_stop_me(s: Snapshot) -> bool:
     return tried_s >= (SLOT_TAKEN_S if taken else SLOT_DOUBT_S)
 
 
+def stranded_slots(s: Snapshot) -> tuple[str, ...]:
+    """Return the failover slots that a standby cluster still has from its time as the writer.
+
+    Nothing advances them, they hold back the new writer's vacuum, and SQL cannot drop a synchronized one.
+    """
+    item = s.item()
+    left = (
+        slot for slot in s.kept.slots if slot.logical and not slot.active and (slot.failover or slot.synced)
+    )
+    return tuple(slot.name for slot in left) if item is not None and item.follows else ()
+
+
 def the_wal_i_need_is_gone(s: Snapshot) -> bool:
     """True if the primary no longer has the WAL we need, and none has come from an archive for a while."""
     holder = serving_holder(s)

@@ -122,7 +122,7 @@ def _of_the_data(s: Snapshot) -> tuple[AgentError, ...]:
             found.append(_replay_held(s.server.held))
     if s.restoring is not None and not s.restoring.is_over:
         found.append(_restores(s.restoring))
-    elif s.half_rewound:
+    elif s.half_rewound and not s.job.startswith("rewind"):
         found.append(half_rewound(HERE))
     return tuple(found)
 

@@ -45,6 +45,7 @@ class Candidate:
     is_primary: bool = False
     has_address: bool = False
     lag_bytes: int = 0
+    leads: bool = False  # in place of a primary, in a standby cluster
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,7 +181,7 @@ def _turns_to_a_new_primary(c: Candidate, moment: Moment) -> bool:
 
 def _what(endpoint: Endpoint, chosen: Candidate, az: str) -> str:
     if chosen.is_primary and endpoint.leads_to == "reader":
-        return "the primary"
+        return "the standby leader" if chosen.leads else "the primary"
     kind = "standby" if endpoint.leads_to == "reader" else "pooler"
     return f"a {kind} of {'this' if chosen.az == az else 'another'} zone"
 

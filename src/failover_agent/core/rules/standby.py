@@ -13,6 +13,7 @@ from failover_agent.core.rules.rule import Rule, do
 from failover_agent.core.snapshot import (
     Clone,
     Follow,
+    RemoveSlots,
     Rewind,
     StartStandby,
     StopPostgres,
@@ -103,6 +104,14 @@ STANDBY = (
         when=(f.i_am_a_standby, o.another_node_serves, o.i_follow_somebody_else),
         then=lambda s: (Follow(p.holder(s)),),
         because="the primary has changed: following the new one",
+    ),
+    Rule(
+        "stranded-slots",
+        when=(f.i_am_a_standby, lambda s: bool(k.stranded_slots(s)), o.another_node_serves),
+        then=lambda s: (RemoveSlots(k.stranded_slots(s)),),
+        because="this is a standby cluster now: restarting PostgreSQL without its failover slots",
+        detail=lambda s: ", ".join(k.stranded_slots(s)),
+        do="Create the slots again in the writer. Their consumers need a new copy of the data.",
     ),
     Rule(
         "cascade",

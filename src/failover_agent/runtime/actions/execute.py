@@ -68,6 +68,7 @@ class Executor:
             s.LeaveFullDisk: lambda _: leave_full_disk(context),
             s.StartStandby: self._start_standby,
             s.Follow: self._follow,
+            s.RemoveSlots: self._remove_slots,
             s.Rewind: self._rewind,
             s.Clone: self._clone,
         }
@@ -238,6 +239,13 @@ class Executor:
                 raise
 
         context.jobs.start("start", start)
+
+    def _remove_slots(self, action: s.RemoveSlots) -> None:
+        def remove(_: Progress) -> None:
+            self._context.ports.postgres.stop(FENCE_STOP_S)
+            self._context.ports.postgres.remove_slots(action.names)
+
+        self._context.jobs.start("remove-slots", remove)
 
     def _rewind(self, action: s.Rewind) -> None:
         context, postgres = self._context, self._context.ports.postgres

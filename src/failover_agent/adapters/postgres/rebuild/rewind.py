@@ -45,10 +45,13 @@ REWIND_TIMEOUT_S = 6 * 3600.0
 SOURCE_TIMEOUT_S = 10
 CHECKPOINT_S = 1800.0
 FETCH_S = 120.0
-# The source's timeline. A standby shows it to this role only in the names of its segments.
+# The source's timeline. A standby shows it to this role only in the names of its segments. Those that
+# its own rewind left behind have no history file.
 _TIMELINE = """
 SELECT ('x' || left(CASE WHEN pg_is_in_recovery()
-         THEN (SELECT max(name) FROM pg_ls_dir('pg_wal', true, false) name WHERE name ~ '^[0-9A-F]{24}$')
+         THEN (SELECT max(name) FROM pg_ls_dir('pg_wal', true, false) name
+                WHERE name ~ '^[0-9A-F]{24}$' AND (name ~ '^00000001'
+                   OR (pg_stat_file('pg_wal/' || left(name, 8) || '.history', true)).size IS NOT NULL))
          ELSE pg_walfile_name(pg_current_wal_insert_lsn()) END, 8))::bit(32)::int
 """
 # True once the control file names that timeline where pg_rewind looks for it; `%s`: from PostgreSQL 16.
@@ -78,7 +81,7 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
         is_postponed = plan.partners and (isinstance(error, LoginRefused) or _NO_SOURCE.search(error.args[0]))
         raise (RewindPostponed if is_postponed else RewindNotBegun)(
             str(error.args[0]),
-            hint=error.hint,
+            hint=RewindPostponed.remedy if is_postponed else error.hint,
             object=error.object,
             value=error.value,
             expected=error.expected,

@@ -90,6 +90,15 @@ class Slots:
         if changes:
             self._sql.together("slots", carry_out, CHANGE_TIMEOUT_S, commits=False)
 
+    def remove(self, names: Sequence[str]) -> None:
+        """Rename the slots as PostgreSQL does when it drops one; it deletes them at its next start."""
+        try:
+            for path in (self._plan.data_dir / "pg_replslot" / name for name in names):
+                if path.exists():
+                    path.rename(path.with_suffix(".tmp"))
+        except OSError as error:
+            raise PostgresFailed(f"a slot cannot be removed: {error}", hint="Check the disk.") from error
+
     def _statement(self, change: Change) -> str:
         match change:
             case CreateSlot(name):
