@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import TypeVar
 
@@ -20,6 +21,27 @@ class Found:
 
     def __str__(self) -> str:
         return "\n".join([f"after {self.states} states:", *self.story])
+
+
+def shortest(
+    first: T, following: Callable[[T], Iterable[tuple[str, T]]], broken: Callable[[T], str]
+) -> Found:
+    """Return the shortest story from `first` to a state in which `broken` names a promise."""
+    came_from: dict[T, tuple[T, str] | None] = {first: None}
+    todo = deque([first])
+    while todo:
+        state = todo.popleft()
+        if why := broken(state):
+            story = [why]
+            while step := came_from[state]:
+                state, event = step
+                story.append(event)
+            return Found(len(came_from), tuple(reversed(story)))
+        for event, after in following(state):
+            if after not in came_from:
+                came_from[after] = (state, event)
+                todo.append(after)
+    return Found(len(came_from), ())
 
 
 def find_loss(rules: Rules, bounds: Bounds, most_states: int = 500_000) -> Found:

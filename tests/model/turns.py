@@ -9,7 +9,6 @@ the other, unless an operator accepted that; and once the faults end, one of the
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cache
@@ -17,7 +16,7 @@ from typing import NamedTuple
 
 from failover_agent.core.lease import turns
 from failover_agent.core.model import LeaseItem
-from tests.model.search import Found
+from tests.model.search import Found, shortest
 from tests.model.state import put
 
 NAMES = ("blue", "green")  # generations 1 and 2
@@ -204,18 +203,8 @@ def search(rules: Rules, *, closes: int, faults: int, seizures: int, only: str =
     """Return the shortest story that breaks a promise, or the one named by `only`; none if all hold."""
     items = (Item(0, True), Item(0, not rules.begins_without))
     first = State(items, tuple(map(Holder, items)), closes, faults, seizures)
-    came_from: dict[State, tuple[State, str] | None] = {first: None}
-    todo = deque([first])
-    while todo:
-        state = todo.popleft()
-        if (why := broken(state, rules)) and only in ("", why):
-            story = [why]
-            while step := came_from[state]:
-                state, event = step
-                story.append(event)
-            return Found(len(came_from), tuple(reversed(story)))
-        for event, after in successors(state, rules):
-            if after not in came_from:
-                came_from[after] = (state, event)
-                todo.append(after)
-    return Found(len(came_from), ())
+
+    def breaks(s: State) -> str:
+        return why if (why := broken(s, rules)) and only in ("", why) else ""
+
+    return shortest(first, lambda s: successors(s, rules), breaks)

@@ -180,7 +180,7 @@ def no_claim_without_seals(h: History) -> list[str]:
     found = []
     for claim in h.landed:
         item, sync = claim.before, claim.before.sync
-        promised = item.mode != "async" and item.system_identifier
+        promised = item.mode != "async" and item.system_identifier and not claim.item.follows  # X3
         if not promised or claim.accepted or _was_offered(claim):
             continue
         if claim.by not in item.may_claim:

@@ -17,7 +17,7 @@ def note(world: World, host: Host, item: LeaseItem, only_if: Absent | Version) -
     if stands is None or wal is None or only_if != Version(stands.epoch, stands.token):
         return  # the store refuses it: the claimant judged by what stood there before
     better = tuple(o.name for o in world.hosts.values() if _is_surely_better(world, o, host))
-    gets_the_rest = stands.pairing is not None and stands.pairing.state == "standby"  # from the partner
+    gets_the_rest = item.pairing is not None and item.pairing.state == "standby"  # from the partner
     world.history.claims.append(
         ClaimSent(
             world.scheduler.now,

@@ -73,7 +73,12 @@ def the_reported_loss_is_right(h: PairHistory) -> list[str]:
 def _is_right(h: PairHistory, order: Order, loss: Mapping[str, Any], crossing: Crossing) -> bool:
     if not loss:  # the term had begun already
         return crossing.begun_at < order.begin + FORWARDED_S
-    most = max(0, crossing.partner_lsn - crossing.fork.lsn) if h.has_witness else math.inf
+    new = {p.timeline for p in h.clusters[order.cluster].promotions if p.at >= crossing.at}
+    theirs = (w for name, own in h.clusters.items() if name != order.cluster for w in own.writes)
+    ends = [w.item.lsn for w in theirs if w.at <= order.end and w.item.timeline not in new]
+    most = (
+        max(crossing.fork.lsn, crossing.partner_lsn, *ends) - crossing.fork.lsn if h.has_witness else math.inf
+    )
     return Fork(loss["timeline"], lsn.parse(loss["lsn"])) == crossing.fork and (loss["bytes"] or 0) <= most
 
 

@@ -14,7 +14,7 @@ from failover_agent.ports import LeaseStore, Peers
 from failover_agent.runtime.agent import Ports
 from failover_agent.runtime.regions import Partner
 from tests.sim.commits import RUNNING
-from tests.sim.host import Host
+from tests.sim.host import Host, Session
 from tests.sim.life import Life
 from tests.sim.network import Network, Way
 from tests.sim.postgres import SimPostgres
@@ -22,6 +22,7 @@ from tests.sim.regions.history import Replaced
 from tests.sim.regions.peering import PartnerPeers, SimWitness
 from tests.sim.regions.postgres import PairedPostgres, PairedReceiver
 from tests.sim.replication import Receiver
+from tests.sim.wal import commits_of
 from tests.sim.world import World
 
 if TYPE_CHECKING:
@@ -99,6 +100,15 @@ class Cluster(World):
     def promoted(self, host: Host) -> None:
         self.pair.promoted(self, host)
         super().promoted(host)
+
+    def open_session(self, host: Host, *, as_reader: bool, local: bool = False) -> Session:
+        """X3: once the cluster follows, its readers see no commit that the partner's takeover lost."""
+        item, wal = self.item(), host.postgres.wal
+        for last in self.pair.history.crossings[-1:] if as_reader and wal and item and item.follows else ():
+            is_lost = last.cluster != self.name and last.how == "takeover"
+            if is_lost and wal and not commits_of(wal).isdisjoint(last.missing):
+                self.mistake(host, "X3", f"it admits a reader to commits that term {last.term} has lost")
+        return super().open_session(host, as_reader=as_reader, local=local)
 
     # Replication and copies
 

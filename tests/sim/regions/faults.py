@@ -6,12 +6,15 @@ import random
 from collections.abc import Callable
 from functools import partial
 
+from failover_agent.core.model import ServerState
+from failover_agent.core.replication.quorum import NOBODY
 from tests.sim.faults import Faults
 from tests.sim.faults_network import Undo
 from tests.sim.host import Host
 from tests.sim.network import Way
 from tests.sim.regions.cluster import Cluster
 from tests.sim.regions.pair import Pair
+from tests.sim.regions.postgres import postgres_of
 from tests.support.generations import IN_A_PAIR
 
 Kind = Callable[[Cluster], Undo]
@@ -33,7 +36,13 @@ class RegionFaults:
         self.local = {c.name: Faults(c, c.dice_for(f"faults {dice.random()}")) for c in pair.clusters}
         self.kinds: tuple[Kind, ...] = (
             *(self.peering_cut, self.peering_cut, self.peering_one_way, self.node_off_the_peering),
-            *(self.peering_poor, self.region_lost, self.region_cut_off, self.witness_lost),
+            *(
+                self.peering_poor,
+                self.holder_cut_off,
+                self.region_lost,
+                self.region_cut_off,
+                self.witness_lost,
+            ),
             *(self.witness_away_here, self.witness_unreliable, self.witness_unreliable, self.dies_at),
         )
 
@@ -86,6 +95,31 @@ class RegionFaults:
         faults = self.local[cluster.name]
         return together(*(faults.power_loss(host, 0.0) for host in cluster.hosts.values()))
 
+    def region_destroyed(self, cluster: Cluster) -> Undo:
+        """Its instances are rebuilt with empty volumes. Its lease remains."""
+        undo = self.region_lost(cluster)
+        for host in cluster.hosts.values():
+            pg = postgres_of(host)
+            pg.wal, pg.system, pg.state, pg.half_rewound, host.token = (
+                None,
+                "",
+                ServerState.ABSENT,
+                False,
+                False,
+            )
+            pg.written = NOBODY
+            pg.has_slots.clear()
+            host.state_notes.pages.clear()
+        return undo
+
+    def holder_cut_off(self, cluster: Cluster) -> Undo:
+        """Only the lease holder reaches neither partner nor witness."""
+        item = cluster.item()
+        host = cluster.hosts[item.last_holder if item is not None and item.last_holder else "db1"]
+        links = self._links(cluster, [host])
+        away = self._witness(cluster, Way(away=True), host.name)
+        return together(self._cut(links + [(b, a) for a, b in links]), away)
+
     def region_cut_off(self, cluster: Cluster) -> Undo:
         """It is alive and has its clients, but reaches neither partner nor witness."""
         return together(self.peering_cut(cluster), self.witness_away_here(cluster))
@@ -95,8 +129,8 @@ class RegionFaults:
 
     # The witness
 
-    def _witness(self, cluster: Cluster, way: Way) -> Undo:
-        ways = cluster.witness_ways[""]
+    def _witness(self, cluster: Cluster, way: Way, node: str = "") -> Undo:
+        ways = cluster.witness_ways.setdefault(node, [])
         ways.append(way)
         return lambda: ways.remove(way)
 

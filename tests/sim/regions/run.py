@@ -71,16 +71,16 @@ def _heals(pair: Pair) -> bool:
 
 
 class _Operator:
-    """Does what the manual asks of a person: `attach`, and `detach` where the partner has detached."""
+    """Does what the manual asks of a person: `attach`, and `detach` or `takeover` where no writer is left."""
 
     def __init__(self, pair: Pair) -> None:
         self._pair, self._dice = pair, pair.dice_for(f"operator {pair.scheduler.now}")
         self._next_at = 0.0
 
-    def _order(self, cluster: Cluster, step: str) -> None:
+    def _order(self, cluster: Cluster, step: str, **words: object) -> None:
         if self._pair.scheduler.now >= self._next_at:
             self._next_at = self._pair.scheduler.now + AGAIN_S
-            order(cluster, self._dice, step)
+            order(cluster, self._dice, step, **words)
 
     def attaches(self) -> bool:
         first = self._pair.clusters[0]
@@ -94,6 +94,13 @@ class _Operator:
             lend_a_hand(cluster)
             if (item := cluster.item()) and item.follows and not _is_paired(cluster.partner):
                 self._order(cluster, "detach")
+            elif (
+                item
+                and item.pairing
+                and item.pairing.state == "standby"
+                and _has_lost_its_data(cluster.partner)
+            ):
+                self._order(cluster, "takeover", accept_loss=True)
         return is_whole(self._pair)
 
 
@@ -104,6 +111,14 @@ def _is_paired(cluster: Cluster) -> bool:
     return (item := cluster.item()) is not None and item.is_paired
 
 
+def _is_empty(cluster: Cluster) -> bool:
+    return all(host.postgres.wal is None for host in cluster.hosts.values())
+
+
+def _has_lost_its_data(cluster: Cluster) -> bool:
+    return (item := cluster.item()) is not None and not item.follows and _is_empty(cluster)
+
+
 def is_whole(pair: Pair) -> bool:
     """True if one cluster writes and every other node streams its WAL, or both are detached and healthy."""
     writer, standby = pair.roles()
@@ -111,8 +126,7 @@ def is_whole(pair: Pair) -> bool:
     if ours is None or ours.pairing is None or primary is None or not is_healthy(writer):
         return False
     if ours.pairing.state == "detached":
-        is_empty = all(host.postgres.wal is None for host in standby.hosts.values())
-        return is_empty or (not _is_paired(standby) and is_healthy(standby))
+        return _is_empty(standby) or (not _is_paired(standby) and is_healthy(standby))
     if theirs is None or theirs.pairing is None or theirs.paused or standby.is_handing_over():
         return False
     if (theirs.pairing.state, theirs.pairing.term) != ("standby", ours.pairing.term):
@@ -176,6 +190,8 @@ def _detach(pair: Pair, dice: random.Random) -> None:
 
 def _one_is_lost(pair: Pair, dice: random.Random) -> None:
     faults = RegionFaults(pair, dice)
-    kind = dice.choice((faults.witness_lost, faults.region_lost, faults.peering_cut))
-    faults.strike(kind, pair.roles()[1], 2 * PERMISSION_S)
+    writer, standby = pair.roles()
+    lost = [(faults.witness_lost, writer), (faults.peering_cut, writer), (faults.region_lost, standby)]
+    lost += [(faults.holder_cut_off, writer)] if len(writer.in_service()) > 1 else []
+    faults.strike(*dice.choice(lost), 2 * PERMISSION_S)
     _quiet(pair, "one is lost", lambda: pair.run(PERMISSION_S + 3))

@@ -30,7 +30,7 @@ class Stories:
             *(self._takeover,) * 5,
             *(self._switchover,) * 4,
             *(self._both_take_over, self._failover_behind_the_partner, self._any_orders),
-            *(self._any_orders, self._detach),
+            *(self._any_orders, self._detach, self._rebuilt),
         )
         story = self._dice.choice(stories)
         self._writer.trace("", "story", {"is": story.__name__})
@@ -70,7 +70,14 @@ class Stories:
     def _takeover(self) -> float:
         """The writer is lost, cut off, or reaches only one of partner and witness. Either side fails over."""
         dice, f, writer, standby = self._dice, self._faults, self._writer, self._standby
-        kinds = (f.region_lost, f.region_cut_off, f.region_cut_off, f.peering_cut, f.witness_away_here)
+        kinds = (
+            f.region_lost,
+            f.region_cut_off,
+            f.region_cut_off,
+            f.peering_cut,
+            f.witness_away_here,
+            f.holder_cut_off,
+        )
         self._within(0, 3, partial(f.strike, dice.choice(kinds), writer, dice.uniform(10, 50)))
         if self._maybe(0.3):
             f.strike(dice.choice((f.witness_unreliable, f.dies_at)), standby, dice.uniform(3, 30))
@@ -85,6 +92,15 @@ class Stories:
         elif self._maybe(0.3):
             self._within(0, 25, partial(self._hurt, standby))
         return dice.uniform(28, 38)
+
+    def _rebuilt(self) -> float:
+        """The writer loses all its data, and returns empty before or after the takeover."""
+        item = self._standby.item()
+        if item is None or item.pairing is None or not item.pairing.streamed:
+            return self._takeover()
+        self._faults.strike(self._faults.region_destroyed, self._writer, self._dice.uniform(2, 30))
+        self._within(0, 5, partial(take_over, self._standby, self._dice))
+        return 15.0
 
     def _switchover(self) -> float:
         dice, f, clusters = self._dice, self._faults, self._pair.clusters

@@ -54,13 +54,19 @@ def i_lack_write_permission(s: Snapshot) -> bool:
 
 
 def the_pair_has_ended(s: Snapshot) -> bool:
-    """True if a cluster has detached in this term, so that no takeover can follow."""
+    """True if a cluster has detached in this term or earlier, so that no takeover can follow."""
     item, view = s.item(), s.partner
     if item is None or item.pairing is None or view is None:
         return False
     theirs, witness = view.pairing, view.witness
-    by_partner = theirs is not None and not theirs.is_attached and theirs.term == item.pairing.term
-    return by_partner or (witness is not None and witness.ended and witness.term == item.pairing.term)
+    term, is_fresh = item.pairing.term, view.silent_s <= FRESH_S  # an old answer may be a former partner's
+    if (
+        theirs is not None
+        and not theirs.is_attached
+        and (theirs.term == term or (theirs.term < term and is_fresh))
+    ):
+        return True
+    return witness is not None and witness.ended and witness.term == term
 
 
 def a_region_switchover_was_ordered(s: Snapshot) -> bool:

@@ -369,7 +369,7 @@ class LeaseKeeper:
 
     def leading_epoch(self) -> int:
         """Return the epoch in which this node is the standby leader, or 0."""
-        return mine.epoch if (mine := self.mine()) and mine.item.follows else 0
+        return mine.epoch if (mine := self._lease.mine) and mine.item.follows and self.mine() else 0
 
     def prepare(self, epoch: int) -> None:
         """Close the gate and end all sessions before a role change (G6, G7). Raises GateFailed."""

@@ -103,7 +103,7 @@ def take_over(step: Step) -> dict[str, object]:
     if own.state == "writer" and step.primary():
         return {"changed": False, "writer": regions.cluster, "term": own.term, "primary": step.primary()}
     before = step.read_witness() if regions.partner.witness else None
-    if before is not None and before.ended:
+    if before is not None and before.ended and before.term >= own.term:  # or a switchover overtook it
         why = f"{step.partner} has ended the pair"
         raise step.refused(why, "a pair", "To promote this cluster, run `failoverctl region detach`.")
     if own.state == "writer" and regions.view().highest_term > own.term:  # its loss cannot be shown yet
