@@ -10,13 +10,16 @@ from pathlib import Path
 
 from failover_agent.cli.version import own_version
 from rehearsal.benchmarks import page
+from tests.sim.regions.run import FIRST_SEED
 
-NAME = "seeds"
+NAME, PAIRS = "seeds", "pairs"
 
 
 def write(file: Path, first: int, seeds: int, failed: Sequence[int], took_s: float) -> None:
     """Replace the previous run's section of `file`, and nothing else."""
-    file.write_text(page.put(file.read_text(), NAME, part(first, seeds, failed, took_s)))
+    file.write_text(
+        page.put(file.read_text(), PAIRS if first >= FIRST_SEED else NAME, part(first, seeds, failed, took_s))
+    )
 
 
 def part(first: int, seeds: int, failed: Sequence[int], took_s: float) -> str:

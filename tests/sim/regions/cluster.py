@@ -47,6 +47,7 @@ class Cluster(World):
         self.pair, self.name, self._has_data = pair, name, has_data
         self.known: dict[str, Host] = {}  # the nodes of both clusters, by the names that they have here
         self.witness_ways: dict[str, list[Way]] = {"": [Way(slow_s=0.05)]}
+        self.destroyed_lsn = 0  # how far its WAL went when all volumes were lost
         super().__init__(pair.seed, 0, pair.shared)
 
     def dice_for(self, what: str) -> random.Random:

@@ -100,6 +100,7 @@ class RegionFaults:
         undo = self.region_lost(cluster)
         for host in cluster.hosts.values():
             pg = postgres_of(host)
+            cluster.destroyed_lsn = max(cluster.destroyed_lsn, pg.wal.written if pg.wal else 0)
             pg.wal, pg.system, pg.state, pg.half_rewound, host.token = (
                 None,
                 "",

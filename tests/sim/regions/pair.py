@@ -100,4 +100,4 @@ def _rank(cluster: Cluster) -> tuple[bool, int]:
 
 def _furthest(cluster: Cluster) -> int:
     on_disk = (host.postgres.wal.written for host in cluster.hosts.values() if host.postgres.wal)
-    return max([0, *on_disk, *(write.item.lsn for write in cluster.history.writes)])
+    return max([cluster.destroyed_lsn, *on_disk, *(write.item.lsn for write in cluster.history.writes)])

@@ -30,11 +30,11 @@ AGAIN_S = 2.0  # between two of the operator's attempts
 def phases(pair: Pair) -> None:
     dice = pair.dice_for("faults")
     is_early = dice.random() < 0.1  # the faults meet the attach and the first clones
-    if not is_early and not _heals(pair):
+    if not is_early and not heals(pair):
         return
     for _ in range(1 if dice.random() < 0.75 else 2):
         _under_faults(pair, dice)
-        if not _heals(pair) or not _is_paired(pair.roles()[0]):
+        if not heals(pair) or not _is_paired(pair.roles()[0]):
             return
     quiet = dice.choice((None, None, _switchover, _switchover, _one_is_lost, _takeover, _detach))
     if quiet is not None:
@@ -64,7 +64,7 @@ def _phase(pair: Pair, name: str, run: Callable[[], object]) -> bool:
     return whole
 
 
-def _heals(pair: Pair) -> bool:
+def heals(pair: Pair) -> bool:
     bound_s = HEALS_S + 6 * max(cluster.slowest.ttl_s for cluster in pair.clusters)
     operator = _Operator(pair)
     return _phase(pair, "liveness", lambda: until_settled(pair.clusters[0], bound_s, operator.looks))
@@ -169,7 +169,7 @@ def _await(pair: Pair, given: Order | None, limit_s: float) -> None:
 def _switchover(pair: Pair, dice: random.Random) -> None:
     def run() -> None:
         _await(pair, order(dice.choice(pair.clusters), dice, "switchover"), 30)
-        _heals(pair)
+        heals(pair)
 
     if pair.roles()[0].lag_limit_bytes:  # or else a single commit on its way is too much lag
         _quiet(pair, "switchover", run)
@@ -180,12 +180,12 @@ def _takeover(pair: Pair, dice: random.Random) -> None:
     faults.strike(dice.choice((faults.region_lost, faults.peering_cut)), writer, 90)
     _quiet(pair, "takeover", lambda: _await(pair, take_over(standby, dice), 60))
     faults.heal()
-    _heals(pair)
+    heals(pair)
 
 
 def _detach(pair: Pair, dice: random.Random) -> None:
     _quiet(pair, "detach", lambda: _await(pair, order(dice.choice(pair.clusters), dice, "detach"), 30))
-    _heals(pair)
+    heals(pair)
 
 
 def _one_is_lost(pair: Pair, dice: random.Random) -> None:

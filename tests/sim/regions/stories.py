@@ -28,7 +28,8 @@ class Stories:
         """Begin one, and return for how long it runs."""
         stories = (
             *(self._takeover,) * 5,
-            *(self._switchover,) * 4,
+            *(self._switchover,) * 3,
+            *(self._leader_lost_as_the_term_passes, self._cut_as_the_term_passes),
             *(self._both_take_over, self._failover_behind_the_partner, self._any_orders),
             *(self._any_orders, self._detach, self._rebuilt),
         )
@@ -114,17 +115,40 @@ class Stories:
             self._hurt_at(self._standby, "release", "writer", "claim", "promote")
         if self._maybe(0.3):
             f.strike(f.dies_at, self._writer, 10)
-        if self._maybe(0.5):
-            f.local[self._writer.name].trigger_at("standby", lambda _: self._as_the_term_passes())
         return dice.uniform(10, 20)
 
-    def _as_the_term_passes(self) -> None:
+    def _leader_lost_as_the_term_passes(self) -> float:
+        """The only node of the standby cluster that has all WAL fails before it has taken the term."""
+        dice, standby = self._dice, self._standby
+        faults, length = self._faults.local[standby.name], standby.timings.ttl_s * dice.uniform(1.2, 3)
+
+        def strike(_: Host) -> None:
+            for host in standby.in_service():
+                if host.life is not None and host.life.holds_lease():
+                    faults.strike_by_name(dice.choice(("power-loss", "pause", "store-away")), host, length)
+            if self._maybe(0.3):
+                self._within(0, length, partial(self._hurt, self._writer))
+
+        self._let_lag(standby, dice.uniform(2, 10))
+        self._within(1, 2, partial(order, self._writer, dice, "switchover"))
+        self._faults.local[self._writer.name].trigger_at("standby", strike)
+        return length + 3
+
+    def _cut_as_the_term_passes(self) -> float:
+        """Neither cluster learns how a switchover ended, and either may be told to take over."""
         dice, f = self._dice, self._faults
-        if self._maybe(0.6):
-            self._within(0, 0.03, partial(self._hurt, self._standby))
-            return
-        f.strike(dice.choice((f.peering_cut, f.region_lost)), self._writer, dice.uniform(3, 30))
-        self._within(0, 5, partial(take_over, dice.choice(self._pair.clusters), dice))
+
+        def strike(_: Host) -> None:
+            kind = dice.choice((f.peering_cut, f.peering_cut, f.region_lost))
+            f.strike(kind, self._writer, dice.uniform(3, 30))
+            self._within(
+                0, 3, partial(take_over, dice.choice((self._writer, self._writer, self._standby)), dice)
+            )
+
+        self._within(0.5, 1, partial(order, self._writer, dice, "switchover"))
+        cluster, moment = dice.choice(((self._writer, "standby"), (self._standby, "writer")))
+        f.local[cluster.name].trigger_at(moment, strike)
+        return dice.uniform(10, 28)
 
     def _both_take_over(self) -> float:
         dice, f = self._dice, self._faults
