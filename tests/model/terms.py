@@ -11,7 +11,7 @@ messages arrive, one cluster writes without any help.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import cache
 from typing import NamedTuple
@@ -243,7 +243,7 @@ def search(rules: Rules, *, orders: int, faults: int, only: str = "") -> Found:
         return any(writes(side, rules) for side in s.sides) if after is None else ends_with_a_writer(after)
 
     def broken(s: State) -> str:
-        found = {
+        found: dict[str, Callable[[], bool]] = {
             "two writers": lambda: all(writes(side, rules) for side in s.sides),
             "lost commit": lambda: s.lost,
             "no writer": lambda: not ends_with_a_writer(s._replace(orders=0, faults=0)),

@@ -1,6 +1,6 @@
 """Goal: a pair has one writer through any faults and orders, and survives an agent's death at any step.
 
-Method: seeds from FIRST_SEED on, and one order for each kill point. Planted bugs show that the checks can fail.
+Method: seeds from FIRST_SEED on, and one order for each kill point. The checks have planted bugs.
 """
 
 from __future__ import annotations
