@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="S9",
     wrong="a standby beyond the lag limit may claim",
     function=election.unfit,
-    text="if lag > lag_limit_bytes:",
-    instead="if lag < 0:",
+    text="if lag > lag_limit_bytes",
+    instead="if lag < 0",
 )
