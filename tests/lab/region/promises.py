@@ -20,7 +20,8 @@ from tests.support.unsafe import Unsafe
 
 NODES = 2
 WRITER_NAME = "shop.db.internal"
-VARIABLES = {**EGRESS, "primacy_writer_dns": {"name": WRITER_NAME}}
+# pg_rewind copies all WAL that its source keeps, which takes minutes through the relay.
+VARIABLES = {**EGRESS, "primacy_writer_dns": {"name": WRITER_NAME}, "postgresql_wal_keep_size": "64MB"}
 SPEC = ClusterSpec(nodes=NODES, stack="agents", backup=True, variables=VARIABLES)
 PERMISSION_S = 20.0  # X1
 
