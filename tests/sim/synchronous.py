@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from failover_agent.core.model import ServerState, Unknown
@@ -56,6 +56,9 @@ class Synchronous(Commits):
     def disable_subscriptions(self) -> int:
         self.command(ServerState.PRIMARY)
         return 0
+
+    def remove_slots(self, names: Sequence[str]) -> None:
+        raise AssertionError(f"a simulation has no logical slots, so not {names}")
 
     def set_sync(self, wait: CommitQuorum) -> int:
         self.world.trigger(self.host, "waits")

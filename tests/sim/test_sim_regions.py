@@ -20,10 +20,11 @@ from tests.sim.sched import threading_of
 from tests.support.generations import IN_A_PAIR
 
 SEEDS = 40
+ONCE_WRONG = (3000123,)  # each showed a bug of the agent
 
 
 def test_pairs_show_no_anomaly() -> None:
-    seeds = range(run.FIRST_SEED, run.FIRST_SEED + SEEDS)
+    seeds = (*range(run.FIRST_SEED, run.FIRST_SEED + SEEDS), *ONCE_WRONG)
     found = {r.seed: r.anomalies for r in run_all(seeds) if r.anomalies}
     assert found == {}, f"again: ./run sim --seeds 1 --seed {min(found)}"
 

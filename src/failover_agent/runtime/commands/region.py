@@ -8,8 +8,10 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from failover_agent.core.requests import OperatorRequest
+from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import RegionRefused
-from failover_agent.runtime.commands.command import Command, CommandContext, impossible
+from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext, impossible
+from failover_agent.runtime.context import AgentContext
 from failover_agent.runtime.regions import membership, switching
 from failover_agent.runtime.regions.steps import Step, Steps
 
@@ -39,6 +41,18 @@ class Region(Command):
 
     def why_nobody(self, asked: CommandContext) -> str:  # noqa: ARG002  # inherited
         return "no node of this cluster holds the lease"
+
+    def in_round(self, context: AgentContext, seen: Snapshot) -> None:  # noqa: ARG002  # inherited
+        """Refuse a switchover that another one overtook. It would run when this node next serves."""
+        ticket = context.pending.open(self.kind)
+        if ticket is None or ticket.order.text("step") != "switchover":
+            return
+        if (mine := context.keeper.mine()) is None or mine.item.follows:
+            why = f"{context.me} is no longer the primary"
+            error = self.refused(
+                ticket.order, why, expected="a primary", hint=LOOK_FIRST, error=RegionRefused
+            )
+            context.pending.close(ticket, error=error)
 
     def carry_out(self, asked: CommandContext) -> dict[str, object]:
         if asked.context.regions is None:
