@@ -66,10 +66,12 @@ def diverge_over_two_timelines(db1: Node, db2: Node) -> None:
     until(lambda: not look(db2).streaming)
     db1.sql("INSERT INTO t VALUES (1)")
     db1.postgres.stop(10)
+    with db1.plan.config_file.open("a") as config:  # so that the promotion renames a segment to .partial
+        config.write("archive_mode = on\narchive_command = 'false'\n")
     db1.postgres.start_standby("")
     db1.postgres.promote(60, SystemClock().now() + 60, above=2)
     db1.sql("INSERT INTO t VALUES (2), (3)")
-    db1.postgres.stop(10)
+    db1.postgres.stop(10, archives=False)
     db2.postgres.promote(60, SystemClock().now() + 60, above=1)
     db2.postgres.checkpoint()
 

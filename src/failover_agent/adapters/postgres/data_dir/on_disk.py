@@ -172,14 +172,15 @@ class Segment:
     start: int  # WAL position of its first byte
 
 
-def written_segments(wal_dir: Path, segment_bytes: int) -> list[Segment]:
+def written_segments(wal_dir: Path, segment_bytes: int, *, partial: bool = False) -> list[Segment]:
     """Return the segments whose content matches their name, sorted by timeline and position.
 
-    PostgreSQL renames recycled segments for future use, but their first page still has the old address.
+    PostgreSQL renames recycled segments for future use, but their first page still has the old address. With
+    `partial`, include the last segment of an earlier timeline, which a promotion renames for the archive.
     """
     found = []
     for path in wal_dir.iterdir():
-        if not _SEGMENT.match(path.name):
+        if not _SEGMENT.match(path.name.removesuffix(".partial") if partial else path.name):
             continue
         timeline, high, low = (int(path.name[i : i + 8], 16) for i in (0, 8, 16))
         start = (high << 32) + low * segment_bytes
@@ -331,6 +332,6 @@ def record_end(line: str, page_bytes: int, segment_bytes: int) -> int:
 
 def segments_from(plan: PostgresPlan, control: ControlFile, position: int) -> Iterator[Segment]:
     """Segments that hold WAL at or after `position`, on any timeline."""
-    for segment in written_segments(plan.wal_dir, control.segment_bytes):
+    for segment in written_segments(plan.wal_dir, control.segment_bytes, partial=True):
         if segment.start + control.segment_bytes > position:
             yield segment

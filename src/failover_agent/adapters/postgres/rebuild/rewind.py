@@ -291,8 +291,8 @@ def _keep_diverged(plan: PostgresPlan, upstream: str, progress: Progress) -> tup
         names = []
         for segment in on_disk.segments_from(plan, control, fork):
             progress(f"rewind: keeping {segment.path.name}")
-            shutil.copy2(segment.path, place / segment.path.name)
-            names.append(segment.path.name)
+            shutil.copy2(segment.path, place / segment.path.stem)
+            names.append(segment.path.stem)
         for history in plan.wal_dir.glob("*.history"):
             shutil.copy2(history, place / history.name)
         progress("rewind: reading what was kept")
