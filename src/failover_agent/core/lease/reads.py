@@ -7,7 +7,9 @@ deadline. If something is unknown, the current deadline is not extended and simp
 from __future__ import annotations
 
 from failover_agent.core.facts import node as f
+from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.model import LeaseSeen, Server, Timings, Unknown
+from failover_agent.core.replication.rejoin import RejoinMethod, choose_way
 from failover_agent.core.snapshot import Snapshot
 
 
@@ -29,6 +31,9 @@ def reads_until(s: Snapshot) -> float | Unknown | None:
         return s.lease
     if (own := s.lease.item.pairing) and s.lease.item.follows and not own.streamed:
         return None  # it may have commits that a takeover lost (X3)
+    is_new = s.reading_epoch != s.lease.item.epoch
+    if s.lease.item.follows and is_new and not f.i_lead(s) and _has_left_the_leader(s, s.server):
+        return None  # its receiver may still be failing on its former upstream, and call that streaming
     if f.my_data_is_foreign(s) or not (f.i_lead(s) or _follows(s.server, s.lease, s.reading_epoch)):
         return None
     # read_at is the receipt, at most a request timeout after the sending, which the margin covers (L5).
@@ -38,6 +43,13 @@ def reads_until(s: Snapshot) -> float | Unknown | None:
 def open_without_agent_s(timings: Timings) -> float:
     """Return how long readers can continue on a standby whose agent has stopped."""
     return timings.ttl_s - timings.margin_s
+
+
+def _has_left_the_leader(s: Snapshot, server: Server) -> bool:
+    leader = serving_holder(s)
+    if leader is None or not isinstance(leader.server, Server):
+        return True
+    return choose_way(server, server.received_lsn, leader.server) is RejoinMethod.REWIND
 
 
 def _follows(server: Server, lease: LeaseSeen, reading_epoch: int) -> bool:
