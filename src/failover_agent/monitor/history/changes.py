@@ -160,7 +160,7 @@ def _in_pair(old: str, claim: Note, left: Note) -> Change:
     elif follows:
         lost = _loss(None, DIVERGED)
     else:
-        lost = _loss(None, "nothing after a switchover; otherwise whatever had not arrived from the partner")
+        lost = _loss(None, "whatever had not arrived from the partner")
     role = (
         "" if left["term_state"] == "detaching" else f"{left['term_writer']} writes in term {claim['term']}: "
     )

@@ -21,7 +21,7 @@ from failover_agent.runtime.context import AgentContext
 
 _BECAUSE = {
     "follow": "a takeover",
-    "write": "the partner no longer writes",
+    "write": "a takeover",
     "hand-over": "a switchover",
     "detach": "an operator detached this cluster",
     "end": "the pair has ended",
@@ -80,10 +80,12 @@ def _say(
 ) -> None:
     """Log the new term, and have the partner read it."""
     assert seen.mine is not None
-    own = change(seen.mine.item).pairing
+    before, own = seen.mine.item.pairing, change(seen.mine.item).pairing
+    assert before is not None
     assert own is not None
     writer = own.partner if own.state == "standby" else context.settings.cluster
-    because = _BECAUSE[action.step]
+    was_handed = action.step == "write" and before.state == "standby"
+    because = _BECAUSE["hand-over" if was_handed else action.step]
     context.journal.event("term", term=own.term, state=own.state, writer=writer, because=because)
     if regions := context.regions:
         context.workers.start("tell-partner", lambda: _ignore(regions.poll(wake=True)))
