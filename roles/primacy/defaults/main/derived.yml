@@ -90,7 +90,7 @@ primacy_backup_commands: >-
   {{ {'archive': 'timeout --foreground -k 5 300 pgbackrest --stanza=' ~ primacy_stanza ~ ' archive-push "%p"',
   'restore': 'timeout --foreground -k 5 120 pgbackrest --stanza=' ~ primacy_stanza ~ ' archive-get %f "%p"'
   ~ (' || timeout --foreground -k 5 120 pgbackrest --config=/etc/pgbackrest-partner.conf --stanza=' ~ primacy_partner_backup.stanza
-  ~ ' archive-get %f "%p"' if primacy_partner_backup else '')}
+  ~ ' archive-get %f "%p"' if primacy_partner_backup | default({}) else '')}
   if primacy_backup | default(false) | bool else {} }}
 # The host name in the Kerberos principal, as a list of one or none. Clients verify it in the nodes' certificates.
 primacy_kerberos_names: "{{ postgresql_kerberos_principal | default('', true) | regex_findall('/(.+)@') }}"
