@@ -35,6 +35,7 @@ REQUEST_S = 2.0  # for a request to another region, which may include a TLS hand
 READ_S = 5.0  # between two reads of every node, so that a local failover waits for none
 HOLDER_READ_S = 1.0  # also after a failed read
 UNSERVED_S = 60.0  # without a witness, silence permits writing only this soon after the cluster last served
+MOST_CHARACTERS = 300  # of a reason; one that cannot be decoded quotes the entire answer
 NOTE = "permission"
 
 
@@ -174,7 +175,7 @@ class Regions:
         try:
             answer = decode(PartnerAnswer, told.get("answer"))
         except NotUnderstood as error:
-            return Unknown(f"{name}: {told.get('why', error)}")
+            return Unknown(f"{name}: {told.get('why', error)}"[:MOST_CHARACTERS])
         answer = replace(answer, report=replace(answer.report, name=name))
         theirs = answer.lease.pairing if answer.lease else None
         if theirs is not None and theirs.partner != self.cluster:
