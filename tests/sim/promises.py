@@ -32,7 +32,7 @@ class Promises:
             self._last = ack
         if item is not None and item.last_holder == ack.node:
             self._look(item, ack, "an answer leaves")
-            has_standbys = len(self._world.hosts[ack.node].knows) > 1
+            has_standbys = len(self._world.hosts[ack.node].knows) != 1
             if item.mode == "strict" and has_standbys and item.epoch == self._bare_epoch:
                 what = (
                     f"number {ack.number} is acknowledged, and nobody has vouched in epoch {item.epoch} yet"
