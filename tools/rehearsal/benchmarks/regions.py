@@ -36,12 +36,12 @@ def measure(cluster: Cluster, spec: ClusterSpec, runs: int, say: Say) -> Iterato
 
 def of_pair(pair: Pair, nodes: int, runs: int) -> Iterator[Reading]:
     pair.fault("peering", "delay", str(ROUND_TRIP_S))
-    yield from _lags(pair, nodes, runs)
     for _ in range(runs):
         with Writers(pair) as writers:
             writers.start(pair.wait_until_healthy(nodes)[0])
             yield from _switchovers(pair, nodes, writers)
             yield from _takeover(pair, nodes, writers)
+    yield from _lags(pair, nodes, runs)  # last, because a rewind would copy the WAL of its load
 
 
 def _lags(pair: Pair, nodes: int, runs: int) -> Iterator[Reading]:
