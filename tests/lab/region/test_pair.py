@@ -130,7 +130,10 @@ def test_a_standby_cluster_that_is_ahead_of_the_new_primary_rewinds(pair, writer
     writers.wait_for_write(writing)
     give_power_back(writing.lab, victim)
 
+    def is_rewound():
+        return {standby.ask(node, count, "app") for node in standby.nodes()} == {str(ahead - 1)}
+
+    wait_for("the row to be gone from the whole standby cluster", is_rewound, SETTLE_S, every_s=1)
     pair.wait_until_healthy(NODES, writing)
     assert writing.primary() == behind
-    assert [standby.ask(node, count, "app") for node in standby.nodes()] == [str(ahead - 1)] * NODES
     assert copied_at(standby) == before
