@@ -25,7 +25,13 @@ def test_both_clusters_write_on_their_own_and_need_neither_peering_nor_witness(p
     wait_for("the partner's slot to go", lambda: writing.ask(writing.primary(), slots) == "0", SETTLE_S)
     pair.fault("peering", "down")
     pair.fault("witness", "down")
+    cut_at = time.time()
     for cluster in pair.both:
-        writers.wait_for_write(cluster, time.time() + PERMISSION_S if cluster == pair.first else 0.0)
-        assert not set(writers.lost(cluster)) & {ack for ack in writers.acks(cluster) if cluster == writing}
-    assert standby.ask(standby.primary(), "select count(*) from rehearsal where via = 'test'", "app") == "1"
+        writers.wait_for_write(cluster, cut_at + PERMISSION_S)
+    assert not set(writers.lost(writing)) & set(writers.acks(writing))
+    replicated = "select max(id) from rehearsal where via = 'test'"
+    assert (
+        standby.ask(standby.primary(), replicated, "app")
+        == writing.ask(writing.primary(), replicated, "app")
+        != ""
+    )
