@@ -10,6 +10,7 @@ from failover_agent.core.model import ServerState
 from failover_agent.core.regions.partner import SLOT_OWNER
 from failover_agent.core.regions.terms import PERMISSION_S
 from failover_agent.core.replication.slots import slot_name
+from failover_agent.runtime.regions.contact import READ_S
 from tests.sim.health import at_end, is_healthy, lend_a_hand, primary_of, until_settled
 from tests.sim.history import Phase
 from tests.sim.host import Host
@@ -171,6 +172,14 @@ def _switchover(pair: Pair, dice: random.Random) -> None:
         _await(pair, order(dice.choice(pair.clusters), dice, "switchover"), 30)
         heals(pair)
 
+    def is_ready() -> bool:  # a request from before the faults ended may still be timing out
+        agents = (h.life.agent for h in pair.roles()[1].in_service() if h.life and h.life.holds_lease())
+        return all(
+            agent and agent.context.regions and agent.context.regions.hears_partner for agent in agents
+        )
+
+    if not is_ready():
+        pair.scheduler.run(pair.scheduler.now + READ_S, is_ready)
     if pair.roles()[0].lag_limit_bytes:  # or else a single commit on its way is too much lag
         _quiet(pair, "switchover", run)
 
