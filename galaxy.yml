@@ -25,6 +25,7 @@ build_ignore:
   - build
   - dist
   - inventory/lab
+  - inventory/lab-partner
   - molecule
   - playbooks/collections
   - requirements.lock
