@@ -7,9 +7,8 @@ partner does not serve again in that epoch, and the next claim inherits whatever
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
 
-from failover_agent.core.model import Fork, LeaseItem, Server, ServerState, Unknown
+from failover_agent.core.model import Fork, Server, ServerState, Unknown
 from failover_agent.core.regions import terms
 from failover_agent.core.regions.partner import PartnerAnswer
 from failover_agent.core.replication.lsn import show
@@ -18,6 +17,7 @@ from failover_agent.errors import AgentError, PeerRefused, PostgresFailed
 from failover_agent.killpoints import crash_point
 from failover_agent.runtime.actions.handover import ASK_S, CATCH_UP_S, STOP_S, HandedOver, pause_poolers
 from failover_agent.runtime.context import AgentContext
+from failover_agent.runtime.lease.state import Change
 
 _BECAUSE = {
     "follow": "a takeover",
@@ -51,9 +51,7 @@ def change_pair(context: AgentContext, action: ChangePair, seen: Snapshot) -> No
         _release(context, seen, action, lambda item: terms.leading_ended(item, "detaching", term, view))
 
 
-def _write(
-    context: AgentContext, seen: Snapshot, action: ChangePair, change: Callable[[LeaseItem], LeaseItem]
-) -> bool:
+def _write(context: AgentContext, seen: Snapshot, action: ChangePair, change: Change) -> bool:
     assert seen.mine is not None
     before = seen.mine.item.pairing
     is_done = context.keeper.write_change(
@@ -64,9 +62,7 @@ def _write(
     return is_done
 
 
-def _release(
-    context: AgentContext, seen: Snapshot, action: ChangePair, change: Callable[[LeaseItem], LeaseItem]
-) -> bool:
+def _release(context: AgentContext, seen: Snapshot, action: ChangePair, change: Change) -> bool:
     crash_point("term-before-release")
     is_done = context.keeper.release(context.me, change=change)
     crash_point("term-released-before-claim")
@@ -75,9 +71,7 @@ def _release(
     return is_done
 
 
-def _say(
-    context: AgentContext, seen: Snapshot, action: ChangePair, change: Callable[[LeaseItem], LeaseItem]
-) -> None:
+def _say(context: AgentContext, seen: Snapshot, action: ChangePair, change: Change) -> None:
     """Log the new term, and have the partner read it."""
     assert seen.mine is not None
     before, own = seen.mine.item.pairing, change(seen.mine.item).pairing
