@@ -57,7 +57,7 @@ def may_back_up(context: AgentContext) -> dict[str, object]:
     `term`: of a cluster in a pair, else 0; the archive has a gap between two of its terms.
     `went_back_at`: when this node last finished an in-place restore; a full backup must follow.
     """
-    mine, order = context.keeper.alone(), context.restores.order
+    mine, item, order = context.keeper.alone(), context.keeper.latest(), context.restores.order
     why = why_not_back_up(mine)
     if order is not None and not order.is_over:
         why = "an in-place restore is in progress"
@@ -67,16 +67,14 @@ def may_back_up(context: AgentContext) -> dict[str, object]:
         "epoch": epoch,
         "serves": serves,
         "clients": has_clients(context),
-        "term": item.pairing.term
-        if (item := context.generations.item) and item.pairing and item.is_paired
-        else 0,
+        "term": item.pairing.term if item and item.pairing and item.is_paired else 0,
         "went_back_at": went_back_at,
     }
 
 
 def has_clients(context: AgentContext) -> bool:
     """True unless another generation has the clients, or this is a standby cluster."""
-    item = context.generations.item
+    item = context.keeper.latest()
     return context.generations.has_clients() and not (item and item.follows)
 
 

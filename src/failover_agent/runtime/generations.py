@@ -48,7 +48,6 @@ class Generations:
         self.number, self.other = number, other
         self._keeper, self._clock, self._workers = keeper, clock, workers
         self._journal, self._wake = journal, wake
-        self.item: LeaseItem | None = None  # this generation's lease, as last read or written
         self.offer: LeaseItem | None = None  # the other's lease, when it last showed a turn to take
         self.lacked_in = 0  # the epoch in which this holder was last seen without the clients
         self.keeps_sessions = False  # this node's pooler is healthy, and its kernel forwards packets
@@ -58,8 +57,7 @@ class Generations:
 
     def has_clients(self) -> bool:
         """True if this generation has the clients, as far as this node knows. Never a basis for the gate."""
-        mine = self._keeper.mine()
-        item = mine.item if mine else self.item
+        item = self._keeper.latest()
         return item.clients if item else self.number == 1
 
     def round(self) -> None:
@@ -104,7 +102,8 @@ class Generations:
 
     def look(self) -> dict[str, object]:
         """Answer the other generation's poll. Before its first turn a new generation has no sessions."""
-        had_clients = self.item is not None and (self.item.clients or self.item.turn > 0)
+        item = self._keeper.latest()
+        had_clients = item is not None and (item.clients or item.turn > 0)
         return {"ok": True, "holds": bool(self._keeper.mine()), "pool": self.keeps_sessions and had_clients}
 
     def addresses(self) -> dict[str, str]:
@@ -115,7 +114,8 @@ class Generations:
 
         A new holder, or a restarted agent, has not asked yet. Leaving a node out would reset its sessions.
         """
-        if self._clock.now() - self._polled_at > SILENT_S and self.item is not None and self.item.has_turns:
+        item = self._keeper.latest()
+        if self._clock.now() - self._polled_at > SILENT_S and item is not None and item.has_turns:
             return tuple(self.addresses())
         return tuple(name for name in self.addresses() if self._said(name, "pool"))
 

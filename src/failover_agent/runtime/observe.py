@@ -40,7 +40,10 @@ class Observer:
         self.standing = PromotionStatus.IN_LINE
         self.last_epoch = 0
         self.holder_name = ""
-        self.item: LeaseItem | None = None  # as last read or written
+
+    @property
+    def item(self) -> LeaseItem | None:
+        return self._context.keeper.last_seen
 
     def look(self, round_began: float, slept_s: float) -> Snapshot:
         context, clock = self._context, self._context.ports.clock
@@ -237,7 +240,7 @@ class Observer:
     def _learn(self, item: LeaseItem) -> None:
         self.last_epoch = max(self.last_epoch, item.epoch)
         self.holder_name = item.holder.name if item.holder else ""
-        self.item = item
+        self._context.keeper.last_seen = item
         self._context.keeper.promises.learn(item)
 
     def _say_suspicion(self, seen: LeaseSeen) -> None:

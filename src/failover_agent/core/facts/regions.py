@@ -47,10 +47,7 @@ def a_later_term_has_begun(s: Snapshot) -> bool:
 
 
 def i_lack_write_permission(s: Snapshot) -> bool:
-    own, view = held_pairing(s), s.partner
-    if own is None or view is None or view.cluster != own.partner:
-        return True
-    return view.highest_term > own.term or s.now >= view.permitted_until
+    return s.partner is None or s.now >= s.partner.permits_until(held_pairing(s))
 
 
 def the_pair_has_ended(s: Snapshot) -> bool:

@@ -87,3 +87,8 @@ class PartnerView:
     @property
     def pairing(self) -> Pairing | None:
         return self.lease.pairing if self.lease else None
+
+    def permits_until(self, own: Pairing | None) -> float:
+        """Return until when the holder of a writer's lease with this pairing may write (X1)."""
+        is_current = own is not None and own.partner == self.cluster and self.highest_term <= own.term
+        return self.permitted_until if is_current else -math.inf

@@ -53,10 +53,7 @@ def change_pair(context: AgentContext, action: ChangePair, seen: Snapshot) -> No
 
 def _write(context: AgentContext, seen: Snapshot, action: ChangePair, change: Change) -> bool:
     assert seen.mine is not None
-    before = seen.mine.item.pairing
-    is_done = context.keeper.write_change(
-        seen.mine.epoch, lambda item: change(item) if item.pairing == before else item
-    )
+    is_done = context.keeper.write_change(seen.mine.epoch, terms.if_unchanged(seen.mine.item.pairing, change))
     if is_done:
         _say(context, seen, action, change)
     return is_done

@@ -133,8 +133,7 @@ class Turn(Command):
 
     # In the loop
 
-    def in_round(self, context: AgentContext, seen: Snapshot) -> None:
-        context.generations.item = seen.item() or context.generations.item
+    def in_round(self, context: AgentContext, seen: Snapshot) -> None:  # noqa: ARG002  # inherited
         _end_stop_when_due(context)
         _take_what_is_given(context)
         ticket = context.pending.open(self.kind)

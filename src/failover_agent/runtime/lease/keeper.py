@@ -76,20 +76,24 @@ class LeaseKeeper:
         )
         self.clients = ClientTurns(self._lease)
         self._gate.admits = self.clients.are_admitted
-        self.follow_with_gate, self.permitted_until = (
-            self._lease.follow_with_gate,
-            self._lease.permitted_until,
-        )
+        self.follow_with_gate = self._lease.follow_with_gate
+        self.permitted_until = self._lease.permitted_until
         self._timings = timings
         self._clock = clock
         self._last_round = clock.now()
         self.waker = threading.Event()  # set to run the next round early
+        self.last_seen: LeaseItem | None = None  # by the loop, whoever holds it
 
     # Queries from the loop
 
     def mine(self) -> HeldLease | None:
         """The lease while it is valid, else None."""
         return self._lease.valid()
+
+    def latest(self) -> LeaseItem | None:
+        """The lease as this node holds it, or else as last seen. Never a basis for the gate."""
+        mine = self.mine()
+        return mine.item if mine else self.last_seen
 
     def holds(self, epoch: int) -> bool:
         mine = self.mine()

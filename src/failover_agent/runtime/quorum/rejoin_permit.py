@@ -51,10 +51,7 @@ class RejoinPermit:
         with self._lock:
             if self._asked[0] != mine.epoch:
                 self._asked = (mine.epoch, now)
-            owner, until = self._granted
-            if owner not in ("", name) and now < until and not self._is_whole(owner, until - TURN_S):
-                return False
-            if owner != name and self._left_by_another_holder(name, now):
+            if self._granted[0] != name and (self._is_taken(now) or self._left_by_another_holder(name, now)):
                 return False
             self._granted = (name, now + TURN_S)
             free = self._has_left_the_sync_set(name, now)
@@ -64,10 +61,13 @@ class RejoinPermit:
     def is_free(self) -> bool:
         """True if no other node is known to be rejoining, so that a standby leader may."""
         with self._lock:
-            owner, until = self._granted
-            is_taken = bool(owner) and self._clock.now() < until and not self._is_whole(owner, until - TURN_S)
+            is_taken = self._is_taken(self._clock.now())
         reports = (h.report for h in self._peers.reports().values() if isinstance(h, PeerReport))
         return not is_taken and not any(report.rejoins for report in reports)
+
+    def _is_taken(self, now: float) -> bool:
+        owner, until = self._granted
+        return bool(owner) and now < until and not self._is_whole(owner, until - TURN_S)
 
     def _has_left_the_sync_set(self, name: str, now: float) -> bool:
         """Start removing the node from the sync set. True once nothing relies on its data."""

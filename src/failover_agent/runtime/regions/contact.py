@@ -76,9 +76,16 @@ class Regions:
         self._waits: tuple[int, int, float] = (0, 0, 0.0)  # epoch, term, and since when it takes over
         self._epoch = 0  # in which this node last held the lease
         self._source: NodeReport | None = None  # the partner's holder, when its PostgreSQL last answered
-        self._answered: dict[str, bool] = {}  # as last logged
-        self.hears_partner = self.hears_witness = False  # at the last attempt
+        self._answered: dict[str, bool] = {}  # at the last attempt
         self.waker = threading.Event()
+
+    @property
+    def hears_partner(self) -> bool:
+        return self._answered.get("partner", False)
+
+    @property
+    def hears_witness(self) -> bool:
+        return self._answered.get("witness", False)
 
     def begin(self) -> None:
         """Resume the previous run's permission, so that a restart of the agent closes no gate (L8)."""
@@ -88,10 +95,7 @@ class Regions:
             self._view = replace(self._view, highest_term=term, permitted_until=until)
 
     def permitted_until(self, item: LeaseItem) -> float:
-        """Return until when the holder of this writer's lease may write."""
-        view, own = self._view, item.pairing
-        is_current = own is not None and own.partner == view.cluster and view.highest_term <= own.term
-        return view.permitted_until if is_current else -math.inf
+        return self._view.permits_until(item.pairing)
 
     def view(self) -> PartnerView:
         with self._lock:
@@ -158,8 +162,7 @@ class Regions:
             others = (m.name for m in self.partner.members if m.name != first)
             self._workers.all([partial(lambda n: answers.append(self._ask(n, wake)), n) for n in others])
         best = max(answers, key=lambda a: (_is_from_the_holder(a), isinstance(a, PartnerAnswer)))
-        self.hears_partner = isinstance(best, PartnerAnswer)
-        self._say("partner", best)
+        self._note_answer("partner", best)
         return best
 
     def send(self, name: str, words: Mapping[str, object], within_s: float) -> Mapping[str, object] | Unknown:
@@ -211,8 +214,7 @@ class Regions:
         assert self.partner.witness is not None, "asked only of a pair with a witness"
         sent_at = self._clock.now()
         found = witness.read(self.partner.witness)
-        self.hears_witness = isinstance(found, Witness)
-        self._say("witness", found or Unknown("its item is missing"))
+        self._note_answer("witness", found or Unknown("its item is missing"))
         if isinstance(found, Witness):
             with self._lock:
                 if sent_at >= self._witness_at:
@@ -220,7 +222,7 @@ class Regions:
             self._learn(found.term, sent_at, is_taken=True)
         return found
 
-    def _say(self, whom: str, answer: object) -> None:
+    def _note_answer(self, whom: str, answer: object) -> None:
         """Log when answers stop or resume. Only a longer silence is a problem (`core.regions.problems`)."""
         answers = not isinstance(answer, Unknown)
         if self._answered.get(whom) != answers:

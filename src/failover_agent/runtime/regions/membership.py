@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from failover_agent.core.model import LeaseItem, Pairing, Server, ServerState, Unknown
+from failover_agent.core.model import LeaseItem, Pairing, Unknown
 from failover_agent.core.regions import terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness
 from failover_agent.runtime.commands.command import LOOK_FIRST
@@ -102,16 +102,13 @@ def detach(step: Step) -> dict[str, object]:
 
 
 def _is_detached(step: Step) -> bool:
-    item = step.lease()
+    item = step.context.keeper.latest()
     return item is not None and item.pairing is not None and item.pairing.state == "detached"
 
 
 def _promote(step: Step) -> None:
-    context, server = step.context, step.context.ports.postgres.observe()
-    if not isinstance(server, Server) or server.state is not ServerState.STANDBY or context.jobs.doing():
-        raise step.refused(
-            f"{context.me} is not a running standby", "a complete copy", f"{AGAIN} when it is."
-        )
+    context = step.context
+    step.running_standby()
     ticket = context.pending.place(step.asked.order)
     if ticket is None:
         raise step.refused("another region command is in progress", "one at a time", LOOK_FIRST)
@@ -144,8 +141,7 @@ def _end_as_writer(step: Step, own: Pairing) -> None:
 
     def is_written() -> bool:
         if not _is_detached(step):
-            ends = lambda old: terms.detached(old) if old.pairing == own else old  # noqa: E731  # used once
-            step.context.keeper.write_change(step.held().epoch, ends)
+            step.context.keeper.write_change(step.held().epoch, terms.if_unchanged(own, terms.detached))
         return _is_detached(step)
 
     step.wait(is_written, WRITE_S, "the lease still names the pair")

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from failover_agent.core.model import LeaseItem, NodeReport, Pairing, Server, Unknown
+from failover_agent.core.model import NodeReport, Pairing, Server, ServerState, Unknown
 from failover_agent.core.regions.partner import Witness
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, RegionRefused
@@ -51,6 +51,14 @@ class Step:
             raise self.refused(why, "a pair", "Run playbooks/site.yml with both inventories.")
         return own
 
+    def running_standby(self) -> Server:
+        """Return this standby leader's PostgreSQL. Raises RegionRefused if it could not be promoted."""
+        context, server = self.context, self.context.ports.postgres.observe()
+        if not isinstance(server, Server) or server.state is not ServerState.STANDBY or context.jobs.doing():
+            why = f"the standby leader {context.me} is not a running standby"
+            raise self.refused(why, "a complete copy", f"{AGAIN} when `failoverctl status` shows it as one.")
+        return server
+
     def read_witness(self) -> Witness | None:
         found = self.regions.read_witness()
         if isinstance(found, Unknown):
@@ -74,11 +82,6 @@ class Step:
             if clock.now() >= until:
                 raise self.refused(f"{what} after {limit_s:g} s", "a completed command", LOOK_FIRST)
             clock.wait(threading.Event(), LOOK_S)
-
-    def lease(self) -> LeaseItem | None:
-        """Return this cluster's lease as the loop last saw it; another node may hold it by now."""
-        mine = self.context.keeper.mine()
-        return mine.item if mine else self.context.generations.item
 
     def primary(self) -> str:
         """Return the node of this cluster that serves clients; empty if none."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from failover_agent.core.model import LeaseItem, Pairing, Server, ServerState, Unknown
+from failover_agent.core.model import Pairing, Server, Unknown
 from failover_agent.core.regions import terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness, qualified
 from failover_agent.core.replication.lsn import parse, show
@@ -135,10 +135,7 @@ def take_over(step: Step) -> dict[str, object]:
 
 def _take_without_witness(step: Step, own: Pairing, term: int) -> None:
     """Write the term to the lease first. One that only this agent knew of might begin days later."""
-
-    def change(item: LeaseItem) -> LeaseItem:
-        return terms.following(item, term, step.regions.view().parity) if item.pairing == own else item
-
+    change = terms.if_unchanged(own, lambda item: terms.following(item, term, step.regions.view().parity))
     if term > own.term and not step.context.keeper.write_change(step.held().epoch, change):
         raise step.refused("DynamoDB did not confirm the new term", "a confirmation", LOOK_FIRST)
     if step.attached().term == term:
@@ -146,7 +143,7 @@ def _take_without_witness(step: Step, own: Pairing, term: int) -> None:
 
 
 def _serves(step: Step, term: int) -> bool:
-    item = step.lease()
+    item = step.context.keeper.latest()
     if item is None or item.pairing is None:
         return False
     if item.pairing.term > term:
@@ -156,10 +153,7 @@ def _serves(step: Step, term: int) -> bool:
 
 def _loss(step: Step, own: Pairing) -> dict[str, object]:
     """Describe what a takeover would lose: all after `lsn`, of which `bytes` are known to exist."""
-    context, server = step.context, step.context.ports.postgres.observe()
-    if not isinstance(server, Server) or server.state is not ServerState.STANDBY or context.jobs.doing():
-        why = f"the standby leader {context.me} is not a running standby"
-        raise step.refused(why, "a complete copy", f"{AGAIN} when `failoverctl status` shows it as one.")
+    server = step.running_standby()
     step.regions.poll()
     view = step.regions.view()
     primary = view.holder.server if view.holder else None
