@@ -140,7 +140,10 @@ class LeaseState:
         return min(self.permitted_until(mine.item), self.permitted_until(items[-1][0]), unchallenged)
 
     def permitted_until(self, item: LeaseItem) -> float:
-        return self.permission(item) if item.pairing and item.pairing.state == "writer" else math.inf
+        """Return the end of the write permission (X1). Without one it is 0: deadlines become integers."""
+        return (
+            max(0.0, self.permission(item)) if item.pairing and item.pairing.state == "writer" else math.inf
+        )
 
     def heard_by(self, report: NodeReport | HeartbeatAnswer, sent_at: float) -> None:
         """Record that a member acknowledged this node's message, sent at `sent_at`, as holder (F6).
