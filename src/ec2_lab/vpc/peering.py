@@ -24,8 +24,9 @@ from collections.abc import Iterator
 from ec2_lab.model import Interface, Network, Route, RouteTable
 from ec2_lab.vpc.names import DELAY, link
 
-TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000
-PACKET_BYTES_MAX = 65536
+TUNSETIFF, IFF_TUN, IFF_NO_PI, IFF_VNET_HDR = 0x400454CA, 0x0001, 0x1000, 0x4000
+TUNSETOFFLOAD, TUN_F_CSUM, TUN_F_TSO4 = 0x400454D0, 0x01, 0x02
+PACKET_BYTES_MAX = 65536 + 10  # with its virtio header
 
 
 def reached(network: Network, table: RouteTable, route: Route) -> Iterator[tuple[Interface, str]]:
@@ -57,7 +58,9 @@ def chain(network: Network, is_cut: bool) -> str:
 def relay(delay_s: float) -> None:
     """Return each packet of the TUN device to it `delay_s` later, until standard input is closed."""
     device = os.open("/dev/net/tun", os.O_RDWR)
-    fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH", DELAY.encode(), IFF_TUN | IFF_NO_PI))
+    fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH", DELAY.encode(), IFF_TUN | IFF_NO_PI | IFF_VNET_HDR))
+    # Segmentation offload, as on the hosts' links. Without it, this loop limits the bandwidth.
+    fcntl.ioctl(device, TUNSETOFFLOAD, TUN_F_CSUM | TUN_F_TSO4)
     os.write(sys.stdout.fileno(), b"ready\n")
     held: deque[tuple[float, bytes]] = deque()
     while True:
