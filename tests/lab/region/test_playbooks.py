@@ -9,6 +9,7 @@ from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
 from rehearsal.pair import SETTLE_S, WITNESS_REGION, partner, region
 from rehearsal.waiting import wait_for
+from tests.support.releases import CHANGED_VERSION, another_release
 
 from .promises import NODES, SPEC, assert_replicates
 
@@ -55,6 +56,19 @@ def test_the_standby_cluster_restarts_for_a_setting_and_gets_new_certificates(pa
     play(standby, "rotate_certificates.yml", *raised)
 
     assert {standby.ask(node, "show max_connections") for node in standby.nodes()} == {"250"}
+    assert_replicates(writing, standby)
+
+
+def test_the_agents_of_both_clusters_are_upgraded_without_a_failover(pair, play, tmp_path):
+    writing, standby = pair.wait_until_healthy(NODES)
+    source, epochs = another_release(tmp_path / "source"), [one.status()["epoch"] for one in pair.both]
+
+    for cluster in (standby, writing):
+        play(cluster, "upgrade_agent.yml", "-e", f"failover_agent_source={source}")
+
+    after = [one.status() for one in pair.both]
+    assert [status["epoch"] for status in after] == epochs
+    assert all(m["version"].startswith(CHANGED_VERSION) for status in after for m in status["members"])
     assert_replicates(writing, standby)
 
 

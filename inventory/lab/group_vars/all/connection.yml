@@ -30,6 +30,7 @@ primacy_endpoint_urls:
   sns: http://203.0.113.42
   sts_oidc: http://203.0.113.10
   secretsmanager: http://203.0.113.10
+  partner_secretsmanager: http://203.0.113.10
   witness: http://203.0.113.21
   route53: http://203.0.113.50
   s3: https://203.0.113.30
