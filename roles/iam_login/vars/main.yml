@@ -2,7 +2,8 @@
 iam_login__principals: "{{ postgresql_iam_logins | default([]) | primacy.primacy.iam_principals }}"
 iam_login__unit: /etc/systemd/system/failover-iam-login.service
 iam_login__settings_file: /etc/failover-iam-login.json
-iam_login__settings:
+iam_login__settings: "{{ iam_login__own | combine({'partner': primacy_pair.cluster} if primacy_pair | default({}) else {}) }}"
+iam_login__own:
   cluster: "{{ primacy_cluster }}"
   issuers: "{{ iam_login__issuers.stdout | from_json }}"
   principals: "{{ iam_login__principals }}"

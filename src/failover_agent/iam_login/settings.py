@@ -16,6 +16,7 @@ class Settings:
     issuers: Mapping[str, str]  # URL → account ID
     principals: Mapping[str, Sequence[str]]  # role → ARNs, in which * matches any text
     keys_endpoint_url: str = ""  # empty: each issuer's own URL
+    partner: str = ""  # its tokens are valid too, because clients follow the writer across regions
 
     @classmethod
     def read(cls, file: Path) -> Settings:

@@ -104,8 +104,8 @@ def _wrong_time(claims: dict[str, Any], now: float) -> str:
 
 
 def _wrong_identity(claims: dict[str, Any], role: str, settings: Settings) -> str:
-    wanted = audience(settings.cluster, role)
-    if claims.get("aud") not in (wanted, [wanted]):
+    wanted = [audience(cluster, role) for cluster in (settings.cluster, settings.partner) if cluster]
+    if not any(claims.get("aud") in (one, [one]) for one in wanted):
         return "the token's audience is not this cluster and role alone"
     account, aws, principal = settings.issuers[claims["iss"]], claims.get(AWS_CLAIMS), claims.get("sub")
     if not (

@@ -47,6 +47,15 @@ def test_a_valid_token_proves_its_principal(changed: dict[str, Any]) -> None:
     assert verify(token(**changed)) == tokens.Identity(PRINCIPAL, "id-1")
 
 
+def test_a_token_for_the_partner_is_valid_only_in_a_pair() -> None:
+    theirs, paired = token(aud="primacy:shop-dr:orders"), Settings(**SETTINGS, partner="shop-dr")
+
+    assert tokens.verify(theirs, "orders", paired, lambda _, name: KNOWN.get(name), NOW).sub == PRINCIPAL
+    for password in (theirs, token(aud="primacy::orders")):
+        with pytest.raises(tokens.Refused):
+            verify(password)
+
+
 REFUSED = [
     (token(exp=NOW), "expired"),
     (token(iat=NOW - 900), "older than"),
