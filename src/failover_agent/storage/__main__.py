@@ -18,7 +18,7 @@ from failover_agent.adapters.aws import volumes
 from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.errors import AgentError
 from failover_agent.storage import filesystem, settings
-from failover_agent.storage.decision import GIB, HOUR_S, Sample, decide
+from failover_agent.storage.decision import GIB, HOUR_S, Sample, decide, primary_of
 from failover_agent.storage.settings import Settings, State
 
 TIMEOUT_S = 10.0
@@ -66,7 +66,7 @@ def _sample(known: Settings, size_gib: int, *, is_standby: bool) -> Sample:
 
 def _primary(known: Settings) -> str:
     with contextlib.suppress(AgentError):
-        return str(ControlClient(Path(known.agent)).cluster().get("holder") or "")
+        return primary_of(ControlClient(Path(known.agent)).cluster())
     return ""
 
 

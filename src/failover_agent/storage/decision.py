@@ -7,8 +7,9 @@ forecasts: while it is cloned, its usage rises as fast as the network allows, an
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 GIB, TIB = 1 << 30, 1 << 40
 LOW_FRACTION, LOW_FOR_S = 0.1, 300.0
@@ -38,6 +39,12 @@ class Sample:
 class Growth:
     size_gib: int
     why: str
+
+
+def primary_of(status: Mapping[str, Any]) -> str:
+    """Return the node that forecasts, or "". A standby leader also holds the lease while it is cloned."""
+    may_copy = any(member.get("leader") and member["state"] != "streaming" for member in status["members"])
+    return "" if may_copy else str(status.get("holder") or "")
 
 
 def decide(samples: Sequence[Sample], size_gib: int, primary_gib: int, max_gib: int) -> Growth | None:

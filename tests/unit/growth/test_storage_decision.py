@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from failover_agent.storage.decision import GIB, Sample, decide
+from failover_agent.storage.decision import GIB, Sample, decide, primary_of
 
 
 def history(
@@ -68,3 +68,15 @@ def test_nothing_grows_beyond_the_maximum_or_shrinks_to_it() -> None:
 
     assert [new_size(full, max_gib=most) for most in (104, 100, 80)] == [104, None, None]
     assert new_size(full, primary_gib=500, max_gib=200) == 200
+
+
+@pytest.mark.parametrize(
+    ("member", "forecasts"),
+    [
+        ({"state": "running"}, "db1"),
+        ({"state": "streaming", "leader": True}, "db1"),
+        ({"state": "clone 40 %", "leader": True}, ""),
+    ],
+)
+def test_a_standby_leader_forecasts_only_while_it_streams(member: dict, forecasts: str) -> None:
+    assert primary_of({"holder": "db1", "members": [member, {"state": "clone 3 %"}]}) == forecasts
