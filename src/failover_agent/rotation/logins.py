@@ -124,10 +124,13 @@ class Logins:
                     if (value := wanted.get((database, name))) != seen.get((database, name)):
                         self._set(login, database, name, value)
 
+    def has_password(self, login: str, password: str | None) -> bool:
+        rows = self._ask("SELECT rolpassword FROM pg_authid WHERE rolname = %s", login)
+        return any(scram.is_of(stored or "", password) if password else stored is None for (stored,) in rows)
+
     def set_password(self, login: str, password: str | None) -> bool:
         """Set or remove a password, and return whether it differed. The server sees only its verifier."""
-        ((stored,),) = self._ask("SELECT rolpassword FROM pg_authid WHERE rolname = %s", login)
-        if scram.is_of(stored or "", password) if password else stored is None:
+        if self.has_password(login, password):
             return False
         self._do(
             "ALTER ROLE {} PASSWORD {}",

@@ -11,18 +11,28 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
+import psycopg
+
 from failover_agent.rotation import secret
+from failover_agent.rotation.logins import Logins, connect
 from failover_agent.rotation.secret import CURRENT, PREVIOUS, Secret
 from failover_agent.rotation.settings import Result, Results, Role, RotationFailed, Settings
 
 
-def copy(settings: Settings, role: Role, own: Secret, report: Callable[..., None]) -> None:
-    """Publish the partner's logins that are newer than this cluster's. Raises RotationFailed."""
+def copy(
+    settings: Settings, role: Role, own: Secret, report: Callable[..., None], standby: Logins | None = None
+) -> None:
+    """Publish the partner's logins that are newer than this cluster's. Raises RotationFailed.
+
+    A `standby` must have replayed the current one. Secrets Manager may be reachable while the writer is not.
+    """
     far = replace(settings, region=settings.partner_region, endpoint_url=settings.partner_endpoint_url)
     theirs, current = Secret(secret.client(far), role.partner_secret).read(), own.read()[CURRENT]
     for version in (theirs[label] for label in (PREVIOUS, CURRENT) if label in theirs):
         is_newer = version.rotated_at > current.rotated_at or current.username == role.name
         if is_newer and version.username in role.logins:
+            if standby and not standby.has_password(theirs[CURRENT].username, theirs[CURRENT].password):
+                raise RotationFailed(f"the new password of {theirs[CURRENT].username} is not replayed yet")
             staged = own.stage(current, version.username, version.password, version.rotated_at)
             own.publish(staged, current)
             own.unstage(current := staged)
@@ -35,9 +45,10 @@ def follow(settings: Settings, report: Callable[..., None]) -> None:
     before, results = Results.read(path).roles, {}
     for role in (role for role in settings.roles if role.partner_secret):
         try:
-            copy(settings, role, Secret(client, role.secret), report)
+            with connect(settings) as connection:
+                copy(settings, role, Secret(client, role.secret), report, Logins(connection, role))
             results[role.name] = Result()
-        except RotationFailed as error:
+        except (RotationFailed, psycopg.Error) as error:
             report("rotation-failed", role=role.name, because=str(error))
             since = before.get(role.name, Result()).failing_since or time.time()
             results[role.name] = Result(since, str(error))

@@ -28,7 +28,7 @@ import pytest
 from failover_agent.rotation.settings import Results
 from tests.contract.databases.test_declared_objects import module, settle
 from tests.contract.moto_server import REGION, administrator
-from tests.contract.postgres_nodes import USER, newest_bin_dir
+from tests.contract.postgres_nodes import USER, newest_bin_dir, until
 from tests.support.certificates import Authority
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
@@ -320,9 +320,12 @@ def test_a_role_that_is_set_to_act_as_itself_still_owns_what_its_logins_create(a
     assert app.works(app.rotated()) == [True]
 
 
-def test_a_standby_cluster_copies_the_logins_and_continues_their_turns_once_it_writes(
-    app: Application, tmp_path: Path
-) -> None:
+LEADS = {"may": False, "why": "standby", "epoch": 1, "term": 1, "clients": False}
+
+
+@pytest.fixture
+def far(app: Application, tmp_path: Path) -> Application:
+    """The same role in the partner, with a secret of its own."""
     far = copy.copy(app)
     far.place, far.secret = tmp_path / "far", uuid.uuid4().hex
     far.place.mkdir()
@@ -333,9 +336,36 @@ def test_a_standby_cluster_copies_the_logins_and_continues_their_turns_once_it_w
         pair = {"roles": [role], "partner_region": REGION, "partner_endpoint_url": app.servers.url}
         pair["results"] = str(one.place / "results.json")
         (one.place / "settings.json").write_text(json.dumps(settings | pair))
+    return far
+
+
+def test_a_standby_cluster_publishes_no_password_that_it_has_not_replayed(
+    app: Application, far: Application
+) -> None:
+    for one, changed in (
+        (app, {"standbys": [], "endpoints": []}),
+        (far, {"postgres_port": app.servers.ports[1]}),
+    ):
+        file = one.place / "settings.json"
+        file.write_text(json.dumps(json.loads(file.read_text()) | changed))
+    before = far.login()
+    app.servers.sql("SELECT pg_wal_replay_pause()", 1)
+    try:
+        new, app.servers.answer = app.rotated(), LEADS
+        assert (far.run(), far.login()) == (0, before)
+        assert Results.read(far.place / "results.json").roles[app.name].failing_since
+    finally:
+        app.servers.sql("SELECT pg_wal_replay_resume()", 1)
+
+    until(lambda: far.run() == 0 and far.login() == new | {"ca": "far"})
+
+
+def test_a_standby_cluster_copies_the_logins_and_continues_their_turns_once_it_writes(
+    app: Application, far: Application
+) -> None:
     writer, (first, second) = app.servers.answer, (app.rotated(), app.rotated())
 
-    app.servers.answer = {"may": False, "why": "standby", "epoch": 1, "term": 1, "clients": False}
+    app.servers.answer = LEADS
     assert (far.run(), far.run("--now")) == (0, 1)
     assert [far.login("AWSPREVIOUS"), far.login()] == [login | {"ca": "far"} for login in (first, second)]
 

@@ -76,3 +76,5 @@ def test_the_monitor_expects_the_timer_from_when_the_node_serves(tmp_path: Path)
     Results(105, {"app": Result(90, "why"), "fine": Result()}).write(tmp_path / "results")
 
     assert rotations.read(serving, 110) == {"silent_s": 5, "failing": {"app": (90, "why")}}
+    leading = {"primacy_serving": 0, "primacy_lease_held": 1, "primacy_postgres_standby": 1}
+    assert rotations.read(leading, 110) == rotations.read(serving, 110)

@@ -19,7 +19,7 @@ class Rotations:
 
     def read(self, agent: Mapping[str, float] | None, now: float) -> Json | None:
         """Return the facts: empty on a standby and without rotation, None while the agent is silent."""
-        if not self._settings_file.exists() or (agent is not None and not agent["primacy_serving"]):
+        if not self._settings_file.exists() or (agent is not None and not _rotates(agent)):
             self._expected_since = None
             return {}
         if agent is None:
@@ -28,6 +28,12 @@ class Rotations:
         results = settings.Results.read(self._results_file)
         failing = {name: (each.failing_since, each.why) for name, each in results.roles.items() if each.why}
         return {"silent_s": now - max(results.ran_at, self._expected_since), "failing": failing}
+
+
+def _rotates(agent: Mapping[str, float]) -> bool:
+    """True on the primary, and on a standby leader, which copies the partner's passwords."""
+    leads = agent.get("primacy_lease_held") and agent.get("primacy_postgres_standby")
+    return bool(agent["primacy_serving"] or leads)
 
 
 @needs("rotations")
