@@ -110,6 +110,8 @@ def take_over(step: Step) -> dict[str, object]:
         hint = f"{AGAIN} when `failoverctl status` shows this cluster as the standby."
         raise step.refused(f"{step.partner} has begun a takeover", "a standby cluster", hint)
     loss = _loss(step, own) if own.state != "writer" else {}
+    if (now := step.attached()).term != own.term or now.state != own.state:  # while the others were asked
+        return take_over(step)
     if step.asked.order.words.get("accept_loss") is not True:
         return {"changed": False, "writer": regions.cluster if not loss else step.partner, "loss": loss}
     log_order(step.context, step.asked.order, step.held().epoch)
