@@ -28,6 +28,8 @@ from failover_agent.core import snapshot as a
 from failover_agent.core.lease import lease_writes
 from failover_agent.core.lease.reads import reads_until
 from failover_agent.core.model import Fork, Holder, LeaseSeen, Pairing, Server, ServerState, SyncSet
+from failover_agent.core.network.endpoints import NOT_STREAMING
+from failover_agent.core.network.readers import Verdict, judge
 from failover_agent.core.regions import terms
 from failover_agent.core.regions.partner import PartnerLease, PartnerView, Witness, with_verified_stream
 from failover_agent.core.regions.problems import problems
@@ -177,6 +179,16 @@ def test_a_stalled_leader_gives_way_to_a_node_that_reaches_the_partner(
         decide(holding("standby", 1, view("writer", 1), server=APART, heard=(heard,), unmoved_s=120)).rule
         == rule
     )
+
+
+@pytest.mark.parametrize(("standbys", "why_not"), [({}, ""), ({"db1": NOW}, NOT_STREAMING)])
+def test_a_leader_without_a_writer_takes_the_readers_that_no_standby_takes(
+    standbys: dict, why_not: str
+) -> None:
+    mine = replace(report(DB2, APART, holds=True).report, serving=False, leads=True, reads_open=True)
+    seen = holding("standby", 1, view("writer", 1), server=APART, heard=())
+
+    assert judge(Verdict(0, NOT_STREAMING, standbys=standbys), mine, seen, NOW).why_not == why_not
 
 
 def test_a_standby_cluster_restarts_at_once_for_a_higher_limit() -> None:
