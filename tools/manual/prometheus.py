@@ -66,9 +66,10 @@ OUTSIDE = (
         "Prometheus sees neither a serving primary nor a streaming standby",
         ALERTS["no-primary"].action,
         "no-primary",
-        # A streaming standby vouches for a primary whose monitor is down.
+        # A streaming standby vouches for a primary whose monitor is down. A standby cluster has none.
         f"max by (cluster) ({MONITORS}) == 1"
-        " unless on (cluster) (primacy_serving == 1 or primacy_postgres_streaming == 1)",
+        " unless on (cluster) (primacy_serving == 1 or primacy_postgres_streaming == 1"
+        ' or (primacy_lease_held == 1 and on (cluster) primacy_partner_info{state="standby"}))',
         for_s=60,
     ),
     Rule(

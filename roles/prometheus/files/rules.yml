@@ -19,7 +19,7 @@ groups:
       description: Start every stopped database node. If they are running, check the network and the certificates.
       runbook: docs/how-to/runbook.md#prometheus-cannot-scrape-a-host
   - alert: PrimacyNoPrimarySeen
-    expr: max by (cluster) (up{job="primacy"}) == 1 unless on (cluster) (primacy_serving == 1 or primacy_postgres_streaming == 1)
+    expr: max by (cluster) (up{job="primacy"}) == 1 unless on (cluster) (primacy_serving == 1 or primacy_postgres_streaming == 1 or (primacy_lease_held == 1 and on (cluster) primacy_partner_info{state="standby"}))
     for: 60s
     labels:
       name: no-primary-seen

@@ -33,6 +33,8 @@ class PartnerChecks:
 
     def checks(self) -> list[Check]:
         looks = {"partner": self._agents, "partner logins": self._logins, "witness": self._witness}
+        if self._config.me.replica:  # it never leads, so the partner does not admit it
+            del looks["partner logins"]
         return [Check(name, functools.partial(self._once_attached, look)) for name, look in looks.items()]
 
     def _once_attached(self, look: Callable[[], Finding]) -> Finding:

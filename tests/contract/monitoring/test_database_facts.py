@@ -5,8 +5,11 @@ from __future__ import annotations
 import shutil
 import subprocess
 import tempfile
+import time
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import psycopg
@@ -122,6 +125,27 @@ def test_primary_and_standby_leader_measure_the_lag_and_an_idle_writer_has_none(
     until(lambda: lags() == [0, 0])
     writer.close()
     leader.close()
+
+
+def test_wal_that_is_under_way_after_an_idle_period_is_no_lag(servers: Servers, monkeypatch) -> None:
+    def is_true(condition: str) -> bool:
+        with psycopg.connect(host=str(servers.place), port=STANDBY, user=USER) as session:
+            return session.execute(f"SELECT {condition}").fetchone() == (True,)
+
+    def replay(_seconds: float) -> None:
+        servers.sql(STANDBY, "SELECT pg_wal_replay_resume()")
+        until(lambda: is_true("pg_last_wal_receive_lsn() = pg_last_wal_replay_lsn()"))
+
+    servers.sql(PRIMARY, "CREATE TABLE idle ()")
+    until(lambda: is_true("to_regclass('idle') > 0 AND now() - pg_last_xact_replay_timestamp() > '1.5 s'"))
+    servers.sql(STANDBY, "SELECT pg_wal_replay_pause()")
+    servers.sql(PRIMARY, "DROP TABLE idle")
+    until(lambda: is_true("pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()"))
+    clock = SimpleNamespace(time=time.time, monotonic=time.monotonic, sleep=replay)
+    monkeypatch.setattr("failover_agent.monitor.alerts.database.time", clock)
+
+    with closing(servers.database(STANDBY)) as database:
+        assert fresh(database)["upstream_lag_s"] == 0
 
 
 def test_a_delayed_standby_has_a_lag_and_tells_its_delay(servers: Servers) -> None:

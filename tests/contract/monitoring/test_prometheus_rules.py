@@ -93,6 +93,7 @@ def of_the_monitor() -> Iterator[Case]:
 LOCK = 'db2 primacy primacy_alert name="long-lock"'
 PAUSED = 'db2 primacy primacy_alert name="failover-paused"'
 NO_STREAMING: Series = {f"{node} primacy primacy_postgres_streaming": [1, 0] for node in ("db2", "db3")}
+LEADS = {"db1 primacy primacy_lease_held": [1], 'db1 primacy primacy_partner_info state="standby"': [1]}
 REPLICA_METRICS = {f"read1 node {FREE}": [50], "read1 postgres pg_up": [1]}
 CASES = (
     *of_the_monitor(),
@@ -104,6 +105,11 @@ CASES = (
     fires("no-primary-seen", "no node takes over", {**down("db1"), **NO_STREAMING}, "host-unreachable db1"),
     fires("no-primary-seen", "no agent runs", without("primacy_serving", "primacy_postgres")),
     Case("no-primary-seen", "the primary serves alone", NO_STREAMING),
+    Case(
+        "no-primary-seen",
+        "a standby leader has lost its writer",
+        {**without("primacy_serving"), **NO_STREAMING, **LEADS},
+    ),
     Case("no-primary-seen", "its monitor is down", down("db1 primacy"), ["monitor-unreachable db1"]),
     Case(
         "no-primary-seen",

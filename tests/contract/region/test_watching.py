@@ -88,7 +88,7 @@ def test_both_clusters_are_healthy_before_and_after_a_switchover_which_their_his
             assert ("standby leader" in text.getvalue()) == (host != writer)
 
     assert history(world, EAST) == [("created", None, "nothing"), ("region-change", True, "nothing")]
-    assert history(world, WEST) == [("created", True, "nothing"), ("region-change", False, "unknown")]
+    assert history(world, WEST) == [("created", True, "nothing"), ("region-change", False, "nothing")]
 
 
 def test_another_major_version_and_a_cut_peering_are_named(world: World):

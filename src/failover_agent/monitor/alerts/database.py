@@ -17,6 +17,7 @@ from failover_agent.monitor.alerts.conditions import Json
 
 EVERY_S = 15.0
 OUTDATED_S = 60.0
+CONFIRM_S = 1.0  # in a single sample, WAL that is under way after an idle period looks as old as that period
 
 # It reads only shared memory and pg_database, so no user's lock blocks it. `synced` is new in PostgreSQL 17.
 # A database whose DROP was interrupted (-2) is never vacuumed, and PostgreSQL ignores its age.
@@ -105,6 +106,9 @@ class Database:
         postgres = None
         try:
             postgres = self._postgres()
+            if (postgres["upstream_lag_s"] or 0) > CONFIRM_S and not postgres["replay_delay_s"]:
+                time.sleep(CONFIRM_S)
+                postgres = self._postgres()
         finally:
             self._latest = {"at": time.time(), "postgres": postgres, "volumes": self._free_space()}
 
