@@ -107,7 +107,7 @@ def holder(cluster: Cluster) -> str:
 
 def follows(status: Status, nodes: int) -> bool:
     """True if this is a standby cluster whose nodes all stream."""
-    states = [member["state"] for member in status["members"]]
+    states = [member["state"] for member in status["members"] if not member.get("replica")]
     return _is(status, "standby") and states == ["streaming"] * nodes
 
 
