@@ -19,6 +19,9 @@ partner__own:
   backup: >-
     {{ {'bucket': primacy_backup_bucket, 'stanza': primacy_stanza, 'kms_key': primacy_backup_kms_key} if primacy_backup | bool else none }}
   writer_name: "{{ primacy_writer_name }}"
+  service_roles: >-
+    {{ ['primacy_pgbouncer'] * (primacy_pooler == 'pgbouncer') + ['primacy_exporter'] * (primacy_has_exporters | bool)
+    + primacy_pool_watch_roles | map(attribute='name') | list }}
   rotated_roles: "{{ primacy_rotated_roles | map(attribute='name') | list }}"
 # This cluster's state in the pair when the run began (roles/primacy/tasks/compare_node.yml). Empty if no node answered.
 partner__nodes: >-

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from ipaddress import ip_address, ip_network
 from typing import Any
 
@@ -26,6 +26,21 @@ LIMITS = {
     "max_wal_senders": 20,
     "max_replication_slots": 20,
 }
+SERVICE_ROLES = {
+    "primacy_pgbouncer": "primacy_pooler: pgbouncer",
+    "primacy_pool_watch": "pgbouncer_pool_mode: transaction",
+    "primacy_exporter": "Prometheus (primacy_monitoring or primacy_prometheus_cidrs)",
+}
+
+
+def require_roles(standby: Description, created: Container[str]) -> None:
+    """Refuse a service of the standby cluster whose database role the writer has not created."""
+    for role in standby["service_roles"]:
+        if role not in created:
+            raise Refused(
+                f"{SERVICE_ROLES[role]} needs the role {role}, which a standby cluster cannot create",
+                f"enable it in {standby['partner']} too, and run site.yml there first",
+            )
 
 
 def limits(settings: Mapping[str, Any]) -> dict[str, int]:

@@ -4,6 +4,7 @@ own         this cluster's description, which the partner reads
 partner     the partner's description as it was last read, or null. The roles configure the nodes from it,
             so they keep their partner while its region is unreachable
 passwords   see `shared_secrets`
+roles       the database roles of poolers and exporters that either cluster has created as the writer
 """
 
 from __future__ import annotations
@@ -91,7 +92,15 @@ def plan(own: Description, named: Mapping[str, str], state: str, ours: Files, pa
     taken, serials = shared_secrets.merged(ours, theirs, named["cluster"], is_standby=state == "standby")
     # Until the partner has nodes, this is an ordinary cluster.
     kept = other if other and other["members"] and (first or not is_new) else known
-    record = {"own": own, "partner": kept, "passwords": serials}
+    roles = {*before.get("roles", ()), *told.get("roles", ())}
+    if first or state == "standby":
+        description.require_roles(own, roles)
+    record = {
+        "own": own,
+        "partner": kept,
+        "passwords": serials,
+        "roles": sorted({*roles, *own["service_roles"]}),
+    }
     agreed = {name: one[1] for name, one in told.get("passwords", {}).items()}
     is_behind = told.get("partner") != own or any(agreed.get(n) != one[1] for n, one in serials.items())
     return Plan(taken | {RECORD: _json(record)} | first, is_behind)

@@ -39,6 +39,7 @@ class Cluster:
             "backup": None,
             "replication_auth": "password",
             "brings_data": False,
+            "service_roles": [],
         }
 
     def names(self, other: Cluster) -> None:

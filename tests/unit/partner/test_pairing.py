@@ -115,6 +115,17 @@ def test_a_limit_is_raised_in_the_standby_cluster_first_and_lowered_there_last(s
         assert second.step("record")["changed"]
 
 
+def test_a_standby_cluster_gets_a_service_only_once_the_writer_has_created_its_role(shop, standby):
+    shop.own["service_roles"] = standby.own["service_roles"] = ["primacy_pgbouncer"]
+    assert "primacy_pgbouncer" in standby.refusal()
+
+    shop.step("record")
+    shop.own["service_roles"] = []  # the role outlasts its service
+    shop.step("record")
+
+    assert standby.step("record")["changed"]
+
+
 @pytest.mark.parametrize("loss", ["silent", "no secrets", "no instances"])
 def test_a_partner_that_is_lost_stays_as_it_was(shop, standby, loss):
     before = shop.partner()
