@@ -7,10 +7,10 @@
     - name: Look at the check run
       ansible.builtin.include_tasks: ../shared/tasks/checked.yml
 
+    # The module would not wait for a run that the timer has started.
     - name: Look whether a backup is due, as the timer does
-      ansible.builtin.systemd_service:
-        name: failover-backup.service
-        state: started
+      ansible.builtin.command: systemctl start failover-backup.service # noqa: command-instead-of-module
+      changed_when: true
 
     - name: Back up what has changed since
       ansible.builtin.command: failoverctl backup create --json
