@@ -141,9 +141,8 @@ class LeaseState:
 
     def permitted_until(self, item: LeaseItem) -> float:
         """Return the end of the write permission (X1). Without one it is 0: deadlines become integers."""
-        return (
-            max(0.0, self.permission(item)) if item.pairing and item.pairing.state == "writer" else math.inf
-        )
+        needs_one = item.pairing and item.pairing.state == "writer"
+        return max(0.0, self.permission(item)) if needs_one else math.inf
 
     def heard_by(self, report: NodeReport | HeartbeatAnswer, sent_at: float) -> None:
         """Record that a member acknowledged this node's message, sent at `sent_at`, as holder (F6).
