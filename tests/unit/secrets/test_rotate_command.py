@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from copy import copy
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -26,6 +27,7 @@ def test_the_playbook_decides_the_exit_status(tmp_path: Path, monkeypatch, words
     program.chmod(0o755)
     monkeypatch.setattr(sys, "executable", str(tmp_path / "python"))
 
-    done = CliRunner().invoke(rotate, words, obj=SimpleNamespace(name="c", inventory=("mine",)))
+    # A copy, because Click caches the help option, which lacks -h outside the group.
+    done = CliRunner().invoke(copy(rotate), words, obj=SimpleNamespace(name="c", inventory=("mine",)))
 
     assert (done.exit_code, called.read_text().split() if called.exists() else None) == expected
