@@ -90,6 +90,20 @@ def test_the_loss_is_counted_across_a_local_failover(pair) -> None:
     )
 
 
+def test_counting_the_loss_recycles_no_wal_that_the_rewind_needs(pair) -> None:
+    db1, db2 = pair
+    diverge_over_two_timelines(db1, db2)
+    for status in (db1.plan.wal_dir / "archive_status").glob("*.ready"):
+        status.rename(status.with_suffix(".done"))
+    with db1.plan.config_file.open("a") as config:
+        config.write("wal_keep_size = 0\n")
+
+    with entered(db1.namespace):
+        note = with_partner(db1, 1).rewind(FAR, lambda _: None)
+
+    assert note["lost"]["tables"] == [{"table": "postgres.public.t", "rows": 3}]
+
+
 def test_nothing_is_overwritten_unless_the_source_answers_and_the_wal_after_the_fork_exists(pair) -> None:
     db1, db2 = pair
     diverge_over_two_timelines(db1, db2)

@@ -126,6 +126,7 @@ def single_user(
 ) -> tuple[str, ...]:
     """Return the command line of a single-user server, which has no socket and reads standard input."""
     said = {"config_file": str(config_file)} if config_file else {}
+    said["wal_keep_size"] = "100TB"  # its checkpoints must not recycle WAL that pg_rewind has yet to read
     said |= _SUPERUSERS | _settings(plan.version, more)
     words = (word for name, value in said.items() for word in ("-c", f"{name}={value}"))
     return (plan.program("postgres"), "--single", "-D", str(data_dir), *words, database)
