@@ -27,7 +27,8 @@ class TimelineNumbers:
         self._next: _Next | None = None
 
     def claims(self, old: LeaseItem) -> None:
-        self._next = _Next(old.epoch + 1, old.highest_timeline, old.last_holder == self._me)
+        # A partner's standby leader may still point to this node, however long ago it was the primary.
+        self._next = _Next(old.epoch + 1, old.highest_timeline, old.last_holder == self._me or old.is_paired)
 
     def take(self, item: LeaseItem, own: int) -> int | None:
         """Return the ID to start above, once; None until DynamoDB has confirmed the reservation."""
