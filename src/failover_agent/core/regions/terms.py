@@ -6,7 +6,6 @@ ones, so the two can never disagree on who has a term.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import replace
 
 from failover_agent.core.lease.lease_writes import may_claim_after
@@ -49,13 +48,6 @@ def term_to_note(own: Pairing, view: PartnerView) -> int:
     if is_handed:
         term -= 1
     return term if term > own.term else 0
-
-
-def if_unchanged(
-    own: Pairing | None, change: Callable[[LeaseItem], LeaseItem]
-) -> Callable[[LeaseItem], LeaseItem]:
-    """Restrict `change` to a lease that still has the pairing on which it was decided."""
-    return lambda item: change(item) if item.pairing == own else item
 
 
 def attached(old: LeaseItem, partner: str, term: int) -> LeaseItem:

@@ -17,6 +17,7 @@ from failover_agent.errors import AgentError, PeerRefused, PostgresFailed
 from failover_agent.killpoints import crash_point
 from failover_agent.runtime.actions.handover import ASK_S, CATCH_UP_S, STOP_S, HandedOver, pause_poolers
 from failover_agent.runtime.context import AgentContext
+from failover_agent.runtime.lease.changes import if_paired_as
 from failover_agent.runtime.lease.state import Change
 
 _BECAUSE = {
@@ -53,7 +54,7 @@ def change_pair(context: AgentContext, action: ChangePair, seen: Snapshot) -> No
 
 def _write(context: AgentContext, seen: Snapshot, action: ChangePair, change: Change) -> bool:
     assert seen.mine is not None
-    is_done = context.keeper.write_change(seen.mine.epoch, terms.if_unchanged(seen.mine.item.pairing, change))
+    is_done = context.keeper.write_change(seen.mine.epoch, if_paired_as(seen.mine.item.pairing, change))
     if is_done:
         _say(context, seen, action, change)
     return is_done

@@ -7,7 +7,7 @@ item has changed, the write was refused and the lease lost, or the outcome is un
 from __future__ import annotations
 
 from failover_agent.core.lease.lease_writes import with_pause, with_stack
-from failover_agent.core.model import LeaseItem, Stack, Unknown, Version, WriteOutcome
+from failover_agent.core.model import LeaseItem, Pairing, Stack, Unknown, Version, WriteOutcome
 from failover_agent.runtime.lease.promises import Promises
 from failover_agent.runtime.lease.state import Change, LeaseState, SyncSetChange
 
@@ -79,3 +79,8 @@ def for_nobody(lease: LeaseState, promises: Promises, old: LeaseItem, new: Lease
         if lease.mine is not None or lease.pending is not None or promises.bound():
             return Unknown("this node is claiming the lease, or has promised the holder not to")
         return lease.store.write(new.but(token=lease.fresh_token()), only_if=Version(old.epoch, old.token))
+
+
+def if_paired_as(own: Pairing | None, change: Change) -> Change:
+    """Restrict `change` to a lease that still has the pairing on which it was decided."""
+    return lambda item: change(item) if item.pairing == own else item

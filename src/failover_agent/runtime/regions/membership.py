@@ -6,6 +6,7 @@ from failover_agent.core.model import LeaseItem, Pairing, Unknown
 from failover_agent.core.regions import terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness
 from failover_agent.runtime.commands.command import LOOK_FIRST
+from failover_agent.runtime.lease.changes import if_paired_as
 from failover_agent.runtime.regions import witness
 from failover_agent.runtime.regions.steps import AGAIN, Step
 
@@ -141,7 +142,7 @@ def _end_as_writer(step: Step, own: Pairing) -> None:
 
     def is_written() -> bool:
         if not _is_detached(step):
-            step.context.keeper.write_change(step.held().epoch, terms.if_unchanged(own, terms.detached))
+            step.context.keeper.write_change(step.held().epoch, if_paired_as(own, terms.detached))
         return _is_detached(step)
 
     step.wait(is_written, WRITE_S, "the lease still names the pair")

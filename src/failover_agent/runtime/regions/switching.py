@@ -12,6 +12,7 @@ from failover_agent.core.replication.slots import NOTHING_TOLD, lost_by_promotio
 from failover_agent.runtime.actions.handover import HandedOver
 from failover_agent.runtime.commands.command import LOOK_FIRST, log_order
 from failover_agent.runtime.commands.switchover import ORDER_S, TARGET_SERVES_S, checkpoint_first
+from failover_agent.runtime.lease.changes import if_paired_as
 from failover_agent.runtime.regions.steps import AGAIN, Step
 
 TAKEOVER_S = 90.0  # allows for a new standby leader, which waits again
@@ -137,7 +138,7 @@ def take_over(step: Step) -> dict[str, object]:
 
 def _take_without_witness(step: Step, own: Pairing, term: int) -> None:
     """Write the term to the lease first. One that only this agent knew of might begin days later."""
-    change = terms.if_unchanged(own, lambda item: terms.following(item, term, step.regions.view().parity))
+    change = if_paired_as(own, lambda item: terms.following(item, term, step.regions.view().parity))
     if term > own.term and not step.context.keeper.write_change(step.held().epoch, change):
         raise step.refused("DynamoDB did not confirm the new term", "a confirmation", LOOK_FIRST)
     if step.attached().term == term:
