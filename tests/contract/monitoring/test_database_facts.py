@@ -129,7 +129,7 @@ def test_primary_and_standby_leader_measure_the_lag_and_an_idle_writer_has_none(
 
 def test_wal_that_is_under_way_after_an_idle_period_is_no_lag(servers: Servers, monkeypatch) -> None:
     def is_true(condition: str) -> bool:
-        with psycopg.connect(host=str(servers.place), port=STANDBY, user=USER) as session:
+        with servers.connect(STANDBY) as session:
             return session.execute(f"SELECT {condition}").fetchone() == (True,)
 
     def replay(_seconds: float) -> None:
