@@ -73,7 +73,7 @@ class Loop:
             self._check_gate()
         except AgentError as error:
             self._context.journal.problem("cleaning up after the round", error)
-        self._keep_slot()
+        self._renew_permit()
         self._context.archived.round(seen)
         self._context.slots.round(seen, self._context.replica_reports())
         self._context.role_maintenance.round(seen)
@@ -143,8 +143,17 @@ class Loop:
             self._gate_checked = now
             self._context.keeper.check_gate()
 
-    def _keep_slot(self) -> None:
-        now, holder = self._context.ports.clock.now(), self._context.jobs.permit_from
-        if holder and now - self._turn_asked >= KEEP_TURN_S and not self._context.settings.me.replica:
+    def _renew_permit(self) -> None:
+        """Renew the rejoin permit while the job runs (N5).
+
+        In a standby cluster it is given up before the start, which may need WAL that the leader gets only
+        after its own rewind.
+        """
+        context, jobs = self._context, self._context.jobs
+        if jobs.has_replaced_data and (item := context.keeper.latest()) and item.follows:
+            jobs.permit_from = ""
+        now, holder = context.ports.clock.now(), jobs.permit_from
+        is_due = now - self._turn_asked >= KEEP_TURN_S and not context.settings.me.replica
+        if holder not in ("", context.me) and is_due:
             self._turn_asked = now
-            self._context.ports.peers.ask_rejoin(holder)
+            context.ports.peers.ask_rejoin(holder)

@@ -262,6 +262,7 @@ class Executor:
             context.promotions.forget()
             context.ports.state_notes.forget(HALF_REWOUND)
             crash_point("rewound-before-start")
+            context.jobs.has_replaced_data = True
             postgres.start_standby(action.upstream)
 
         context.jobs.start("rewind", rewind)
@@ -304,6 +305,7 @@ class Executor:
             context.restores.replaced()
             context.reinit.end()
             crash_point("cloned-before-start")
+            context.jobs.has_replaced_data = True
             postgres.start_standby(action.upstream)
 
         context.jobs.start("clone", clone)
@@ -341,15 +343,11 @@ class Executor:
 
     def _get_permit(self, holder: str) -> None:
         """Get the holder's permit: only one node at a time may rewind or overwrite its data (N5)."""
+        answer: bool | Unknown
         if is_qualified(holder):  # this node is the standby leader, so it gives the permits
-            if not self._context.rejoin_permit.is_free():
-                raise PeerRefused(
-                    "another node is rejoining: nodes rejoin one at a time",
-                    hint="No action is needed; the agent will retry.",
-                )
-            return
-        is_replica = self._context.settings.me.replica  # its copy never counts, so it takes no turn (S11)
-        answer = is_replica or self._context.ports.peers.ask_rejoin(holder)
+            holder, answer = self._context.me, self._context.rejoin_permit.grant_to_leader()
+        else:  # a read replica's copy never counts, so it takes no turn (S11)
+            answer = self._context.settings.me.replica or self._context.ports.peers.ask_rejoin(holder)
         if isinstance(answer, Unknown):
             raise PostgresFailed(
                 f"{holder} did not answer the rejoin request of {self._context.me} ({answer.why})",
@@ -357,7 +355,9 @@ class Executor:
             )
         if not answer:
             raise PeerRefused(
-                f"{holder} has not yet allowed {self._context.me} to rejoin: nodes rejoin one at a time",
+                "another node may be rejoining: nodes rejoin one at a time"
+                if holder == self._context.me
+                else f"{holder} has not yet allowed {self._context.me} to rejoin: nodes rejoin one at a time",
                 hint="No action is needed; the agent will retry.",
             )
         self._context.jobs.permit_from = holder

@@ -45,25 +45,29 @@ class RejoinPermit:
 
     def grant(self, name: str) -> bool:
         """True if node `name` may start or continue its rejoin."""
-        mine, now = self._keeper.mine(), self._clock.now()
-        if mine is None:
-            return False
+        now = self._clock.now()
         with self._lock:
-            if self._asked[0] != mine.epoch:
-                self._asked = (mine.epoch, now)
-            if self._granted[0] != name and (self._is_taken(now) or self._left_by_another_holder(name, now)):
+            if not self._take(name, now, TURN_S):
                 return False
-            self._granted = (name, now + TURN_S)
             free = self._has_left_the_sync_set(name, now)
             self._refused_at[name] = -math.inf if free else now
             return free
 
-    def is_free(self) -> bool:
-        """True if no other node is known to be rejoining, so that a standby leader may."""
+    def grant_to_leader(self) -> bool:
+        """True if this standby leader may rejoin the partner. From then on, its job keeps the others out."""
         with self._lock:
-            is_taken = self._is_taken(self._clock.now())
-        reports = (h.report for h in self._peers.reports().values() if isinstance(h, PeerReport))
-        return not is_taken and not any(report.rejoins for report in reports)
+            return self._take(self._me, self._clock.now(), self._request_timeout_s)
+
+    def _take(self, name: str, now: float, for_s: float) -> bool:
+        if (mine := self._keeper.mine()) is None:
+            return False
+        if self._asked[0] != mine.epoch:
+            self._asked = (mine.epoch, now)
+        is_renewal = self._granted[0] == name != self._me
+        if not is_renewal and (self._is_taken(now) or self._left_by_another_holder(name, now)):
+            return False
+        self._granted = (name, now + for_s)
+        return True
 
     def _is_taken(self, now: float) -> bool:
         owner, until = self._granted
