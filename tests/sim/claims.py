@@ -18,6 +18,8 @@ def note(world: World, host: Host, item: LeaseItem, only_if: Absent | Version) -
         return  # the store refuses it: the claimant judged by what stood there before
     better = tuple(o.name for o in world.hosts.values() if _is_surely_better(world, o, host))
     gets_the_rest = item.pairing is not None and item.pairing.state == "standby"  # from the partner
+    if gets_the_rest and stands.pairing and item.pairing.term > stands.pairing.term:
+        better = ()  # more WAL of a term that has ended is no advantage, and its rewind keeps it
     world.history.claims.append(
         ClaimSent(
             world.scheduler.now,
