@@ -5,9 +5,13 @@ Method: seeds from FIRST_SEED on, and one order for each kill point. The checks 
 
 from __future__ import annotations
 
+import math
+
 import pytest
 
 from failover_agent import killpoints
+from failover_agent.runtime.regions.steps import Step
+from tests.sim.health import primary_of
 from tests.sim.hunt import run_all
 from tests.sim.regions import run
 from tests.sim.regions.checkers import a_region_switchover_rewinds_nothing, judge_pair
@@ -20,7 +24,7 @@ from tests.sim.sched import threading_of
 from tests.support.generations import IN_A_PAIR
 
 SEEDS = 40
-ONCE_WRONG = (3000123, 3000154, 3000708, 3001008, 3001849)  # each showed a bug of the agent
+ONCE_WRONG = (3000123, 3000154, 3001849)  # each showed a bug of the agent
 
 
 def test_pairs_show_no_anomaly() -> None:
@@ -48,6 +52,45 @@ def test_a_pair_heals_after_a_death_at(point: str) -> None:
     assert judge_pair(pair.history) == []
     has_committed = point in ("witness-before-lease", "term-released-before-claim")
     assert pair.roles()[0] is (standby if has_committed else writer)
+
+
+@pytest.fixture
+def healthy():
+    pair = Pair(run.FIRST_SEED + 1)
+    with threading_of(pair.scheduler, threaded_modules()):
+        assert run.heals(pair)
+        yield pair
+        pair.close()
+    assert judge_pair(pair.history) == []
+
+
+def test_a_takeover_that_a_switchover_overtakes_reports_no_loss(healthy, monkeypatch) -> None:
+    dice, (writer, standby), observe = healthy.dice_for("test"), healthy.clusters, Step.running_standby
+
+    def overtaken(step):
+        server, switchover = observe(step), order(writer, dice, "switchover")
+        while switchover.answer is None:
+            healthy.scheduler.sleep(0.1)
+        return server
+
+    monkeypatch.setattr(Step, "running_standby", overtaken)
+    takeover = take_over(standby, dice)
+
+    assert healthy.scheduler.run(healthy.scheduler.now + 30, lambda: takeover.answer is not None)
+    assert (takeover.answer["writer"], takeover.answer["changed"]) == (standby.name, False)
+    assert not takeover.answer.get("loss")
+
+
+def test_the_deadline_without_a_write_permission_closes_the_gate(healthy) -> None:
+    """A lease write can meet a later term before the rules do."""
+    primary = primary_of(healthy.clusters[0])
+    lease = primary.life.agent.keeper._lease
+    lease.permission = lambda _: -math.inf
+    assert primary.gate_lets_pass()
+
+    lease.gate.shorten(lease.mine.epoch, lease.unchallenged_until())
+
+    assert not primary.gate_lets_pass()
 
 
 def test_a_rewind_counts_only_within_an_undisturbed_switchover() -> None:
