@@ -145,7 +145,9 @@ def test_wal_that_is_under_way_after_an_idle_period_is_no_lag(servers: Servers, 
     monkeypatch.setattr("failover_agent.monitor.alerts.database.time", clock)
 
     with closing(servers.database(STANDBY)) as database:
-        assert fresh(database)["upstream_lag_s"] == 0
+        assert fresh(database)["upstream_lag_s"] > 1, "without a partner, one sample is taken"
+        database.read(is_paired=True)
+        assert database.facts()["postgres"]["upstream_lag_s"] == 0
 
 
 def test_a_delayed_standby_has_a_lag_and_tells_its_delay(servers: Servers) -> None:

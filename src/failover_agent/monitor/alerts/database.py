@@ -101,12 +101,12 @@ class Database:
             return {"at": latest["at"], "postgres": None, "volumes": {}}
         return latest
 
-    def read(self) -> None:
+    def read(self, *, is_paired: bool = False) -> None:
         """Refresh the facts. Raises psycopg.Error, and then those of PostgreSQL are unknown."""
         postgres = None
         try:
             postgres = self._postgres()
-            if (postgres["upstream_lag_s"] or 0) > CONFIRM_S and not postgres["replay_delay_s"]:
+            if is_paired and (postgres["upstream_lag_s"] or 0) > CONFIRM_S and not postgres["replay_delay_s"]:
                 time.sleep(CONFIRM_S)
                 postgres = self._postgres()
         finally:

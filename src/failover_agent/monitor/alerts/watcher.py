@@ -81,7 +81,9 @@ class Watcher:
         monitor.collectors.append(
             lambda: partner.metrics(self.partner(monitor.status()) if self._is_paired else None)
         )
-        monitor.every("database facts", database.EVERY_S, self._database.read)
+        monitor.every(
+            "database facts", database.EVERY_S, lambda: self._database.read(is_paired=self._is_paired)
+        )
         monitor.every("drill reports", drills.EVERY_S, self._drills.read)
         for name in self._peers:
             monitor.every(f"alerts of {name}", EVERY_S, partial(self.ask, name))
