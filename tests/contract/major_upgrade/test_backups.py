@@ -194,7 +194,9 @@ def test_status_and_list_show_both_versions(story, tmp_path, monkeypatch):
     old, new = story.cluster.versions
 
     status, listed, text = (
-        CliRunner().invoke(backup_command, words, catch_exceptions=False).stdout
+        CliRunner()
+        .invoke(backup_command, words, obj=tmp_path / "no-agent.yml", catch_exceptions=False)
+        .stdout
         for words in ("status --json", "list --json", "status")
     )
 
