@@ -30,6 +30,7 @@ def main(words: list[str]) -> int:
         refuse(f"{words[0]} is not a part, feature or path", "quick, lab, roles, long, full", *FEATURES)
     LOGS.mkdir(parents=True, exist_ok=True)
     TIMES.unlink(missing_ok=True)
+    (LOGS / times.FAILURES).unlink(missing_ok=True)
     LABS.unlink(missing_ok=True)
     if part == "roles":
         if unknown := [name for name in words if name not in SCENARIOS]:

@@ -23,6 +23,7 @@ from ec2_lab.model import LabPaths
 
 # Set by the runner; without the first, nothing is recorded.
 FILE, ATTEMPT = "PRIMACY_TEST_TIMES", "PRIMACY_TEST_ATTEMPT"
+FAILURES = "failures.log"
 DIED = "(its process died)"
 _reports = pytest.StashKey[list[pytest.TestReport]]()
 _labs: set[str] = set()
@@ -102,6 +103,15 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
                 int(os.environ.get(ATTEMPT, "1")),
                 crash.message.partition("\n")[0][:200] if crash else "",
             ).append_to(Path(file))
+            if decisive.failed:
+                _log_failure(reports[-1], decisive, Path(file).with_name(FAILURES))
+
+
+def _log_failure(teardown: pytest.TestReport, failed: pytest.TestReport, file: Path) -> None:
+    """Write a failure in full at once. pytest prints it at its end, which can be hours away."""
+    sections = (f"--- {title}\n{text}" for title, text in dict(failed.sections + teardown.sections).items())
+    with file.open("a") as log:
+        log.write("\n".join((f"=== {failed.nodeid}", failed.longreprtext, *sections, "")))
 
 
 @pytest.hookimpl(optionalhook=True)
