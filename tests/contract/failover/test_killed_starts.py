@@ -57,6 +57,7 @@ def killed_at(point: str, node: Node, step: Callable[[LocalPostgres], object]) -
         finally:
             os._exit(1)
     _pid, status = os.waitpid(child, 0)
+    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)  # later tests would not reap their orphans
     assert os.WIFSIGNALED(status), "it came to that point"
 
 
