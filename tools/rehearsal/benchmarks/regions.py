@@ -90,5 +90,7 @@ def _takeover(pair: Pair, nodes: int, writers: Writers) -> Iterator[Reading]:
     writers.start_in(writing)
     pair.wait_until_healthy(nodes, standby)
     yield Reading("takeover: from power-on until the old region streams, s", time.time() - began)
+    cloned = ["event=job name=clone" in writing.journal(node, began) for node in writing.nodes()]
+    yield Reading("takeover: nodes of the old region that needed a full copy", sum(cloned))
     if two := overlapping(writers.acks()):
         raise RehearsalError(f"a takeover was unsafe: {two}", hint="See the agents' journals.")
