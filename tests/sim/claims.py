@@ -16,7 +16,7 @@ def note(world: World, host: Host, item: LeaseItem, only_if: Absent | Version) -
     stands, wal = world.item(), host.postgres.wal
     if stands is None or wal is None or only_if != Version(stands.epoch, stands.token):
         return  # the store refuses it: the claimant judged by what stood there before
-    better = tuple(o.name for o in world.hosts.values() if _is_surely_better(world, o, host))
+    better = tuple(o.name for o in world.hosts.values() if _is_surely_better(world, o, host, stands))
     gets_the_rest = item.pairing is not None and item.pairing.state == "standby"  # from the partner
     if gets_the_rest and stands.pairing and item.pairing.term > stands.pairing.term:
         better = ()  # more WAL of a term that has ended is no advantage, and its rewind keeps it
@@ -33,7 +33,7 @@ def note(world: World, host: Host, item: LeaseItem, only_if: Absent | Version) -
     )
 
 
-def _is_surely_better(world: World, other: Host, host: Host) -> bool:
+def _is_surely_better(world: World, other: Host, host: Host, stands: LeaseItem) -> bool:
     """More WAL, and nothing for so long that the claimant can have missed it."""
     t, a, b = world.slowest, other.postgres, host.postgres
     since = world.scheduler.now - (2 * t.ask_s + 3 * t.request_timeout_s + 1.5)
@@ -47,4 +47,6 @@ def _is_surely_better(world: World, other: Host, host: Host) -> bool:
     told = life.agent.report()  # it takes a moment, in which data may be lost
     if told.nofailover or not told.reads_store or a.wal is None or b.wal is None:
         return False
+    if any(fork.timeline == a.wal.timeline and fork.lsn < a.wal.flushed for fork in stands.history):
+        return False  # it has diverged from the lease's timeline
     return a.wal.timeline == b.wal.timeline and a.wal.flushed > b.wal.flushed and max(steady) < since
