@@ -103,8 +103,10 @@ class Cluster(World):
         super().promoted(host)
 
     def open_session(self, host: Host, *, as_reader: bool, local: bool = False) -> Session:
-        """X3: once the cluster follows, its readers see no commit that the partner's takeover lost."""
-        item, wal = self.item(), host.postgres.wal
+        """X3: once a node has read that its cluster follows, it shows no commit that a takeover lost."""
+        agent, wal = host.life.agent if host.life else None, host.postgres.wal
+        is_unaware = agent is not None and (seen := agent.keeper.latest()) is not None and not seen.follows
+        item = None if is_unaware else self.item()
         for last in self.pair.history.crossings[-1:] if as_reader and wal and item and item.follows else ():
             is_lost = last.cluster != self.name and last.how == "takeover"
             if is_lost and wal and not commits_of(wal).isdisjoint(last.missing):
