@@ -37,7 +37,8 @@ def reads_until(s: Snapshot) -> float | Unknown | None:
     if f.my_data_is_foreign(s) or not (f.i_lead(s) or _follows(s.server, s.lease, s.reading_epoch)):
         return None
     # read_at is the receipt, at most a request timeout after the sending, which the margin covers (L5).
-    return s.lease.read_at + s.lease.item.ttl_s - s.timings.margin_s
+    # During a change of profile, this node's margin can be as long as the holder's whole TTL.
+    return s.lease.read_at + max(s.lease.item.ttl_s, s.timings.ttl_s) - s.timings.margin_s
 
 
 def open_without_agent_s(timings: Timings) -> float:
