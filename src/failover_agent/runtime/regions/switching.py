@@ -110,13 +110,13 @@ def take_over(step: Step) -> dict[str, object]:
     if own.state == "writer" and regions.view().highest_term > own.term:  # its loss cannot be shown yet
         hint = f"{AGAIN} when `failoverctl status` shows this cluster as the standby."
         raise step.refused(f"{step.partner} has begun a takeover", "a standby cluster", hint)
+    highest = step.held().item.highest_timeline
     loss = _loss(step, own) if own.state != "writer" else {}
-    if (now := step.attached()).term != own.term or now.state != own.state:  # while the others were asked
+    if step.attached().term != own.term:  # it began while the others were asked
         return take_over(step)
     if step.asked.order.words.get("accept_loss") is not True:
         return {"changed": False, "writer": regions.cluster if not loss else step.partner, "loss": loss}
     log_order(step.context, step.asked.order, step.held().epoch)
-    highest = step.held().item.highest_timeline
     began, view = step.context.ports.clock.now(), regions.view()
     is_ours = own.state != "standby" and view.highest_term <= own.term
     term = own.term if is_ours else terms.term_to_take(own, view.highest_term, view.parity)
