@@ -67,7 +67,7 @@ def test_while_failover_is_paused_nobody_replaces_a_dead_primary_until_a_person_
 
 
 def test_a_primary_whose_agent_is_ended_for_good_is_replaced_without_a_loss(run: TestRun) -> None:
-    """`systemctl stop failover-agent`, with nothing said before: as after a power loss, and it comes back."""
+    """`systemctl stop failover-agent`, unannounced: it serves until its extended lease ends, then rejoins."""
     victim = run.cluster.primary()
 
     step = agent_ended(replace(run, still_s=LONG_S))

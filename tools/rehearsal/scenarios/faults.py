@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 
+from failover_agent.core.timings import RESTART_TTL_S
 from rehearsal.cluster import Cluster
 from rehearsal.lab import Lab
 from rehearsal.scenarios.phases import read_phases
@@ -85,8 +86,11 @@ def agent_stopped(run: TestRun) -> StepResult:
 
 
 def agent_ended(run: TestRun) -> StepResult:
-    """Stop the primary's agent without pausing the cluster, and start it again later."""
-    return _deposed("agent_ended", run, lambda node: _ended_agent(run.cluster.lab, node), run.still_s)
+    """Stop the primary's agent without pausing the cluster. It extends its lease as for a restart (L8)."""
+    lab = run.cluster.lab
+    return _deposed(
+        "agent_ended", run, lambda node: _ended_agent(lab, node), run.still_s, ttl_s=RESTART_TTL_S
+    )
 
 
 def host_paused(run: TestRun) -> StepResult:
@@ -131,12 +135,14 @@ def _fault(lab: Lab, verb: str, undo: str) -> Fault:
     return fault
 
 
-def _deposed(name: str, run: TestRun, fault: Fault, seconds: float, may_lose: bool = True) -> StepResult:
+def _deposed(
+    name: str, run: TestRun, fault: Fault, seconds: float, may_lose: bool = True, ttl_s: float = 0
+) -> StepResult:
     """Hold the fault until another node is primary and `seconds` have passed, then wait for the rejoin.
 
-    `may_lose` says whether async mode may lose commits in this step.
+    `may_lose` says whether async mode may lose commits in this step. `ttl_s` overrides the profile's.
     """
-    cluster, say, before = run.cluster, run.say, reign(run)
+    cluster, say, before = run.cluster, run.say, replace(reign(run), ttl_s=ttl_s or run.ttl_s)
     say(f"{name.replace('_', ' ')}: {before.node}" + (f", for {seconds:.0f} s" if seconds else ""))
     fault_at = time.time()
     with fault(before.node):

@@ -76,12 +76,13 @@ class Reign:
     node: str
     address: str
     timeline: int
+    ttl_s: float  # of its last renewal
 
 
 def reign(run: TestRun) -> Reign:
     node = run.cluster.primary()
     timeline = max(ack.timeline for ack in run.recorder.acks())
-    return Reign(node, run.cluster.nodes()[node], timeline)
+    return Reign(node, run.cluster.nodes()[node], timeline, run.ttl_s)
 
 
 def power_loss(run: TestRun) -> StepResult:
@@ -182,7 +183,7 @@ def late_acks(run: TestRun, deposed: Reign, since: float, healed_at: float) -> l
             f"the API's history shows no renewal by {deposed.node} before the fault",
             hint="The lease expiry cannot be determined without it. Check api-history.jsonl.",
         )
-    return acked_after(run.recorder.acks(), deposed.node, deposed.timeline, renewed_at + run.ttl_s)
+    return acked_after(run.recorder.acks(), deposed.node, deposed.timeline, renewed_at + deposed.ttl_s)
 
 
 def excused(ack: Ack, may_lose_since: float | None) -> bool:
