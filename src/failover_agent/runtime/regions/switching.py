@@ -101,6 +101,7 @@ def _refuse_unready(step: Step, own: Pairing) -> None:
 def take_over(step: Step) -> dict[str, object]:
     """Make this cluster the writer without the partner's help. Without `accept_loss`, only show the loss."""
     own, regions = step.attached(), step.regions
+    highest = step.held().item.highest_timeline  # before any request: the new term may reserve one meanwhile
     if own.state == "writer" and step.primary():
         return {"changed": False, "writer": regions.cluster, "term": own.term, "primary": step.primary()}
     before = step.read_witness() if regions.partner.witness else None
@@ -110,7 +111,6 @@ def take_over(step: Step) -> dict[str, object]:
     if own.state == "writer" and regions.view().highest_term > own.term:  # its loss cannot be shown yet
         hint = f"{AGAIN} when `failoverctl status` shows this cluster as the standby."
         raise step.refused(f"{step.partner} has begun a takeover", "a standby cluster", hint)
-    highest = step.held().item.highest_timeline
     loss = _loss(step, own) if own.state != "writer" else {}
     if step.attached().term != own.term:  # it began while the others were asked
         return take_over(step)
