@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
 from failover_agent.core.model import Absent, LeaseItem, Member, Version, WriteAccepted, WriteOutcome
+from failover_agent.core.timings import RESTART_TTL_S
 from failover_agent.errors import PostgresFailed
 from failover_agent.ports import LeaseStore, Peers
 from failover_agent.runtime.agent import Ports
@@ -48,6 +49,7 @@ class Cluster(World):
         self.known: dict[str, Host] = {}  # the nodes of both clusters, by the names that they have here
         self.witness_ways: dict[str, list[Way]] = {"": [Way(slow_s=0.05)]}
         self.destroyed_lsn = 0  # how far its WAL went when all volumes were lost
+        self._follows_since = 0.0
         super().__init__(pair.seed, 0, pair.shared)
 
     def dice_for(self, what: str) -> random.Random:
@@ -96,6 +98,8 @@ class Cluster(World):
         outcome = super().lands(host, item, only_if)
         if isinstance(outcome, WriteAccepted):
             self.pair.landed(self, host, before, item)
+            if item.follows and not (before and before.follows):
+                self._follows_since = self.scheduler.now
         return outcome
 
     def promoted(self, host: Host) -> None:
@@ -103,10 +107,11 @@ class Cluster(World):
         super().promoted(host)
 
     def open_session(self, host: Host, *, as_reader: bool, local: bool = False) -> Session:
-        """X3: once a node has read that its cluster follows, it shows no commit that a takeover lost."""
+        """X3: a node shows no lost commit once it has read, or should have read, that its cluster follows."""
         agent, wal = host.life.agent if host.life else None, host.postgres.wal
         is_unaware = agent is not None and (seen := agent.keeper.latest()) is not None and not seen.follows
-        item = None if is_unaware else self.item()
+        is_recent = self.scheduler.now < self._follows_since + RESTART_TTL_S + 2 * self.slowest.ttl_s
+        item = None if is_unaware and is_recent else self.item()
         for last in self.pair.history.crossings[-1:] if as_reader and wal and item and item.follows else ():
             is_lost = last.cluster != self.name and last.how == "takeover"
             if is_lost and wal and not commits_of(wal).isdisjoint(last.missing):
