@@ -31,7 +31,7 @@ class Jobs:
         self._cooldown_until = 0.0
         self.failed_starts = 0  # consecutive failures to start as primary or to promote
         self.permit_from = ""  # the holder that granted this node's rejoin permit (N5)
-        self.has_replaced_data = False  # the rewind or clone only waits for the server to start
+        self.awaits_holders_wal = False  # it is rewound, and starts as a standby of the lease holder
 
     def doing(self) -> str:
         """Return the running job's name with any progress, such as `clone 42 %`, or "" if idle."""
@@ -88,7 +88,7 @@ class Jobs:
         finally:
             with self._lock:
                 self._name, self._progress, self.permit_from = "", "", ""
-                self.has_replaced_data = False
+                self.awaits_holders_wal = False
                 self._ended, self._last = self._ended + 1, name
             self._when_ended()
 

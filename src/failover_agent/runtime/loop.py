@@ -146,11 +146,11 @@ class Loop:
     def _renew_permit(self) -> None:
         """Renew the rejoin permit while the job runs (N5).
 
-        In a standby cluster it is given up before the start, which may need WAL that the leader gets only
-        after its own rewind.
+        In a standby cluster it is given up after a rewind against the leader, because the start may need WAL
+        that the leader gets only after its own rewind.
         """
         context, jobs = self._context, self._context.jobs
-        if jobs.has_replaced_data and (item := context.keeper.latest()) and item.follows:
+        if jobs.awaits_holders_wal and (item := context.keeper.latest()) and item.follows:
             jobs.permit_from = ""
         now, holder = context.ports.clock.now(), jobs.permit_from
         is_due = now - self._turn_asked >= KEEP_TURN_S and not context.settings.me.replica

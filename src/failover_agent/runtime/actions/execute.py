@@ -262,7 +262,7 @@ class Executor:
             context.promotions.forget()
             context.ports.state_notes.forget(HALF_REWOUND)
             crash_point("rewound-before-start")
-            context.jobs.has_replaced_data = True
+            context.jobs.awaits_holders_wal = not is_qualified(action.upstream)
             postgres.start_standby(action.upstream)
 
         context.jobs.start("rewind", rewind)
@@ -305,7 +305,6 @@ class Executor:
             context.restores.replaced()
             context.reinit.end()
             crash_point("cloned-before-start")
-            context.jobs.has_replaced_data = True
             postgres.start_standby(action.upstream)
 
         context.jobs.start("clone", clone)

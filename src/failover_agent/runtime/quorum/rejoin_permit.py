@@ -39,7 +39,9 @@ class RejoinPermit:
         self._request_timeout_s = request_timeout_s
         self._lock = threading.Lock()
         self._granted: tuple[str, float] = ("", 0.0)  # the rejoining node, and when its permit expires
-        self._asked: tuple[int, float] = (0, 0.0)  # epoch, and the time of its first request
+        self._granted_epoch = 0
+        self._asked_epoch = 0
+        self._maybe_rejoining_at: dict[str, float] = {}  # its last such report, or the epoch's first request
         self._refused_at: dict[str, float] = {}  # when each node was last refused; never: -inf
         self._left_at: dict[str, float] = {}  # since when each node is kept out of the sync set
 
@@ -61,12 +63,14 @@ class RejoinPermit:
     def _take(self, name: str, now: float, for_s: float) -> bool:
         if (mine := self._keeper.mine()) is None:
             return False
-        if self._asked[0] != mine.epoch:
-            self._asked = (mine.epoch, now)
-        is_renewal = self._granted[0] == name != self._me
-        if not is_renewal and (self._is_taken(now) or self._left_by_another_holder(name, now)):
+        if self._asked_epoch != mine.epoch:
+            self._asked_epoch, self._maybe_rejoining_at = mine.epoch, dict.fromkeys(self._others, now)
+        had_it = self._granted[0] == name != self._me
+        if not had_it and self._is_taken(now):
             return False
-        self._granted = (name, now + for_s)
+        if not (had_it and self._granted_epoch == mine.epoch) and self._left_by_another_holder(name, now):
+            return False
+        self._granted, self._granted_epoch = (name, now + for_s), mine.epoch
         return True
 
     def _is_taken(self, now: float) -> bool:
@@ -119,14 +123,14 @@ class RejoinPermit:
 
     def _left_by_another_holder(self, name: str, now: float) -> bool:
         heard = self._peers.reports()
-        young = now - self._asked[1] < TURN_S
         for other in self._others:
             if other == name:
                 continue
             answer = heard.get(other)
             if isinstance(answer, PeerReport):
                 if answer.report.rejoins:
+                    self._maybe_rejoining_at[other] = now
                     return True
-            elif young:
+            elif now - self._maybe_rejoining_at[other] < TURN_S:
                 return True
         return False

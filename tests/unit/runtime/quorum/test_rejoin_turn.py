@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from tests.support.requests import place
 from tests.support.world import World
 
 from failover_agent.runtime.jobs import REST_S
@@ -90,3 +91,34 @@ def test_a_standby_that_streams_and_asks_again_and_again_gets_its_turn() -> None
     assert "db2" not in world.lease().sync.members
     world.run(ASKS_AGAIN_S + 10)
     assert "db2" in world.lease().sync.members, "who asks no more vouches again"
+
+
+def test_a_node_that_falls_silent_while_it_rejoins_keeps_its_turn_for_a_grants_time() -> None:
+    world = World("db1", "db2", "db3")
+    assert world.bring_up() == "db1"
+    holder = world.nodes["db1"].agent
+    world.nodes["db3"].agent.context.jobs.permit_from = "db3"  # as a former standby leader has it
+    assert not holder.grant_rejoin("db2")
+    world.run(TURN_S + 1)
+    assert not holder.grant_rejoin("db2")
+
+    world.power_off("db3")
+    world.run(TURN_S - 1)
+    assert not holder.grant_rejoin("db2")
+    world.run(2)
+    assert holder.grant_rejoin("db2")
+
+
+def test_a_grant_of_an_earlier_epoch_is_not_renewed_while_another_node_rejoins() -> None:
+    world = a_grant_to_db2()
+    epoch = world.lease().epoch
+    for holder, to in (("db1", "db3"), ("db3", "db1")):
+        world.run_until(world.is_healthy)
+        world.run(3)
+        place(world.nodes[holder].agent, "switchover", to=to)
+        world.run_until(lambda to=to: world.acknowledges(to))
+    assert world.lease().epoch == epoch + 2
+    world.run_until(world.is_healthy)
+
+    world.nodes["db3"].agent.context.jobs.permit_from = "db3"
+    assert not world.nodes["db1"].agent.grant_rejoin("db2")
