@@ -62,7 +62,7 @@ class Silence:
     def ends(self) -> None:
         self._since = None
         if self._refused:
-            write(self._elements("delete"))
+            write(_TABLE + self._elements("add") + self._elements("delete"))  # also after a flush
             self._refused = []
             print(f"event=reader-answers host={self._host}", flush=True)
 

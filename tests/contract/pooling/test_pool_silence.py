@@ -69,3 +69,18 @@ def test_what_an_earlier_watch_left_is_forgotten(host: None) -> None:
     silence.forget_all()
 
     assert met(READER) is TimeoutError
+
+
+def test_a_reader_can_return_and_fall_silent_again_after_the_firewall_was_flushed(host: None) -> None:
+    now = [0.0]
+    reader = Silence(READER, PORT, lambda _: None, lambda: now[0])
+    for _ in range(2):
+        reader.goes_on()
+        now[0] += BORNE_S + 1
+        reader.goes_on()
+        assert met(READER) is ConnectionRefusedError
+
+        silence.forget_all()
+        reader.ends()
+
+        assert met(READER) is TimeoutError

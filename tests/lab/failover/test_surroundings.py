@@ -175,19 +175,24 @@ def test_a_flushed_firewall_is_noticed_and_put_back_and_nobody_else_answers(run:
     cluster, lab = run.cluster, run.cluster.lab
     primary = cluster.primary()
     node = primary if role == "primary" else next(n for n in cluster.nodes() if n != primary)
-    table = lab.execute(node, "nft", "list", "tables")
+    tables = agents_tables(lab, node)
     began = time.time()
 
     lab.execute(node, "nft", "flush", "ruleset")
 
     wait_for("the agent to notice", lambda: disturbed_since(lab, node, began), SOON_S)
-    wait_for("the table's return", lambda: lab.execute(node, "nft", "list", "tables") == table, SOON_S)
+    wait_for("the tables' return", lambda: agents_tables(lab, node) >= tables, SOON_S)
     step = settled_after(run, node, began)
     assert_safe(step)
     assert step.lost == 0
     assert cluster.primary() == primary
     writers = {ack.node for ack in run.recorder.acks() if ack.received > began}
     assert writers == {primary}
+
+
+def agents_tables(lab: Lab, node: str) -> set[str]:
+    """Leaves out the pooler's tables, which its own units load."""
+    return {line for line in lab.execute(node, "nft", "list", "tables").splitlines() if "pool" not in line}
 
 
 def disturbed_since(lab: Lab, node: str, since: float) -> bool:
