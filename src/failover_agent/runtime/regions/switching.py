@@ -156,9 +156,10 @@ def _serves(step: Step, term: int) -> bool:
 
 def _loss(step: Step, own: Pairing) -> dict[str, object]:
     """Describe what a takeover would lose: all after `lsn`, of which `bytes` are known to exist."""
-    server = step.running_standby()
+    view, server = step.regions.view(), step.running_standby()
     step.regions.poll()
-    view = step.regions.view()
+    if step.attached().state != "writer":  # or else the partner may have WAL of the new term by now
+        view = step.regions.view()
     primary = view.holder.server if view.holder else None
     end = max(view.lease.lsn if view.lease else 0, primary.received_lsn if isinstance(primary, Server) else 0)
     return {
