@@ -85,7 +85,7 @@ def removed_afterwards(name: str) -> Iterator[Lab]:
         lab.down()  # what a killed run of the tests left is no fresh region
         count_cpu_of(name)
         yield lab
-    except RehearsalError:  # of the building: a failed test does not come by here
+    except (RehearsalError, AssertionError):  # a test's failure comes by here only if the lab is no fixture
         print(evidence(lab))
         raise
     finally:
