@@ -181,7 +181,7 @@ def test_a_flushed_firewall_is_noticed_and_put_back_and_nobody_else_answers(run:
     lab.execute(node, "nft", "flush", "ruleset")
 
     wait_for("the agent to notice", lambda: disturbed_since(lab, node, began), SOON_S)
-    wait_for("the tables' return", lambda: agents_tables(lab, node) >= tables, SOON_S)
+    wait_for("the tables' return", lambda: agents_tables(lab, node) == tables, SOON_S)
     step = settled_after(run, node, began)
     assert_safe(step)
     assert step.lost == 0
