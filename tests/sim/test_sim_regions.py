@@ -24,7 +24,7 @@ from tests.sim.sched import threading_of
 from tests.support.generations import IN_A_PAIR
 
 SEEDS = 40
-ONCE_WRONG = (3000123, 3000154, 3001849, 3003912, 3004409)  # each showed a bug of the agent
+ONCE_WRONG = (3000123, 3000154, 3001849, 3003912, 3004409, 3006456)  # each showed a bug of the agent
 
 
 def test_pairs_show_no_anomaly() -> None:

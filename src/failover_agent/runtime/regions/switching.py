@@ -113,7 +113,9 @@ def take_over(step: Step) -> dict[str, object]:
         raise step.refused(f"{step.partner} has begun a takeover", "a standby cluster", hint)
     loss = _loss(step, own) if own.state != "writer" else {}
     if step.attached().term != own.term:  # it began while the others were asked
-        return take_over(step)
+        again = take_over(step)  # a writer no longer knows what it lacks, but this order saw it before
+        is_untold = again["changed"] and not again["loss"]
+        return again | {"loss": _as_promoted(step, loss, highest)} if is_untold else again
     if step.asked.order.words.get("accept_loss") is not True:
         return {"changed": False, "writer": regions.cluster if not loss else step.partner, "loss": loss}
     log_order(step.context, step.asked.order, step.held().epoch)
