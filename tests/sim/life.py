@@ -48,7 +48,6 @@ class Life(Actor):
         self.number = world.next_run()
         self.gate = SimGate(host)
         self.store = SimStore(world, host)
-        self.peers = SimPeers(world, host, self, host.knows)
         self.replicas = SimPeers(world, host, self, world.history.replicas)
         self.heartbeats = SimHeartbeats(world, host, self)
         self.supervisor = SimSupervisor(host)
@@ -69,6 +68,7 @@ class Life(Actor):
         return f"{self.host.name}.{self.number}.{self._tokens}"
 
     def _main(self) -> None:
+        self.peers = SimPeers(self.world, self.host, self, self.host.knows)  # read together with the settings
         self.agent = Agent(
             self._ports(), self._settings(), self._token, workers=SimWorkers(self), journal=self._journal()
         )
