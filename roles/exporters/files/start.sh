@@ -13,5 +13,6 @@ for unit; do
     systemctl --quiet enable "$unit"
     systemctl restart "$unit"
     echo "$files" >"$record"
+    sync -f "$record" # with the unit and its files, which must survive a power loss
     echo "$unit"
 done

@@ -7,6 +7,7 @@ if [ "$files" != "$(cat $record 2>/dev/null)" ] || ! systemctl --quiet is-active
     systemctl --quiet enable $unit # also reloads the units
     systemctl restart $unit || { journalctl -u $unit -n 20 --no-pager >&2; exit 1; }
     echo "$files" >$record
+    sync -f $record # with the unit and its files, which must survive a power loss
     echo started
 fi
 /opt/failover-agent/current/venv/bin/python -I -m failover_agent.iam_login --check 60

@@ -10,4 +10,5 @@ systemctl --quiet enable failover-monitor.service # also reloads the units
 systemctl restart failover-monitor.service || { journalctl -u failover-monitor -n 20 --no-pager >&2; exit 1; }
 systemctl --quiet is-active failover-monitor.service
 echo "$files" >$record
+sync -f $record # with the unit and its files, which must survive a power loss
 echo started
