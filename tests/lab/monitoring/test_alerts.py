@@ -115,13 +115,15 @@ def test_one_scrape_has_every_source_and_any_node_knows_the_backups(cluster: Clu
     cluster.lab.execute(primary, "systemctl", "start", "failover-backup", timeout_s=PATIENCE_S)
 
     wait_for("the last backup", lambda: ask(cluster, standby, "/backups")["last"], PATIENCE_S, every_s=2)
+    slot = ("primacy_slot_active", f"primacy_{standby}")  # the last sample may predate the standby's start
+    wait_for("an active slot", lambda: metrics(cluster, primary).get(slot) == 1, PATIENCE_S, every_s=2)
     backups, scraped = ask(cluster, standby, "/backups"), metrics(cluster, primary)
 
     assert (backups["enabled"], backups["node"], backups["failures"]) == (True, primary, 0)
     assert backups["restorable"]["earliest"] <= backups["last"]["ended"] <= backups["restorable"]["latest"]
     assert scraped["primacy_backup_last_timestamp_seconds",] == backups["last"]["ended"]
     assert scraped["primacy_agent_up",] == scraped["primacy_serving",] == 1
-    assert scraped["primacy_slot_active", f"primacy_{standby}"] == 1
+    assert scraped[slot] == 1
     assert scraped["primacy_pool_certificate_expiry_timestamp_seconds",] > time.time()
     assert scraped["primacy_volume_free_bytes", "data"] > 0
     expect(page.locator("#backups")).to_contain_text(backups["last"]["label"])
