@@ -12,7 +12,7 @@ from failover_agent.adapters.postgres.access.scram import scram_verifier
 from failover_agent.killpoints import crash_point
 from failover_agent.migration import catalog, check_objects, clients, replication, roles, schema, unreplicated
 from failover_agent.migration.errors import MigrationFailed
-from failover_agent.migration.replication import NAME, Subscription
+from failover_agent.migration.replication import MARKER, NAME, Subscription
 from failover_agent.migration.server import Session, literal, name
 from failover_agent.migration.state import Database
 from failover_agent.migration.work import Work
@@ -44,8 +44,11 @@ def advance(work: Work) -> None:
             _subscribe(work, database)
         elif database.again:
             _resubscribe_tables(work, database)
+        elif database.stage == "subscribed" and (stuck := _without_slot(work, database)):
+            database.again = stuck
+            work.save("copying tables")
     for database in state.databases:
-        if database.stage == "subscribed" and _is_copied(work, database):
+        if database.stage == "subscribed" and not database.again and _is_copied(work, database):
             _complete(work, database)
     if all(database.stage == "ready" for database in state.databases):
         roles.copy(work)
@@ -143,21 +146,37 @@ def _give_identities(work: Work, database: Database, session: Session, tables: l
         session.run_gently(f"ALTER TABLE {table.quoted} REPLICA IDENTITY FULL")
 
 
+def _without_slot(work: Work, database: Database) -> list[str]:
+    """Return the tables that can never catch up. PostgreSQL retries them forever, and counts no error.
+
+    A worker drops its slot before it commits, so a crash of the target can undo only the commit. A failover
+    of the source loses these slots too.
+    """
+    subscription = Subscription(work.target.session(database.name))
+    return [
+        table
+        for table, slot_name in subscription.awaited_slots().items()
+        if replication.slot(work.source.session(), slot_name).is_lost
+        and subscription.tables().get(table) == "f"  # or its worker has just finished
+    ]
+
+
 def _resubscribe_tables(work: Work, database: Database) -> None:
     source, target = (server.session(database.name) for server in (work.source, work.target))
     target.run("SET session_replication_role = replica")  # nor foreign keys and triggers
-    tables = [table for table in catalog.replicated(source) if table.quoted in database.again]
+    labels = {table.quoted: str(table) for table in catalog.replicated(source)}
+    labels[name(*MARKER.split("."))] = MARKER
     for session in (source, target):
         own = [table for table in catalog.replicated(session) if table.quoted in database.again]
         _give_identities(work, database, session, own)
         for table in replication.published(session) & set(database.again):
             session.run(f"ALTER PUBLICATION {NAME} DROP TABLE ONLY {table}")
     Subscription(target).refresh()
-    for one in tables:
-        work.save(f"emptying the copy of {one}")
-        target.run(f"LOCK TABLE ONLY {one.quoted} IN EXCLUSIVE MODE; DELETE FROM ONLY {one.quoted}")
+    for table in sorted(labels.keys() & database.again):
+        work.save(f"emptying the copy of {labels[table]}")
+        target.run(f"LOCK TABLE ONLY {table} IN EXCLUSIVE MODE; DELETE FROM ONLY {table}")
         for session in (source, target):
-            session.run(f"ALTER PUBLICATION {NAME} ADD TABLE ONLY {one.quoted}")
+            session.run(f"ALTER PUBLICATION {NAME} ADD TABLE ONLY {table}")
     Subscription(target).refresh()
     database.again = []
     work.save("copying tables")

@@ -237,6 +237,15 @@ class Subscription:
               JOIN pg_namespace n ON n.oid = relnamespace WHERE srsubid = {self._OID}"""
         return {name(schema, table): state for schema, table, state in self._session.rows(query)}
 
+    def awaited_slots(self) -> dict[str, str]:
+        """Return the synchronization slot of each table that has yet to catch up, and has no worker."""
+        query = f"""
+            SELECT nspname, relname, concat_ws('_', 'pg', srsubid, 'sync', srrelid, system_identifier)
+              FROM pg_control_system(), pg_subscription_rel JOIN pg_class c ON c.oid = srrelid
+              JOIN pg_namespace n ON n.oid = relnamespace WHERE srsubid = {self._OID} AND srsubstate = 'f'
+               AND NOT EXISTS (SELECT FROM pg_stat_subscription WHERE subid = srsubid AND relid = srrelid)"""
+        return {name(schema, table): slot_name for schema, table, slot_name in self._session.rows(query)}
+
     def worker(self) -> int | None:
         """Return the process ID of the apply worker, which exits at every error."""
         query = f"SELECT pid FROM pg_stat_subscription WHERE relid IS NULL AND subid = {self._OID}"

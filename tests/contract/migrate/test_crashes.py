@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import closing
+
 import pytest
 
 from failover_agent.migration import clients
 from failover_agent.migration.errors import MigrationFailed
+from failover_agent.migration.replication import MARKER, Subscription
 from failover_agent.migration.state import Store
 from failover_agent.migration.work import Work
 
@@ -72,6 +75,34 @@ def test_a_crash_of_the_target_after_the_switch_sends_nothing_back_twice(move_of
         move.wait_until_replicating()
         move.succeed("verify", "back")
     assert writers.missing_on(move.source) == set()
+
+
+@pytest.mark.parametrize("table", ["public.ledger", MARKER])
+def test_a_table_that_has_lost_its_synchronization_slot_is_copied_again_alone(move_of, table):
+    move = move_of("CREATE TABLE other (n int PRIMARY KEY); INSERT INTO other VALUES (1)")
+    move.copy()
+    move.kill()
+    copied_by = move.target.value("SELECT xmin FROM other")
+    # What remains if a crash loses the worker's last commit, which follows the drop of its slot.
+    move.target.sql(f"""
+        UPDATE pg_subscription_rel SET srsubstate = 'f' WHERE srrelid = '{table}'::regclass;
+        INSERT INTO pg_replication_origin
+        SELECT 99, concat_ws('_', 'pg', srsubid, srrelid) FROM pg_subscription_rel WHERE srsubstate = 'f'""")
+    move.target.control("restart")
+    with closing(move.node.target()) as target:
+        state = Store(target).load()
+        state.phase, state.databases[0].stage = "copying", "subscribed"
+        Store(target).save(state)
+        (slot,) = until(Subscription(target.session("shop")).awaited_slots).values()
+    until(lambda: f'"{slot}"' in (move.target.data / "log").read_text(), "PostgreSQL misses that slot")
+    move.source.sql("INSERT INTO ledger (side) VALUES ('meanwhile')")
+
+    move.serve()
+
+    move.wait_until_replicating()
+    move.succeed("verify", "switch", "back")
+    assert move.target.sql("SELECT side FROM ledger") == [("meanwhile",)]
+    assert move.target.value("SELECT xmin FROM other") == copied_by
 
 
 def test_rows_that_a_failover_of_the_target_loses_are_found_and_copied_again(move_of, server):
