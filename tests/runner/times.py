@@ -91,7 +91,9 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     try:
         return (yield)
     finally:
-        if file and (reports := item.stash.get(_reports, [])):
+        reports = item.stash.get(_reports, [])
+        # An interrupted test has a setup that passed, and no outcome.
+        if file and any(report.when == "call" or not report.passed for report in reports):
             os.environ[FILE] = file
             decisive = min(reports, key=lambda report: ("failed", "skipped", "passed").index(report.outcome))
             crash = getattr(decisive.longrepr, "reprcrash", None)

@@ -88,6 +88,13 @@ def test_a_test_process_that_dies_fails_the_job_and_is_counted(run):
     assert failed == [f"test_case.py::test_other {times.DIED}"]
 
 
+def test_an_interrupted_test_is_not_recorded_as_passed(run):
+    job, records = run(CASE.format(fails=2, error="KeyboardInterrupt"), plans.pytest())
+
+    assert job.status != 0
+    assert [record.test for record in records] == ["test_case.py::test_good"]
+
+
 def test_the_cpu_time_of_a_test_includes_the_programs_that_it_ran(run):
     _, (record,) = run(BUSY, plans.pytest())
 
