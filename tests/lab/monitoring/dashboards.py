@@ -22,7 +22,7 @@ MAY_BE_EMPTY |= {
     "Lag of the standby cluster, if there is one",
     "WAL that the standby cluster has not replayed",
 }
-NOT_SCRAPED_YET |= {"primacy_partner_info", "primacy_partner_lag_seconds", "primacy_partner_lag_bytes"}
+ONLY_IN_A_PAIR = {"primacy_partner_info", "primacy_partner_lag_seconds", "primacy_partner_lag_bytes"}
 REFERENCE = Path(__file__).parents[3] / "docs/reference/metrics.md"
 
 
@@ -32,7 +32,7 @@ def problems(get: Get) -> list[str]:
     Needs a healthy cluster with backups and a pooler, and two scrapes of every target.
     """
     known = {"ALERTS", *_data(get, "label/__name__/values")}
-    known |= {name for name in NOT_SCRAPED_YET if f"`{name}`" in REFERENCE.read_text()}
+    known |= {name for name in NOT_SCRAPED_YET | ONLY_IN_A_PAIR if f"`{name}`" in REFERENCE.read_text()}
     files = sorted(FOLDER.glob("*.json"))
     assert files
     return [

@@ -15,12 +15,12 @@ from pathlib import Path
 
 import pytest
 from playwright.sync_api import Page, expect
-from prometheus_client.parser import text_string_to_metric_families
 
 from failover_agent.monitor.alerts.table import ALERTS
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 from tests.lab.monitoring import troubles
+from tests.lab.monitoring.scrape import metrics
 from tests.lab.monitoring.troubles import Expected, ask
 from tests.lab.operator.command import environment, primacy, start
 from tests.support.browser import chromium, opened, screenshot
@@ -102,12 +102,6 @@ def wait_until_cleared(cluster: Cluster, node: str, names: Collection[str]) -> N
         )
     finally:
         print("still raised:", alerts(cluster, node))
-
-
-def metrics(cluster: Cluster, node: str) -> dict[tuple[str, ...], float]:
-    read = "from failover_agent.monitor.client import *; print(read_socket(SOCKET,'/metrics',30)[1].decode())"
-    families = text_string_to_metric_families(cluster.lab.execute(node, troubles.PYTHON, "-c", read))
-    return {(s.name, *s.labels.values()): s.value for family in families for s in family.samples}
 
 
 def test_one_scrape_has_every_source_and_any_node_knows_the_backups(cluster: Cluster, page: Page) -> None:

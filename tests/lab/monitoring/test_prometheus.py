@@ -195,7 +195,12 @@ def test_a_prometheus_of_ones_own_scrapes_with_the_exported_files(watched: Watch
 def test_every_metric_of_the_rules_and_dashboards_exists(watched: Watched) -> None:
     groups = yaml.safe_load((ROOT / "roles/prometheus/files/rules.yml").read_text())["groups"]
     queries = " ".join(rule["expr"] for group in groups for rule in group["rules"])
-    named = set(re.findall(r"\b(?:primacy|node|pg)_\w+", queries))
+    named = set(re.findall(r"\b(?:primacy|node|pg)_\w+", queries)) - dashboards.ONLY_IN_A_PAIR
+    # The timer waits ten minutes. On a node the monitor exports the result, elsewhere node_exporter does.
+    hosts, metric = {"db1", "nat-b"}, "primacy_updates_lists_timestamp_seconds"
+    for host in hosts:
+        watched.cluster.lab.execute(host, "systemctl", "start", "primacy-updates", timeout_s=SOON_S)
+    soon("the checks for updates", lambda: {one["node"] for one in watched.query(metric)} >= hosts)
 
     assert named
     assert named - set(json.loads(watched.get("/api/v1/label/__name__/values"))["data"]) == set()

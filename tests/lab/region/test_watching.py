@@ -8,6 +8,8 @@ from primacy.drill.remote import PROGRAM
 from rehearsal.pair import SETTLE_S, holder, name_of
 from rehearsal.waiting import wait_for
 from tests.lab.backups import backups
+from tests.lab.monitoring.dashboards import ONLY_IN_A_PAIR
+from tests.lab.monitoring.scrape import metrics
 from tests.lab.operator.command import primacy
 
 from .promises import NODES
@@ -41,6 +43,18 @@ def test_both_clusters_are_quiet_and_measure_the_lag_and_pass_the_doctor(pair, w
         for node in cluster.nodes():
             found = json.loads(cluster.lab.execute(node, "failoverctl", "doctor", "--json", check=False))
             assert found["problems"] == []
+
+
+def test_both_clusters_export_the_metrics_that_the_rules_and_dashboards_name(pair, writers):
+    def exports(cluster, state):
+        series = metrics(cluster, holder(cluster))
+        states = [labels[-1] for name, *labels in series if name == "primacy_partner_info"]
+        return states == [state] and {name for name, *_ in series} >= ONLY_IN_A_PAIR
+
+    writing, standby = pair.wait_until_healthy(NODES)
+
+    wait_for("the writer's metrics", lambda: exports(writing, "writer"), SETTLE_S, every_s=2)
+    wait_for("the standby cluster's metrics", lambda: exports(standby, "standby"), SETTLE_S, every_s=2)
 
 
 def test_the_drill_switches_there_and_back_and_each_new_writer_backs_up_unasked(pair):
