@@ -190,7 +190,7 @@ def test_a_new_node_gets_the_grown_size_and_a_second_run_changes_nothing(
 def test_switched_off_it_leaves_the_volumes_and_no_unit(cluster: Cluster, tmp_path: Path) -> None:
     before = volumes(cluster)
 
-    site(cluster, tmp_path, nodes=3)
+    site(cluster, tmp_path, nodes=len(before))
 
     assert volumes(cluster) == before
     for node in cluster.nodes():

@@ -19,7 +19,7 @@ def test_the_lab_behaves_as_assumed_and_nothing_stays(tmp_path: Path) -> None:
     with fresh_lab(f"{LAB}-v") as lab:
         Cluster(lab).play("verify_account.yml", ClusterSpec(), print, log, "-e", "verify_account_confirm=yes")
 
-        said = " ".join(log.read_text().split())
+        said = " ".join(log.read_text().split()).replace("''", "'")  # YAML folds lines and doubles quotes
         assert "(the connection was reset)" in said
         assert f"({GROWN if GROWS_MOUNTED else NOT_TRIED})" in said
         assert lab.hosts() == []

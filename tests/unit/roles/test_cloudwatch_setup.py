@@ -37,7 +37,8 @@ def test_switching_off_removes_the_alarms_and_the_permissions_and_keeps_the_logs
             "primacy-primacy-2-no-primary"
         ]
         groups = logs.describe_log_groups(logGroupNamePrefix="/primacy/primacy/")["logGroups"]
-        assert [group["retentionInDays"] for group in groups] == [7, 7]
+        kept = {group["logGroupName"].rpartition("/")[2]: group["retentionInDays"] for group in groups}
+        assert kept == {"postgresql": 7, "agent": 7, "pooler": 7}
 
 
 def test_each_service_that_the_nodes_call_gets_one_interface_endpoint(tmp_path: Path) -> None:

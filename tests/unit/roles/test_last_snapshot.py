@@ -18,7 +18,7 @@ PLAY = f"""
   gather_facts: false
   any_errors_fatal: true
   vars_files: [{ROLE}/vars/main.yml]
-  vars: {{teardown_cluster: shop, teardown_snapshot_within_s: 60}}
+  vars: {{teardown_cluster: shop, teardown_snapshot_within_s: 60, primacy_other_hosts: []}}
   environment:
     PATH: "{{{{ place }}}}/{{{{ inventory_hostname }}}}:{{{{ lookup('ansible.builtin.env', 'PATH') }}}}"
   tasks:
