@@ -18,13 +18,13 @@ from rehearsal.cluster import ROOT, Cluster, ClusterSpec
 from rehearsal.errors import RehearsalError
 from rehearsal.lab import Lab
 from rehearsal.scenarios.steps import TestRun
-from tests.runner.features import LABS, LOGS
+from tests.runner.features import LAB_PREFIX, LABS, LOGS
 from tests.runner.times import count_cpu_of, count_cpu_until_now
 
 from .backups import back_up_what_is_due
 
 # One per test process. Never the name of a cluster that somebody works with: the tests remove it.
-LAB = f"{os.environ.get('EC2_LAB_OF_TESTS', 'tests')}-{os.environ.get('PYTEST_XDIST_WORKER', 'main')}"
+LAB = f"{LAB_PREFIX}-{os.environ.get('PYTEST_XDIST_WORKER', 'main')}"
 # The pace of a measurement takes a fifth of two cores, and several clusters of tests share them.
 WRITE_EVERY_S = 0.03
 # On a busy machine no login fits into a measurement's half second, and the attempts keep it busy.

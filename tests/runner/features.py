@@ -6,6 +6,7 @@ one is marked `smoke`. Unit tests follow the layout of the source, so the table 
 
 from __future__ import annotations
 
+import hashlib
 import os
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,6 +15,9 @@ ROOT = Path(__file__).parents[2]
 LOGS = ROOT / ".cache/tests"
 # The labs that this run has started. Its test processes inherit the variable; another run has its own.
 LABS = LOGS / f"labs-{os.environ.setdefault('PRIMACY_TEST_RUN', str(os.getpid()))}.txt"
+
+# Begins the name of every lab that tests start, so that two checkouts do not remove each other's.
+LAB_PREFIX = os.environ.get("EC2_LAB_OF_TESTS", f"t{hashlib.sha256(bytes(ROOT)).hexdigest()[:4]}")
 
 
 @dataclass(frozen=True, slots=True)
