@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -15,6 +16,7 @@ from tests.unit.ec2_lab.api_fakes import RecordingMachines, RecordingWires, unti
 from werkzeug.serving import WSGIRequestHandler, make_server
 
 from ec2_lab.api.app import ApiServer, build
+from ec2_lab.api.throttle import Throttle
 from ec2_lab.model import LabPaths
 
 VIP = "172.16.52.1/32"
@@ -71,9 +73,7 @@ class Lab:
     subnet: str = ""
     table: str = ""
 
-    def client(
-        self, service: str, port: int | None = None, *, attempts: int = 1, region: str = "eu-central-1"
-    ) -> Any:
+    def client(self, service: str, port: int | None = None, *, region: str = "eu-central-1") -> Any:
         return boto3.client(  # type: ignore[call-overload]  # the service is a variable here
             service,
             region_name=region,
@@ -81,7 +81,7 @@ class Lab:
             aws_access_key_id="AKIACONTROLLER",
             aws_secret_access_key="x",
             config=Config(
-                retries={"total_max_attempts": attempts, "mode": "standard"},
+                retries={"total_max_attempts": 1, "mode": "standard"},
                 read_timeout=60,
                 max_pool_connections=16,
             ),
@@ -127,10 +127,12 @@ def _without_objects(_environ: dict[str, Any], _start_response: Any) -> Iterable
 
 @contextmanager
 def fresh_lab(here: Path, objects: Wsgi | None = None) -> Iterator[Lab]:
+    """Yield a region whose token buckets never run out. Tests of throttling install their own Throttle."""
     wires, machines = RecordingWires(), RecordingMachines()
     with ExitStack() as stack:
         api = build(PathsHere("unit", here), wires, machines, objects or _without_objects)
         stack.callback(api.close)
+        api.front.throttle = Throttle(itertools.count(step=3600).__next__)  # an hour passes between calls
         api.engine.states_lag_s = api.engine.volumes_lag_s = 0.0
         lab = Lab(api, wires, machines, stack.enter_context(served(api.wsgi)), stack)
         lab.make_vpc()

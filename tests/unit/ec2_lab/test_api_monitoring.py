@@ -11,8 +11,6 @@ from botocore.exceptions import ClientError
 from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 from tests.unit.ec2_lab.test_api_alarms import NO_PRIMARY
 
-from ec2_lab.api.throttle import Throttle
-
 Json = dict[str, Any]
 NOW, HOUR, DAY = 1_800_000_000, 3600, 86400
 VALUE, COMBINATION, INVALID = "InvalidParameterValue", "InvalidParameterCombination", "ValidationError"
@@ -22,10 +20,9 @@ STREAM = {"logGroupName": "/db", "logStreamName": "db1"}
 
 @pytest.fixture(scope="module")
 def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    """One region for all cases, with a clock that stands still and no request throttling."""
+    """One region for all cases, with a clock that stands still."""
     with fresh_lab(tmp_path_factory.mktemp("monitoring")) as lab:
         lab.api.front.monitoring.now = lambda: NOW
-        lab.api.front.throttle = Throttle(iter(range(10**9)).__next__)
         lab.client("logs").create_log_group(logGroupName="/db")
         lab.client("logs").create_log_stream(**STREAM)
         yield lab

@@ -79,6 +79,11 @@ def test_actions_do_not_share_a_bucket_and_other_services_have_none() -> None:
         throttle.take(call("PutItem", service="dynamodb"))
 
 
+@pytest.mark.parametrize("action", ["RunInstances", "CreateVpcEndpoint"])
+def test_the_region_of_other_tests_is_not_throttled_however_fast_they_call(lab: Lab, action: str) -> None:
+    assert all(passes(lab.api.front.throttle, call(action)) for _ in range(1000))
+
+
 def test_a_throttled_change_has_changed_nothing(lab: Lab) -> None:
     ec2 = lab.client("ec2")
     lab.api.front.throttle = Throttle(Clock())

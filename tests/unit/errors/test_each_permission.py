@@ -20,7 +20,6 @@ from tests.unit.ec2_lab.api_lab import VIP, Lab, fresh_lab
 from tests.unit.ec2_lab.test_api_rights import Node
 from tests.unit.test_config import but
 
-from ec2_lab.api.throttle import Throttle
 from ec2_lab.model import API_ADDRESS, DYNAMODB_ADDRESS
 from failover_agent.adapters.aws.iam import ACTIONS, STATEMENTS, policy
 from failover_agent.config import Config, parse
@@ -64,7 +63,7 @@ class Region:
     """Two nodes, each alone in a subnet, tagged as the playbook tags them, and a customer's key."""
 
     def __init__(self, lab: Lab) -> None:
-        self.lab, self.ec2 = lab, lab.client("ec2", attempts=10)
+        self.lab, self.ec2 = lab, lab.client("ec2")
         self.key = lab.client("kms").create_key()["KeyMetadata"]["Arn"]
         self.node = Node(lab)
         nat, _ = lab.run("nat-a")
@@ -155,12 +154,6 @@ def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Region]:
         yield made
         cloud._credentials.cache_clear()
     get_backend("dynamodb").reset()  # moto's state is the process's
-
-
-@pytest.fixture(autouse=True)
-def full_buckets(region: Region) -> None:
-    """How fast the tests before it asked is no test's concern."""
-    region.lab.api.front.throttle = Throttle()
 
 
 def method_of(when: str) -> str:

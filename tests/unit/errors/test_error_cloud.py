@@ -53,7 +53,7 @@ class Region:
         self.lab, self.node = lab, Node(lab)
         self._clients: dict[str, Any] = {}
         # On a fast machine the tests come to the account's limits, as people's scripts do.
-        self.ec2, self.dynamodb = lab.client("ec2", attempts=10), lab.client("dynamodb")
+        self.ec2, self.dynamodb = lab.client("ec2"), lab.client("dynamodb")
         self.check(False)
         self.ec2.create_route(**self.route())
         self.make_table("item")
@@ -112,7 +112,7 @@ class Region:
 
     def state(self) -> object:
         """Everything of the region that a look could have changed."""
-        ours = [{"Name": "vpc-id", "Values": [self.lab.vpc]}]  # a list of all is throttled sooner
+        ours = [{"Name": "vpc-id", "Values": [self.lab.vpc]}]
         tables = self.ec2.describe_route_tables(Filters=ours)["RouteTables"]
         interfaces = self.ec2.describe_network_interfaces(Filters=ours)["NetworkInterfaces"]
         try:

@@ -19,7 +19,7 @@ from primacy.controller import replicas as controller
 POLICY = Policy(max=2, sessions=10)
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def lab(tmp_path_factory):
     with fresh_lab(tmp_path_factory.mktemp("replicas")) as made:
         keys = {"cluster": "HASH", "item": "RANGE"}
