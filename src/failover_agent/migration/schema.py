@@ -24,6 +24,15 @@ _ALL_BEFORE_17 = b"GRANT SELECT,INSERT,REFERENCES,DELETE,TRIGGER,TRUNCATE,UPDATE
 _GONE_FUNCTION = re.compile(rb"ERROR:  function .* does not exist.*\n.*STATEMENT:  (GRANT|REVOKE) ")
 _EMPTY_PATH = b"SELECT pg_catalog.set_config('search_path', '', false);"
 _NOISE = re.compile(rb"^(--.*|SET default_\w+ = .*|\\unrestrict \w+|)\n", re.MULTILINE)
+_NAME = rb'(?:"[^"]*")+'
+# Quoted text and comments match too, so that a statement inside them does not. pg_dump quotes every
+# identifier here, and doubles a quotation mark instead of escaping it.
+_COLUMN_OPTIONS = re.compile(
+    rb"^(?P<set>ALTER (?:FOREIGN )?TABLE ONLY %b\.%b ALTER COLUMN %b SET )" % (_NAME, _NAME, _NAME)
+    + rb"\((?P<options>[^\n]*)\);\n"
+    + rb"""|"[^"]*"|'[^']*'|--[^\n]*|(?P<tag>\$\w*\$).*?(?P=tag)""",
+    re.MULTILINE | re.DOTALL,
+)
 
 
 def copy(work: Work, database: Database, close: Callable[[], None]) -> None:
@@ -48,7 +57,7 @@ def copy(work: Work, database: Database, close: Callable[[], None]) -> None:
             words = ["--no-tablespaces", "--create", f"--use-list={listed.name}"]
             _run(work, "pg_restore", words, work.target, "postgres", archive)
     close()
-    script = _run(work, "pg_restore", ["--no-tablespaces", "--file=-", *how], stdin=archive).stdout
+    script = _script(work, archive, *how)
     search_path = catalog.operator_path(work.source.session(database.name))
     _restore(work, database.name, script.replace(_EMPTY_PATH, search_path.encode(), 1))
     there = _definitions(work, archive)
@@ -97,9 +106,30 @@ def _dump(work: Work, server: Server, database: str) -> bytes:
     return _run(work, "pg_dump", words, server, database).stdout
 
 
+def _script(work: Work, archive: bytes, *how: str) -> bytes:
+    done = _run(work, "pg_restore", ["--no-tablespaces", "--file=-", *how], stdin=archive)
+    return without_internal_options(done.stdout)
+
+
+def without_internal_options(script: bytes) -> bytes:
+    """Remove the column options whose names begin with pg_, which PostgreSQL reserves for itself.
+
+    Since 15.20 and the minor releases of that date, every new column has pg_attver, a version that is valid
+    only on its server. A pg_dump of that date omits it. An older one prints it, and its server rejects it.
+    """
+
+    def cleaned(found: re.Match[bytes]) -> bytes:
+        if not found["set"]:
+            return found[0]
+        own = [option for option in found["options"].split(b", ") if not option.startswith(b"pg_")]
+        return b"%b(%b);\n" % (found["set"], b", ".join(own)) if own else b""
+
+    return _COLUMN_OPTIONS.sub(cleaned, script) if re.search(rb" SET \(.*pg_", script) else script
+
+
 def _definitions(work: Work, archive: bytes) -> dict[str, str]:
     """Return a digest of each object's statements."""
-    parts = _ENTRY.split(_run(work, "pg_restore", ["--no-tablespaces", "--file=-"], stdin=archive).stdout)[1:]
+    parts = _ENTRY.split(_script(work, archive))[1:]
     found: dict[str, bytes] = {}
     for object_name, kind, schema, body in zip(*[iter(parts)] * 4, strict=True):
         if not object_name.startswith(b"primacy_migration"):  # our publication and event triggers

@@ -37,6 +37,28 @@ def test_one_changed_row_is_found_under_load_and_only_its_table_is_copied_again(
         move.succeed("verify", "switch", "back")
 
 
+def test_internal_column_options_stay_behind_and_the_users_own_move(move_of):
+    """A newer minor release than the target's writes them. Here one is planted that no release knows."""
+    lookalike = '\nALTER TABLE ONLY "public"."items" ALTER COLUMN "id" SET (pg_attver=1);\n'
+    move = move_of(f"""{ITEMS} ALTER TABLE items ALTER price SET (n_distinct = 7);
+        CREATE MATERIALIZED VIEW prices AS SELECT price AS "it's;
+        odd" FROM items;
+        COMMENT ON TABLE items IS '{lookalike}';
+        CREATE FUNCTION ddl() RETURNS text LANGUAGE sql AS $f$SELECT $${lookalike}$$$f$""")
+    plant = """UPDATE pg_attribute SET attoptions = attoptions || '{{{}}}'
+                WHERE attnum > 0 AND attrelid IN ('items'::regclass, 'prices'::regclass)"""
+    move.source.sql(plant.format("pg_newer=1"))
+    move.copy()
+    options = "SELECT o FROM pg_attribute, unnest(attoptions) o WHERE o !~ '^pg_attver='"
+    assert move.target.sql(options) == [("n_distinct=7",)]
+    assert move.target.sql("SELECT obj_description('items'::regclass), ddl()") == [(lookalike, lookalike)]
+    move.succeed("switch")
+    move.target.sql(plant.format("pg_newer=2"))
+    move.succeed("verify", "back")
+    move.source.sql("ALTER TABLE ledger ALTER side SET (n_distinct = 2)", user="app")
+    assert differences(move.do("verify")) == ["table public.ledger"]
+
+
 def test_an_old_comparison_does_not_count(move_of, monkeypatch):
     monkeypatch.setattr(comparison, "FRESH_S", 0)
     move = move_of()
