@@ -132,14 +132,20 @@ class Rehearsal:
                 "schema",
                 f"`{statement}` in {where}" if statement else where,
                 f"cannot be restored into PostgreSQL {self._scratch.plan.version}: {said}",
-                # A minor release can add a storage parameter to every table.
-                f"Install the newest minor release of {self._scratch.plan.version}, or reset that parameter."
-                if "unrecognized parameter" in said
-                else "Change or drop that object or privilege, and create it again after the upgrade.",
+                _remedy(said, self._scratch.plan.version),
             )
 
     def _run(self, program: str, *words: object) -> Finished:
         return self._scratch.run(program, *words, env={"PGOPTIONS": PGOPTIONS})
+
+
+def _remedy(said: str, version: int) -> str:
+    # A minor release can add an internal option, such as pg_attver, to every column. RESET leaves it there.
+    if 'unrecognized parameter "pg_' in said:
+        return f"Install the newest minor release of {version}: this one predates the old server's."
+    if "unrecognized parameter" in said:
+        return f"Install the newest minor release of {version}, or reset that parameter."
+    return "Change or drop that object or privilege, and create it again after the upgrade."
 
 
 def _causes(errors: Sequence[str], reported: Collection[str]) -> Iterator[tuple[str, str]]:

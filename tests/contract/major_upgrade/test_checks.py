@@ -259,6 +259,21 @@ def test_another_icu_needs_the_operators_consent() -> None:
     assert objects(accepted, "collations", "warning")
 
 
+def test_a_minor_release_that_predates_the_old_servers_is_refused(primary: Node) -> None:
+    """It rejects the internal column options of the old server. This one is unknown to every release."""
+    primary.sql("CREATE TABLE t (id int)")
+    primary.sql(
+        "UPDATE pg_attribute SET attoptions = attoptions || '{pg_newer=1}'"
+        " WHERE attrelid = 't'::regclass AND attnum = 1"
+    )
+
+    [found] = [one for one in check(primary)["findings"] if one["severity"] == "error"]
+
+    assert 'unrecognized parameter "pg_newer"' in found["value"]
+    assert "newest minor release of 18" in found["hint"]
+    assert "reset" not in found["hint"]
+
+
 def test_rarer_states_of_the_catalogs_are_refused(primary: Node) -> None:
     primary.sql(f"CREATE TABLE t (); {SUBSCRIBE}")
     primary.sql("""
