@@ -31,7 +31,7 @@ class MotoServer:
 
         self._server = make_server(host, port, serialised, threaded=True)
         self.url = f"http://{host}:{self._server.port}"
-        self._thread = threading.Thread(target=self._server.serve_forever, daemon=True)
+        self._thread = threading.Thread(target=self._server.serve_forever, args=(0.01,), daemon=True)
 
     def __enter__(self) -> Self:
         self._thread.start()

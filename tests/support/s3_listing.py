@@ -103,7 +103,7 @@ def served(objects, latency_s=0.0, tls=None):
         server.socket.listen(64)
         if tls:
             server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield f"{'https' if tls else 'http'}://127.0.0.1:{server.server_port}", requests
         server.shutdown()
 

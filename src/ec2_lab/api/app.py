@@ -23,7 +23,7 @@ import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 from ec2_lab.api import (
@@ -131,6 +131,14 @@ def build(
     )
 
 
+@cache
+def _moto_application() -> Any:
+    """Return moto's application. It holds only routes, which are slow to build, and no state of a region."""
+    from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app
+
+    return DomainDispatcherApplication(create_backend_app)
+
+
 @dataclass
 class ApiFrontend:
     """The WSGI application in front of moto's."""
@@ -151,9 +159,7 @@ class ApiFrontend:
     store_lock: threading.Lock = field(default_factory=threading.Lock)
 
     def __post_init__(self) -> None:
-        from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app
-
-        self._moto = DomainDispatcherApplication(create_backend_app)
+        self._moto = _moto_application()
 
     def __call__(
         self, environ: dict[str, Any], start_response: StartResponse, bound_to: str | None = None

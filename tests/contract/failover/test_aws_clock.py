@@ -45,7 +45,7 @@ class Strict(BaseHTTPRequestHandler):
 @pytest.fixture(params=[timedelta(hours=-30), timedelta(minutes=20)], ids=str)
 def store(request: pytest.FixtureRequest) -> Iterator[DynamoLeaseStore]:
     server = ThreadingHTTPServer(("127.0.0.1", 0), type("Ahead", (Strict,), {"ahead": request.param}))
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+    threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
     url = f"http://127.0.0.1:{server.server_port}"
     yield DynamoLeaseStore(dynamodb_client(url), table=TABLE, cluster="primacy", request_timeout_s=30)
     server.shutdown()

@@ -143,7 +143,7 @@ def running() -> Iterator[Server]:
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
     s3 = S3()
     http = make_server("127.0.0.1", 0, s3, threaded=True)
-    threading.Thread(target=http.serve_forever, daemon=True).start()
+    threading.Thread(target=http.serve_forever, args=(0.01,), daemon=True).start()
     url = f"http://127.0.0.1:{http.port}"
     made: Any = boto3.client
     client = made("s3", REGION, endpoint_url=url, aws_access_key_id="test", aws_secret_access_key="test")

@@ -109,7 +109,7 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
                 self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + json.dumps(made.answer).encode())
 
         agent = stack.enter_context(socketserver.UnixStreamServer(str(place / "agent"), Agent))
-        threading.Thread(target=agent.serve_forever, daemon=True).start()
+        threading.Thread(target=agent.serve_forever, args=(0.01,), daemon=True).start()
         stack.callback(agent.shutdown)
         yield made
 

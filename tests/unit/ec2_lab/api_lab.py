@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import gc
 import itertools
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
+from functools import cache, cached_property
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +23,7 @@ from ec2_lab.model import LabPaths
 
 VIP = "172.16.52.1/32"
 IMAGE = "ami-0d1ab0debaa000013"
+POLL_S = 0.01  # a server's shutdown waits for its next poll
 
 Wsgi = Callable[[dict[str, Any], Any], Iterable[bytes]]
 
@@ -50,7 +53,7 @@ class PathsHere(LabPaths):
 def served(app: Wsgi) -> Iterator[int]:
     """The port on 127.0.0.1 at which this application answers."""
     server = make_server("127.0.0.1", 0, app, threaded=True, request_handler=Quiet)
-    thread = threading.Thread(target=server.serve_forever, daemon=True)
+    thread = threading.Thread(target=server.serve_forever, args=(POLL_S,), daemon=True)
     thread.start()
     try:
         yield server.server_port
@@ -87,11 +90,16 @@ class Lab:
             ),
         )
 
+    @cached_property
+    def _ec2(self) -> Any:
+        """One client for the methods below, because building one costs more than a call."""
+        return self.client("ec2")
+
     def port_of(self, app: Wsgi) -> int:
         return self.stack.enter_context(served(app))
 
     def make_vpc(self) -> None:
-        ec2 = self.client("ec2")
+        ec2 = self._ec2
         self.vpc = ec2.create_vpc(CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
         made = ec2.create_subnet(VpcId=self.vpc, CidrBlock="10.0.11.0/24", AvailabilityZone="eu-central-1a")
         self.subnet = made["Subnet"]["SubnetId"]
@@ -102,7 +110,7 @@ class Lab:
         """Launch an instance and return its ID and its interface's ID."""
         tags = [{"ResourceType": "instance", "Tags": [{"Key": "Name", "Value": name}]}]
         asked = {"ImageId": IMAGE, "MinCount": 1, "MaxCount": 1, "SubnetId": self.subnet} | more
-        made = self.client("ec2").run_instances(TagSpecifications=tags, **asked)["Instances"][0]
+        made = self._ec2.run_instances(TagSpecifications=tags, **asked)["Instances"][0]
         return made["InstanceId"], made["NetworkInterfaces"][0]["NetworkInterfaceId"]
 
     def state(self, instance_id: str) -> str:
@@ -112,7 +120,7 @@ class Lab:
         until(lambda: self.state(instance_id) == state)
 
     def vip_route(self) -> dict[str, Any]:
-        tables = self.client("ec2").describe_route_tables(RouteTableIds=[self.table])["RouteTables"]
+        tables = self._ec2.describe_route_tables(RouteTableIds=[self.table])["RouteTables"]
         return next(r for r in tables[0]["Routes"] if r.get("DestinationCidrBlock") == VIP)
 
     def kernel_routes(self) -> dict[str, tuple[str, str]]:
@@ -123,6 +131,13 @@ class Lab:
 
 def _without_objects(_environ: dict[str, Any], _start_response: Any) -> Iterable[bytes]:
     raise AssertionError("this test needs an S3: s3_lab.py has one")
+
+
+@cache
+def _freeze_the_heap() -> None:
+    """Exempt moto and botocore's models from garbage collection, which would scan them every few tests."""
+    gc.collect()
+    gc.freeze()
 
 
 @contextmanager
@@ -136,4 +151,5 @@ def fresh_lab(here: Path, objects: Wsgi | None = None) -> Iterator[Lab]:
         api.engine.states_lag_s = api.engine.volumes_lag_s = 0.0
         lab = Lab(api, wires, machines, stack.enter_context(served(api.wsgi)), stack)
         lab.make_vpc()
+        _freeze_the_heap()
         yield lab
