@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 from ec2_lab.model import LabPaths
-from rehearsal.benchmarks.major_upgrade import forget_column_versions
 from rehearsal.clients.history import Ack, double, longest_gap, lost
 from rehearsal.clients.recorder import POOL, Recorder
 from rehearsal.cluster import ROOT, Cluster, ClusterSpec, generation_of
@@ -73,9 +72,8 @@ class BlueGreen:
             raise RehearsalError(f"primacy migrate {words[0]}: {answer}", hint=answer["hint"])
         return answer
 
-    def begin(self, version: int, old: int = 1) -> None:
-        """Build the generation after `old`, and wait until it has all data."""
-        forget_column_versions(self.generation(old))
+    def begin(self, version: int) -> None:
+        """Build the next generation, and wait until it has all data."""
         self.migrate("start", "--to-version", str(version))
         self.wait_until_replicating()
 

@@ -223,7 +223,7 @@ def test_a_third_generation_can_be_built_and_given_up(both: BlueGreen, tmp_path:
     green = both.generation(GREEN)
     with writing(both) as recorder:
         began = time.time()
-        both.begin(NEW, old=GREEN)
+        both.begin(NEW)
         both.migrate("verify")
         both.migrate("abort", "--yes")
         assert_safe(turn_since(recorder, began, GREEN))
