@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 
 import pytest
 from hypothesis import settings
 
-from .support.unsafe import Unsafe
+from .support.unsafe import UNSAFE, Unsafe
 
 # A busy machine is no defect: an example may take as long as it takes, and a failing one can be replayed.
 settings.register_profile("primacy", deadline=None, print_blob=True)
@@ -21,10 +22,13 @@ os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
-# `./run test` asks once more what failed with pytest's own status, 1. Not this.
+# `./run test` gives a second try only after pytest's own status for failures, which is 1.
 UNSAFE_STATUS = 70
-UNSAFE = ("unsafe", True)
 _unsafe: list[str] = []
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()  # the modules and tests stay until the end, so no garbage collection needs to visit them
 
 
 @pytest.hookimpl(tryfirst=True)

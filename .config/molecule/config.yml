@@ -9,7 +9,7 @@ platforms: # who there is, the inventory asks of the lab's EC2
   - name: localhost
 ansible:
   env:
-    EC2_LAB: molecule
+    EC2_LAB: ${EC2_LAB_OF_MOLECULE:-molecule}
     # Where create.yml writes the lab's address and keys, for every AWS client there is.
     AWS_CONFIG_FILE: ${MOLECULE_PROJECT_DIRECTORY}/.cache/molecule/aws
     AWS_SHARED_CREDENTIALS_FILE: ${MOLECULE_PROJECT_DIRECTORY}/.cache/molecule/credentials

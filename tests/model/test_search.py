@@ -21,6 +21,7 @@ EXHAUSTED = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("bounds", "at_least"), EXHAUSTED)
 def test_no_acknowledged_commit_is_lost_in_any_state(bounds: Bounds, at_least: int) -> None:
     assert exhaust(bounds) > at_least, "the search looked at less than it did once"

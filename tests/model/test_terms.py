@@ -11,6 +11,8 @@ import pytest
 
 from tests.model.terms import Rules, search
 
+pytestmark = pytest.mark.slow
+
 # For each clause left out: the promise that breaks, and an event of the shortest story.
 PLANTED = {
     "needs_permission": ("two writers", "the wait of B ends"),

@@ -11,6 +11,8 @@ import pytest
 
 from tests.model.turns import Rules, search
 
+pytestmark = pytest.mark.slow
+
 # For each clause left out: the promise that breaks, and an event of the shortest story.
 PLANTED = {
     "begins_without": ("two writers", "two writers"),

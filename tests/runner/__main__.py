@@ -2,119 +2,128 @@
 
 from __future__ import annotations
 
+import argparse
+import contextlib
+import functools
+import math
 import os
-import signal
 import sys
-import time
 from pathlib import Path
 from typing import NoReturn
 
-from ec2_lab.model import LabPaths
-from rehearsal.lab import Lab
+from . import checkout, fixed, owners, plans, times
+from .features import FEATURES, ROOT, SCENARIOS
+from .jobs import PYTEST
+from .results import Results
+from .resume import Keeper, Options, resume
+from .run import Run, new_logs
 
-from . import plans, report, times
-from .features import FEATURES, LABS, LOGS, ROOT, SCENARIOS, UPGRADES
-from .jobs import PYTEST, Job, Running
-
-TIMES, SECOND_TRIES = LOGS / "times.jsonl", LOGS / "second-tries.jsonl"
-PLANS = {"": plans.ci, "quick": plans.quick, "lab": plans.lab, "full": plans.full}
-PROGRESS_EVERY_S = 60
+PARTS = ("quick", "changed", "full", "lab", "roles", "long", "features")
+SHOWN_FILES = 3
 
 
 def main(words: list[str]) -> int:
-    part = words.pop(0) if words and words[0] in (*PLANS, *FEATURES, "roles", "long", "features") else ""
+    part = words.pop(0) if words and words[0] in (*PARTS, *FEATURES) else ""
     if part == "features":
         print(*(f"{feature.name:<14}{feature.about}" for feature in FEATURES.values()), sep="\n")
         return 0
     if not part and words and not words[0].startswith("-") and not is_path(words[0]):
-        refuse(f"{words[0]} is not a part, feature or path", "quick, lab, roles, long, full", *FEATURES)
-    LOGS.mkdir(parents=True, exist_ok=True)
-    TIMES.unlink(missing_ok=True)
-    (LOGS / times.FAILURES).unlink(missing_ok=True)
-    LABS.unlink(missing_ok=True)
+        refuse(f"{words[0]} is not a part, feature or path", f"choose from {', '.join((*PARTS, *FEATURES))}")
+    if part in ("changed", "full"):
+        return resumable(part, words)
+    if part in FEATURES:
+        return of_feature(part, words)
     if part == "roles":
         if unknown := [name for name in words if name not in SCENARIOS]:
-            refuse(f"Molecule has no scenario {', '.join(unknown)}", *SCENARIOS)
-        return run([plans.molecule(words or SCENARIOS)])
+            refuse(f"Molecule has no scenario {', '.join(unknown)}", f"choose from {', '.join(SCENARIOS)}")
+        return whole_files([f"molecule/{name}" for name in words or SCENARIOS])
     if words or part == "long":
-        only_pytest(part, words)
-    return run(plans.of_feature(FEATURES[part]) if part in FEATURES else PLANS[part]())
+        only_pytest(["-m", plans.SELECTIONS[part], *words])
+    if part == "lab":
+        return int(not Run(plans.lab(), Results(), keep=lambda _: None).to_the_end())
+    jobs, budget_s = (plans.quick(), fixed.QUICK_BUDGET_S) if part else (plans.ci(), fixed.BUDGET_S)
+    return int(not Run(jobs, Results()).to_the_end(budget_s=budget_s))
+
+
+def of_feature(name: str, words: list[str]) -> int:
+    if words:
+        only_pytest(with_files(FEATURES[name].tests(), words))
+    return whole_files(plans.files_of([FEATURES[name]]))
+
+
+def whole_files(files: list[str]) -> int:
+    """Run all tests of these files. In a Git checkout, `full` need not repeat those that pass."""
+    results, keep = Results(), lambda _: None
+    with contextlib.suppress(checkout.GitFailed):
+        keep = Keeper(results)
+    return int(not Run(plans.of_files(files), results, keep).to_the_end())
+
+
+def resumable(part: str, words: list[str]) -> int:
+    parser = argparse.ArgumentParser(f"./run test {part}", add_help=False, allow_abbrev=False)
+    parser.add_argument("--minutes", type=minutes, default=math.inf)
+    parser.add_argument("--again", action="store_true")
+    parser.add_argument("--dry-run", action="store_true")
+    given, words = parser.parse_known_args(words)
+    options = Options(**vars(given))
+    has_commit = part == "changed" and words and not words[0].startswith("-")
+    commit = words.pop(0) if has_commit else ""
+    if words and options != Options():
+        refuse(
+            f"pytest's arguments ({' '.join(words)}) cannot go with --minutes, --again or --dry-run",
+            "leave out either",
+        )
+    try:
+        files = plans.everything() if part == "full" else changed_files(commit or checkout.last_pushed())
+        if not files:
+            return 0
+        if words:
+            only_pytest(with_files(files, words))
+        plan = functools.partial(plans.of_files, alone=True, needs_success=part == "changed")
+        return resume(files, plan, options, Results())
+    except checkout.GitFailed as error:
+        refuse(str(error), f"`./run test {part}` needs a Git clone; `git log --oneline` lists its commits")
+
+
+def changed_files(commit: str) -> list[str]:
+    """Print the features that differ from `commit`, and return their tests."""
+    changed = checkout.changed_since(commit)
+    if orphans := [path for path in changed if (ROOT / path).exists() and not owners.features_of(path)]:
+        refuse(
+            f"no feature has {', '.join(orphans)}",
+            "add a pattern to tests/runner/features.toml, or to .gitignore",
+        )
+    features = owners.by_feature(changed)
+    print(f"{len(features) or 'No'} features differ from {commit}{':' if features else '; nothing to test.'}")
+    for name, paths in features.items():
+        more = f" and {len(paths) - SHOWN_FILES} more" if len(paths) > SHOWN_FILES else ""
+        print(f"  {name:<14}{', '.join(paths[:SHOWN_FILES])}{more}")
+    return plans.files_of(FEATURES[name] for name in features)
+
+
+def minutes(text: str) -> float:
+    if not (number := float(text)) > 0:
+        raise argparse.ArgumentTypeError(f"must be above 0, not {text}")
+    return number
 
 
 def is_path(word: str) -> bool:
     return "tests" in Path(word).parts and (ROOT / word.split("::")[0]).exists()
 
 
-def refuse(why: str, *known: str) -> NoReturn:
-    print(f"run: {why}\nHINT: choose from {', '.join(known)}", file=sys.stderr)
+def refuse(why: str, hint: str) -> NoReturn:
+    print(f"run: {why}\nHINT: {hint}", file=sys.stderr)
     sys.exit(2)
 
 
-def only_pytest(part: str, words: list[str]) -> NoReturn:
-    if part not in plans.SELECTIONS and any(map(is_path, words)):
-        selection = []  # pytest would run the paths of both
-    elif feature := FEATURES.get(part):
-        paths = [*feature.unit_paths(), *feature.folder("contract"), *feature.folder("lab")]
-        selection = [*paths, *feature.also.split()]
-    elif part == "full":
-        selection = ["tests/unit", "tests/sim", "tests/model", "tests/contract", "tests/lab", UPGRADES]
-    else:
-        selection = ["-m", plans.SELECTIONS[part]]
-    os.execve(PYTEST[0], [*PYTEST, *selection, *words], os.environ | {times.FILE: str(TIMES)})  # noqa: S606
+def with_files(files: list[str], words: list[str]) -> list[str]:
+    """Return pytest's arguments with the test files, unless they name paths: pytest would run both."""
+    return words if any(map(is_path, words)) else [*filter(is_path, files), *words]
 
 
-def run(jobs: list[Job]) -> int:
-    began = time.monotonic()
-    print(f"running {', '.join(job.name for job in jobs)}; logs and times.jsonl: {LOGS}", flush=True)
-    running = [Running(job, LOGS, ROOT) for job in jobs]
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):  # first: jobs inherit what is ignored
-        signal.signal(number, lambda *_: [one.interrupt() for one in running])
-    Running.start(running)
-    follow(running, began)
-    remove_labs(running)
-    records = times.read(TIMES)
-    for one in sorted(running, key=lambda one: bool(one.status)):  # failures last, where they are seen
-        log = one.log.read_text(errors="replace")
-        if one.status or "--last-failed" in log:
-            print(f"--- {one.job.name}{' FAILED' if one.status else ''}\n{report.failures(log)}")
-    failed = [one.job.name for one in running if one.status]
-    print(f"\nTook {report.minutes(time.monotonic() - began)}. Failed jobs: {', '.join(failed) or 'none'}")
-    print(*report.summary(records, times.read(SECOND_TRIES)), sep="\n")
-    for record in report.second_tries(records):
-        record.append_to(SECOND_TRIES)
-    return int(bool(failed))
-
-
-def remove_labs(running: list[Running]) -> None:
-    """Remove labs left behind by a test process that died, or whose teardown pytest-xdist cut short."""
-    names = set(LABS.read_text().split()) if LABS.exists() else set()
-    names |= {"molecule" for one in running if one.job.name == "molecule"}
-    for name in names:
-        if LabPaths(name).run.exists() or LabPaths(name).disks.exists():
-            Lab(name).down()
-    LABS.unlink(missing_ok=True)
-
-
-def follow(running: list[Running], began: float) -> None:
-    """Print each job's end, each failed test, and the progress once a minute."""
-    left, seen, said_at = list(running), 0, began
-
-    def say(words: str) -> None:
-        print(f"{report.minutes(time.monotonic() - began):>6}  {words}", flush=True)
-
-    while left:
-        left[0].ended.wait(2)
-        records = times.read(TIMES)
-        for record in records[seen:]:
-            if record.outcome == "failed":
-                say(f"failed, try {record.attempt}: {record.test}")
-        seen = len(records)
-        for one in [one for one in left if one.ended.is_set()]:
-            left.remove(one)
-            say(f"{one.job.name} {'FAILED' if one.status else 'passed'}")
-        if left and time.monotonic() - said_at >= PROGRESS_EVERY_S:
-            said_at = time.monotonic()
-            say(f"{seen} tests done; running: {', '.join(one.job.name for one in left)}")
+def only_pytest(words: list[str]) -> NoReturn:
+    sys.stdout.flush()
+    os.execve(PYTEST[0], [*PYTEST, *words], os.environ | {times.FILE: str(new_logs() / times.TIMES)})  # noqa: S606
 
 
 if __name__ == "__main__":

@@ -13,22 +13,25 @@ import signal
 import subprocess
 import sys
 import threading
-from dataclasses import dataclass
+import time
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from . import times
 
 TESTS_FAILED = 1  # pytest's status
 NICE = 5  # for CPU-bound jobs
-_computing = threading.Semaphore(os.cpu_count() or 1)
 PYTEST = (sys.executable, "-m", "pytest")
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
     command: tuple[str, ...]
+    files: tuple[str, ...] = ()  # the test files, scenarios or linters that have passed if it succeeds
+    workers: int = 1
     second_try: bool = False  # only for pytest
     alone: bool = False  # begins when all other jobs have ended; for one job of a run at most
+    needs_success: bool = False  # with `alone`: is left out if one of them failed
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +49,9 @@ class Running:
         self.status = 1
         self._logs, self._cwd = logs, cwd
         self._process: subprocess.Popen[bytes] | None = None
-        self._interrupted = False
+        self.interrupted = False
+        self.passed: list[tuple[Step, float]] = []  # with its wall time
+        self._step_began: float | None = None
         self.log.write_text("")
         self.ended = threading.Event()
         self._others: list[Running] = []
@@ -60,20 +65,44 @@ class Running:
 
     def interrupt(self) -> None:
         """Send SIGINT, so that fixtures remove their labs."""
-        self._interrupted = True
+        self.interrupted = self.interrupted or not self.ended.is_set()
         if self._process and self._process.poll() is None:
-            os.killpg(self._process.pid, signal.SIGINT)
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self._process.pid, signal.SIGINT)
+
+    @property
+    def verdict(self) -> str:
+        if not self.ended.is_set():
+            return "running"
+        if self.status:
+            return "stopped" if self.interrupted else "FAILED"
+        return "left out its tests, because another job failed" if self.rest()[0].steps else "passed"
+
+    def rest(self) -> tuple[Job, float]:
+        """Return the steps that have not ended, and for how long the first has been running."""
+        began = self._step_began
+        running_s = 0 if began is None else time.monotonic() - began
+        return replace(self.job, steps=self.job.steps[len(self.passed) :]), running_s
 
     def _run(self) -> None:
         try:
-            with _computing if self.job.computes else contextlib.nullcontext():
-                self.status = next((status for step in self.job.steps if (status := self._step(step))), 0)
+            self.status = next((status for step in self.job.steps if (status := self._step(step))), 0)
         finally:
             self.ended.set()
 
     def _step(self, step: Step) -> int:
         for other in self._others if step.alone else ():
             other.ended.wait()
+        if step.needs_success and any(other.status for other in self._others):
+            return int(self.interrupted)
+        began = self._step_began = time.monotonic()
+        status = self._try(step)
+        self._step_began = None
+        if status == 0:
+            self.passed.append((step, time.monotonic() - began))
+        return status
+
+    def _try(self, step: Step) -> int:
         if not step.second_try:
             return self._call(step.command)
         command = (*step.command, "-o", f"cache_dir={self._logs}/cache-{self.job.name}")
@@ -83,10 +112,10 @@ class Running:
         return self._call((*command, "--last-failed", "--last-failed-no-failures=none"), attempt=2)
 
     def _call(self, command: tuple[str, ...], attempt: int = 1) -> int:
-        if self._interrupted:
+        if self.interrupted:
             return 128 + signal.SIGINT
         nice = str(NICE if self.job.computes else 0)
-        recorded = {times.FILE: str(self._logs / "times.jsonl"), times.ATTEMPT: str(attempt)}
+        recorded = {times.FILE: str(self._logs / times.TIMES), times.ATTEMPT: str(attempt)}
         with self.log.open("a") as log:
             print("$", *command, file=log, flush=True)
             self._process = subprocess.Popen(
@@ -98,6 +127,8 @@ class Running:
                 stderr=log,
                 start_new_session=True,
             )
+        if self.interrupted:  # while the process started
+            self.interrupt()
         with contextlib.suppress(OSError):  # where the kernel groups by session, only this nice counts
             Path(f"/proc/{self._process.pid}/autogroup").write_text(nice)
         return self._process.wait()

@@ -2,86 +2,120 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from .features import SCENARIOS, UPGRADES, Feature
+from . import fixed
+from .features import FEATURES, ROOT, SCENARIOS, Feature, tests_in
 from .jobs import PYTEST, Job, Step
 
 # Molecule finds its base configuration automatically only in a git repository.
 MOLECULE = ("molecule", "--base-config", ".config/molecule/config.yml")
-BUILD = "tests/lab/provisioning/test_build.py"
 # The markers that pytest selects when a part is given arguments.
 SELECTIONS = {"quick": "not lab and not long", "lab": "lab", "long": "long", "": "not long"}
-
-
-def pytest(*words: str, workers: int = 1, second_try: bool = True) -> Step:
-    """Return a pytest step. A file's tests stay in one worker, because they share fixtures."""
-    parallel = ("-n", str(workers), "--dist", "loadfile", "--no-loadscope-reorder") if workers > 1 else ()
-    return Step((*PYTEST, *parallel, *words), second_try)
-
-
-def lint() -> Job:
-    commands = ("ruff check .", "ruff format --check .", "mypy", "lint-imports", "yamllint --strict .")
+IN_BUDGET = ("-m", "not slow and not playbook")
+LINTERS = {
+    "lint/ruff": "ruff check .",
+    "lint/ruff-format": "ruff format --check .",
+    "lint/mypy": "mypy",
+    "lint/imports": "lint-imports",
+    "lint/yamllint": "yamllint --strict .",
     # Without instances there is no dynamic inventory; the controller alone is enough to lint playbooks.
-    playbooks = "env ANSIBLE_INVENTORY=inventory/lab/controller.yml ansible-lint --offline"
-    return Job(
-        "lint", tuple(Step(tuple(command.split())) for command in (*commands, playbooks)), computes=True
-    )
+    "lint/ansible-lint": "env ANSIBLE_INVENTORY=inventory/lab/controller.yml ansible-lint --offline",
+}
+SIMULATION = ("tests/sim", "tests/model")
 
 
-def simulation(*paths: str) -> Job:
+def pytest(tests: Sequence[str], *words: str, workers: int = 1, second_try: bool = True) -> tuple[Step, ...]:
+    """Return a pytest step, or none without tests. A file stays in one worker, which has its fixtures."""
+    files = tuple(dict.fromkeys(test.partition("::")[0] for test in tests))
+    parallel = ("-n", str(workers), "--dist", "loadfile", "--no-loadscope-reorder") if workers > 1 else ()
+    return (Step((*PYTEST, *parallel, *tests, *words), files, workers, second_try),) if tests else ()
+
+
+def lint(names: Iterable[str] = LINTERS) -> Job:
+    return Job("lint", tuple(Step(tuple(LINTERS[name].split()), (name,)) for name in names), computes=True)
+
+
+def units(files: Sequence[str], *words: str, workers: int = 2) -> Job:
+    return Job("units", pytest(files, *words, workers=workers), computes=True)
+
+
+def simulation(files: Sequence[str], *words: str) -> Job:
     """Return the simulation job. It has no second try, because the same seed would fail again."""
-    return Job("simulation", (pytest(*paths, second_try=False),), computes=True)
+    return Job("simulation", pytest(files, *words, second_try=False), computes=True)
 
 
-def quick() -> list[Job]:
-    units = Job("units", (pytest("tests/unit", "-m", "not playbook", workers=3),), computes=True)
-    return [units, lint(), simulation("tests/sim", "tests/model")]
+def contracts(files: Sequence[str], *words: str, workers: int = 2) -> Job:
+    return Job("contracts", pytest(files, *words, workers=workers))
 
 
-def playbooks() -> Job:
-    return Job("playbooks", (pytest("tests/unit", "-m", "playbook", workers=2),), computes=True)
-
-
-def contracts(*words: str) -> Job:
-    return Job("contracts", (pytest(*words, workers=2),))
-
-
-def hosts(*words: str, alone: bool = False) -> Job:
-    """Return the job for tests on hosts. It builds the cluster once, and stops if that fails.
+def hosts(files: Sequence[str], **when: bool) -> Job:
+    """Return the job for files of tests on hosts. It first builds the cluster, and stops if that fails.
 
     A cluster with writing clients uses up to half a core. More than two at once, or Molecule alongside for
     long, would starve the playbooks and slow everything down.
     """
-    tests = pytest(*words, f"--ignore={BUILD}", workers=2)
-    return Job("hosts", (pytest(BUILD), replace(tests, alone=alone)))
+    build = pytest([file for file in files if file == fixed.BUILD])
+    tests = pytest([file for file in files if file != fixed.BUILD], workers=2)
+    return Job("hosts", (*build, *(replace(step, **when) for step in tests)))
 
 
-def molecule(scenarios: Iterable[str]) -> Job:
-    named = (f"--scenario-name={name}" for name in sorted(scenarios, key=SCENARIOS.index))
+def molecule(directories: Sequence[str]) -> Job:
+    names = [name for name in SCENARIOS if f"molecule/{name}" in directories]
+    test = Step((*MOLECULE, "test", *(f"--scenario-name={name}" for name in names)), tuple(directories))
     # A run that was killed leaves its lab behind, and Molecule would reuse it.
-    return Job("molecule", (Step((*MOLECULE, "destroy")), Step((*MOLECULE, "test", *named))))
+    return Job("molecule", (Step((*MOLECULE, "destroy")), test) if names else ())
+
+
+def quick() -> list[Job]:
+    left_out = tests_in(
+        path for one in fixed.below("tests/unit", fixed.UNITS_LEFT_OUT) for path in ROOT.glob(one)
+    )
+    files = [file for file in tests_in(["tests/unit"]) if file not in left_out]
+    # One worker, because each collects all tests, and the other two jobs keep the second core busy.
+    return [units(files, *IN_BUDGET, workers=1), lint(), simulation(tests_in(SIMULATION), *IN_BUDGET)]
 
 
 def ci() -> list[Job]:
-    return [hosts("tests/lab", "-m", "smoke"), contracts("tests/contract", "-m", "not slow"), *quick()]
+    on_the_cluster = Job(
+        "hosts", (*pytest([fixed.BUILD]), *pytest(fixed.below("tests/lab", fixed.ON_THE_CLUSTER)))
+    )
+    guards = contracts(fixed.below("tests/contract", fixed.CONTRACTS), *IN_BUDGET, workers=1)
+    return [on_the_cluster, guards, *quick()]
 
 
 def lab() -> list[Job]:
-    return [hosts("tests/lab", alone=True), contracts("tests/contract", "-m", "lab"), molecule(SCENARIOS)]
+    on_hosts, scenarios = tests_in(["tests/lab"]), [f"molecule/{name}" for name in SCENARIOS]
+    return [
+        hosts(on_hosts, alone=True),
+        contracts(tests_in(["tests/contract"]), "-m", "lab"),
+        molecule(scenarios),
+    ]
 
 
-def full() -> list[Job]:
-    on_hosts = hosts(UPGRADES, "tests/lab", alone=True)
-    return [on_hosts, contracts("tests/contract"), *quick(), playbooks(), molecule(SCENARIOS)]
+def files_of(features: Iterable[Feature]) -> list[str]:
+    """Return the features' tests, and the build of the cluster if some of them run on hosts."""
+    files = list(dict.fromkeys(file for feature in features for file in feature.tests()))
+    return list(dict.fromkeys([fixed.BUILD, *files])) if _below(files, "tests/lab") else files
 
 
-def of_feature(feature: Feature) -> list[Job]:
-    also = feature.also.split()
-    long = [path for path in also if path.startswith("tests/long")]
-    jobs = [hosts(*long, *feature.folder("lab")), Job("units", (pytest(*feature.unit_paths(), workers=2),))]
-    jobs += [contracts(path) for path in feature.folder("contract")]
-    jobs += [simulation(*also)] if also != long else []
-    jobs += [molecule(feature.scenarios.split())] if feature.scenarios else []
-    return jobs
+def everything() -> list[str]:
+    return [*LINTERS, *files_of(FEATURES.values())]
+
+
+def of_files(files: Sequence[str], **when: bool) -> list[Job]:
+    """Return the jobs that run all tests of these files. `when` sets fields of the step on hosts."""
+    jobs = (
+        hosts(_below(files, "tests/long") + _below(files, "tests/lab"), **when),
+        contracts(_below(files, "tests/contract")),
+        units(_below(files, "tests/unit")),
+        lint(_below(files, "lint")),
+        simulation(_below(files, *SIMULATION)),
+        molecule(_below(files, "molecule")),
+    )
+    return [job for job in jobs if job.steps]
+
+
+def _below(files: Sequence[str], *directories: str) -> list[str]:
+    return [file for file in files if file.startswith(tuple(f"{directory}/" for directory in directories))]

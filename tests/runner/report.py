@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
-from collections.abc import Iterator
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping
 
 from .times import Record
 
@@ -14,6 +14,11 @@ LOG_TAIL_LINES = 80
 
 def minutes(seconds: float) -> str:
     return f"{int(seconds) // 60}:{int(seconds) % 60:02}"
+
+
+def roughly(seconds: float) -> str:
+    hours, rest = divmod(max(round(seconds / 60), 1), 60)
+    return f"about {hours} h {rest} min" if hours else f"about {rest} min"
 
 
 def failures(log: str) -> str:
@@ -38,9 +43,8 @@ def summary(records: list[Record], earlier_second_tries: list[Record]) -> Iterat
     """Yield the slowest files, the retried and the failed tests, and the totals."""
     cpu_s, wall_s = Counter[str](), Counter[str]()
     for record in records:
-        file = record.test.partition("::")[0]
-        cpu_s[file] += record.cpu_s
-        wall_s[file] += record.wall_s
+        cpu_s[record.file] += record.cpu_s
+        wall_s[record.file] += record.wall_s
     if records:
         yield f"The files that took most of {minutes(sum(cpu_s.values()))} CPU time:\n    CPU   wall"
     for file, used_s in cpu_s.most_common(SHOWN):
@@ -49,10 +53,24 @@ def summary(records: list[Record], earlier_second_tries: list[Record]) -> Iterat
     flaky = second_tries(records)
     yield f"Passed only on a second try: {len(flaky) or 'none'}"
     for record in flaky:
-        yield f"  {record.test} ({before[record.test] + 1} times in this checkout)\n      {record.error}"
+        yield f"  {record.test} ({before[record.test] + 1} times on this machine)\n      {record.error}"
+    if any(record.test.startswith("tests/unit/") for record in flaky):
+        yield "  A unit test that needs a second try is faulty. Its first failure is in failures.log."
     last = final(records).values()
     yield from (
         f"FAILED {record.test}\n      {record.error}" for record in last if record.outcome == "failed"
     )
     counts = Counter(record.outcome for record in last)
     yield f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped"
+
+
+def not_passed(files: list[str], outcomes: Mapping[str, str]) -> Iterator[str]:
+    """Yield the files that have not run, by directory, and then those that failed."""
+    directories: dict[str, list[str]] = defaultdict(list)
+    for file in sorted(files):
+        directories[file.rpartition("/")[0]].append(file)
+    for directory, members in directories.items():
+        if names := [file.rpartition("/")[2] for file in members if file not in outcomes]:
+            listed = f"all {len(names)}" if len(names) == len(members) > 3 else " ".join(names)
+            yield f"  not run  {directory}: {listed}"
+    yield from (f"  {outcomes[f]:<8} {f}" for f in sorted(files) if outcomes.get(f, "passed") != "passed")

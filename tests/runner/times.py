@@ -11,6 +11,7 @@ import contextlib
 import json
 import os
 import time
+from collections import Counter
 from collections.abc import Generator
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -20,12 +21,14 @@ import pytest
 from ec2_lab.daemon import Process
 from ec2_lab.hosts.cgroups import lab_cgroup
 from ec2_lab.model import LabPaths
+from tests.support.unsafe import UNSAFE
 
 # Set by the runner; without the first, nothing is recorded.
 FILE, ATTEMPT = "PRIMACY_TEST_TIMES", "PRIMACY_TEST_ATTEMPT"
-FAILURES = "failures.log"
+TIMES, FAILURES = "times.jsonl", "failures.log"
 DIED = "(its process died)"
 _reports = pytest.StashKey[list[pytest.TestReport]]()
+_tests_by_file = Counter[Path]()
 _labs: set[str] = set()
 _removed_labs_cpu_s: list[float] = []
 
@@ -38,15 +41,21 @@ class Record:
     cpu_s: float
     attempt: int = 1
     error: str = ""
+    tests_in_file: int = 1  # as selected for this attempt
+    unsafe: bool = False
+
+    @property
+    def file(self) -> str:
+        return self.test.partition("::")[0]
 
     def append_to(self, file: Path) -> None:
         with file.open("a") as lines:  # one write, so processes can share the file
             lines.write(json.dumps(asdict(self)) + "\n")
 
 
-def read(file: Path) -> list[Record]:
-    """Read the records, ignoring a line that is still being written."""
-    lines = file.read_text().split("\n")[:-1] if file.exists() else []
+def read(file: Path, skip: int = 0) -> list[Record]:
+    """Read the records after the first `skip`, ignoring a line that is still being written."""
+    lines = file.read_text().split("\n")[skip:-1] if file.exists() else []
     return [Record(**json.loads(line)) for line in lines]
 
 
@@ -77,6 +86,10 @@ def _cpu_s() -> float:
     return sum(os.times()[:4]) + sum(_removed_labs_cpu_s) + sum(map(_lab_cpu_s, _labs))
 
 
+def pytest_collection_finish(session: pytest.Session) -> None:
+    _tests_by_file.update(item.path for item in session.items)
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
@@ -92,9 +105,10 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
         return (yield)
     finally:
         reports = item.stash.get(_reports, [])
-        # An interrupted test has a setup that passed, and no outcome.
-        if file and any(report.when == "call" or not report.passed for report in reports):
+        if file:
             os.environ[FILE] = file
+        # An interrupted test has no outcome, unless it had failed already.
+        if file and any(report.when == "teardown" or report.failed for report in reports):
             decisive = min(reports, key=lambda report: ("failed", "skipped", "passed").index(report.outcome))
             crash = getattr(decisive.longrepr, "reprcrash", None)
             Record(
@@ -104,6 +118,8 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
                 round(max(_cpu_s() - cpu_before_s, 0.0), 3),
                 int(os.environ.get(ATTEMPT, "1")),
                 crash.message.partition("\n")[0][:200] if crash else "",
+                _tests_by_file[item.path],
+                UNSAFE in item.user_properties,
             ).append_to(Path(file))
             if decisive.failed:
                 _log_failure(reports[-1], decisive, Path(file).with_name(FAILURES))

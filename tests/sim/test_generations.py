@@ -109,6 +109,7 @@ def run(seed: int) -> None:
         has_clients = made.switch(has_clients)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_one_generation_has_the_clients_after_any_faults(seed: int) -> None:
     run(seed)
@@ -156,6 +157,7 @@ def is_caught(mutant: Mutant, seed: int) -> bool:
     return True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mutant", PLANTED, ids=lambda mutant: mutant.wrong)
 def test_a_planted_bug_is_caught(mutant: Mutant) -> None:
     assert PLANTED[mutant] in SEEDS, "else the seed might fail without the bug"

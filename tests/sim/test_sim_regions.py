@@ -27,8 +27,14 @@ SEEDS = 40
 ONCE_WRONG = (3000123, 3000154, 3001849, 3003912, 3004409, 3006456)  # each showed a bug of the agent
 
 
-def test_pairs_show_no_anomaly() -> None:
-    seeds = (*range(run.FIRST_SEED, run.FIRST_SEED + SEEDS), *ONCE_WRONG)
+@pytest.mark.parametrize(
+    "seeds",
+    [
+        pytest.param(ONCE_WRONG, id="once wrong"),
+        pytest.param(range(run.FIRST_SEED, run.FIRST_SEED + SEEDS), id="the first", marks=pytest.mark.slow),
+    ],
+)
+def test_pairs_show_no_anomaly(seeds) -> None:
     found = {r.seed: r.anomalies for r in run_all(seeds) if r.anomalies}
     assert found == {}, f"again: ./run sim --seeds 1 --seed {min(found)}"
 

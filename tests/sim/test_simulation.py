@@ -1,4 +1,4 @@
-"""The simulation in the quick tests: clean seeds, planted bugs at their seeds, and its own promises."""
+"""The simulation as tests: clean seeds, planted bugs at their seeds, and its own promises."""
 
 from __future__ import annotations
 
@@ -21,26 +21,40 @@ UPGRADE_SEEDS = 20
 ONCE_WRONG = (1013, 1191, 4205, 5485, 5742, 5785, 6646, 7107, 7805)  # each showed a bug of the agent
 
 
-def test_seeds_show_no_anomaly() -> None:
-    found = {r.seed: r.anomalies for r in run_all((*range(1, SEEDS + 1), *ONCE_WRONG)) if r.anomalies}
-    assert found == {}, f"again: ./run sim --seeds 1 --seed {min(found)}"
-
-
-def test_major_upgrades_show_no_anomaly() -> None:
-    """Also at the seeds of their planted bugs, one of which the agent once had."""
-    planted = {catch.seed for catch in caught().values() if catch.seed >= FIRST_SEED}
-    seeds = sorted({*range(FIRST_SEED, FIRST_SEED + UPGRADE_SEEDS), *planted})
+def assert_clean(seeds) -> None:
     found = {r.seed: r.anomalies for r in run_all(seeds) if r.anomalies}
     assert found == {}, f"again: ./run sim --seeds 1 --seed {min(found)}"
+
+
+def test_the_seeds_that_catch_bugs_show_no_anomaly() -> None:
+    """The short simulation: each of these seeds is known to put some safety rule to the test."""
+    assert_clean(sorted({*(catch.seed for catch in caught().values()), *ONCE_WRONG}))
+
+
+@pytest.mark.slow
+def test_seeds_show_no_anomaly() -> None:
+    assert_clean(range(1, SEEDS + 1))
+
+
+@pytest.mark.slow
+def test_major_upgrades_show_no_anomaly() -> None:
+    assert_clean(range(FIRST_SEED, FIRST_SEED + UPGRADE_SEEDS))
 
 
 def _checks_at_its_seed(name: str) -> tuple[str, tuple[str, ...]]:
     return name, catches(name, caught()[name].seed)
 
 
-def test_every_planted_bug_is_caught_at_its_seed() -> None:
-    """A mutant without a seed and a seed without a mutant fail, too: `./run sim --planted` hunts anew."""
+def test_every_planted_bug_fits_the_source_and_has_a_seed() -> None:
+    """`./run sim --planted` finds the seeds."""
     assert sorted(caught()) == names()
+    for name in names():
+        with mutated(load(name)):
+            pass
+
+
+@pytest.mark.slow
+def test_every_planted_bug_is_caught_at_its_seed() -> None:
     with mp.get_context("fork").Pool(os.cpu_count() or 1, begin_worker) as pool:
         found = dict(pool.imap_unordered(_checks_at_its_seed, names()))
     assert [name for name, checks in found.items() if not checks] == []

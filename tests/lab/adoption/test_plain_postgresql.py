@@ -7,7 +7,6 @@ from tests.lab.conftest import SPEC
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 
-@pytest.mark.smoke
 def test_clients_write_at_the_same_address_without_any_agent(cluster, tmp_path):
     primary = cluster.wait_until_healthy(SPEC.nodes)["holder"]
 

@@ -7,7 +7,6 @@ from tests.lab.backups import archive_all_wal, backups
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.smoke
 def test_a_backup_arrives_in_the_bucket_and_every_node_sees_it(cluster):
     made = backups(cluster, cluster.primary(), "create", "--hurry")
     archive_all_wal(cluster)

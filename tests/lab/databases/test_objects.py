@@ -15,7 +15,6 @@ DECLARED = {
 }
 
 
-@pytest.mark.smoke
 def test_a_database_is_created_with_its_owner_and_extension(cluster, tmp_path):
     cluster.play("prove.yml", SPEC, print, tmp_path / "prove.log", "-e", json.dumps(DECLARED))
 

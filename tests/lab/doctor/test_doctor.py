@@ -44,7 +44,6 @@ def interface_of(ec2: Any, cluster: Cluster, node: str) -> str:
     return str(found[0]["NetworkInterfaceId"])
 
 
-@pytest.mark.smoke
 def test_a_whole_cluster_has_no_problem_and_a_check_left_on_is_named_until_it_is_off(
     cluster: Cluster,
 ) -> None:

@@ -49,7 +49,6 @@ def is_led_to(cluster: Cluster, port: int, address: str) -> bool:
     return led_to(cluster, port) == address
 
 
-@pytest.mark.smoke
 def test_writers_come_to_the_primary_and_readers_to_the_standbys_also_after_a_switchover(
     proxy: Cluster,
 ) -> None:

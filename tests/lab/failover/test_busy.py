@@ -27,7 +27,6 @@ print(sum(page & 1 for page in pages) / len(pages))
 TIMER = "failover-prewarm.timer"
 
 
-@pytest.mark.smoke
 def test_a_switchover_writes_no_checkpoint_and_the_old_primary_needs_no_rewind(run: TestRun) -> None:
     cluster = run.cluster
     old, new = cluster.wait_until_healthy(3)["holder"], cluster.successor()

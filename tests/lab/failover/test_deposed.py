@@ -39,7 +39,7 @@ def assert_deposed_in_time(run: TestRun, fault: Callable[[TestRun], StepResult])
     assert status["holder"] != victim
 
 
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: FAULTS[fault].__name__)
 def test_a_deposed_primary_acknowledges_nothing_once_its_lease_ended(run: TestRun, fault: str) -> None:
     """Goal: gate, lease and seals alone keep the promise. `late` is counted from the API's own history."""
     assert_deposed_in_time(run, FAULTS[fault])

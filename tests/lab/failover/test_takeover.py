@@ -35,7 +35,6 @@ def a_client_without_timeouts(cluster: Cluster) -> Iterator[Callable[[], bool]]:
         cluster.lab.execute(cluster.app, "systemctl", "stop", "patient", check=False)
 
 
-@pytest.mark.smoke
 def test_after_a_power_loss_the_standby_takes_over_and_the_old_primary_comes_back(run: TestRun) -> None:
     victim = run.cluster.primary()
 
@@ -51,7 +50,6 @@ def test_after_a_power_loss_the_standby_takes_over_and_the_old_primary_comes_bac
     assert led == [status["holder"]]
 
 
-@pytest.mark.smoke
 def test_a_switchover_loses_nothing_and_needs_no_rewind(run: TestRun) -> None:
     target = run.cluster.successor()
 

@@ -74,7 +74,6 @@ def let_back(run: TestRun, victim: str, since: float) -> None:
     assert cluster.wait_until_healthy(SPEC.nodes)["holder"] != victim
 
 
-@pytest.mark.smoke
 def test_with_policy_wait_nobody_is_promoted_before_ec2_shows_the_lost_primary_stopped(run: TestRun) -> None:
     """The nodes' right to stop one another is missing at first: the claimant waits, and names whom for."""
     cluster, lab = run.cluster, run.cluster.lab

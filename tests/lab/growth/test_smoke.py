@@ -9,7 +9,6 @@ from tests.lab.reads import why_not
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.smoke
 def test_only_standbys_that_are_not_drained_take_readers(cluster):
     primary = cluster.wait_until_healthy(SPEC.nodes)["holder"]
     one, other = cluster.nodes().keys() - {primary}

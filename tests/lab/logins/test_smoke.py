@@ -19,7 +19,6 @@ GIVEN = {
 }
 
 
-@pytest.mark.smoke
 def test_a_token_logs_in_only_as_its_role(cluster, tmp_path):
     client(cluster.lab, "iam").enable_outbound_web_identity_federation()
     cluster.change("create role analyst login")

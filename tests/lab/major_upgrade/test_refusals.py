@@ -12,7 +12,6 @@ from tests.lab.conftest import SPEC
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.smoke
 def test_an_order_through_a_standby_is_refused_with_the_name_of_each_unprepared_node(
     cluster: Cluster,
 ) -> None:

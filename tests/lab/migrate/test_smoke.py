@@ -12,7 +12,6 @@ from .moves import assert_no_traces
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.smoke
 def test_a_database_moves_in_and_its_application_continues_there(cluster):
     cluster.wait_until_healthy(SPEC.nodes)
     with source_for(cluster, POSTGRES) as move:

@@ -28,7 +28,6 @@ def stored_secrets(cluster: Cluster, node: str) -> str:
     )
 
 
-@pytest.mark.smoke
 def test_a_standby_shows_the_primarys_statement_without_its_literal(cluster: Cluster) -> None:
     primary = cluster.wait_until_healthy(SPEC.nodes)["holder"]
     standby = min(set(cluster.nodes()) - {primary})

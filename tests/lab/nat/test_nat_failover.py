@@ -21,7 +21,6 @@ DEAD_S = 30.0
 BACK_S = 300.0  # a NAT instance has to be well for a minute first; the machine may be busy
 
 
-@pytest.mark.smoke
 def test_another_nat_instance_takes_the_routes_of_a_dead_one_and_the_primary_stays(cluster: Cluster) -> None:
     lab, primary = cluster.lab, cluster.primary()
     dead = nat_of(lab, primary)

@@ -77,7 +77,6 @@ def sleepers(cluster: Cluster, node: str) -> str:
     return cluster.ask(node, "select count(*) from pg_stat_activity where wait_event = 'PgSleep'")
 
 
-@pytest.mark.smoke
 def test_psql_runs_piped_input_on_the_primary(cluster: Cluster) -> None:
     done = primacy(cluster, "psql", "-At", stdin=f"{NAME}, pg_is_in_recovery();")
 

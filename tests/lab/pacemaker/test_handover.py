@@ -16,7 +16,6 @@ pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 PACEMAKER = replace(SPEC, stack="pacemaker")
 
 
-@pytest.mark.smoke
 def test_pacemaker_takes_the_cluster_over_and_promotes_a_standby_after_a_power_loss(cluster, tmp_path):
     before = cluster.wait_until_healthy(SPEC.nodes)
 

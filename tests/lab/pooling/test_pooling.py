@@ -35,7 +35,6 @@ for session, statement in ((first, "select pg_sleep(600)"), (second, "select 1")
 """
 
 
-@pytest.mark.smoke
 def test_every_statement_lands_where_it_can_work(cluster: Cluster) -> None:
     """By the simple and the extended protocol alike."""
     cluster.wait_until_healthy(SPEC.nodes)
@@ -59,7 +58,6 @@ def test_every_statement_lands_where_it_can_work(cluster: Cluster) -> None:
     assert found == {name(*one): one[0].reaches for one in sent}
 
 
-@pytest.mark.smoke
 def test_no_session_of_a_pooler_waits_for_a_primary_that_left(cluster: Cluster) -> None:
     cluster.wait_until_healthy(SPEC.nodes)
     command = cluster.lab.command("exec", cluster.app, "--", "python3", "-c", TWO_SESSIONS)

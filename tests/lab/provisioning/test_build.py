@@ -6,7 +6,7 @@ from rehearsal import frozen
 from tests.lab.conftest import BUILT
 from tests.lab.labs import built
 
-pytestmark = [pytest.mark.lab, pytest.mark.smoke]
+pytestmark = pytest.mark.lab
 
 
 def test_plain_ansible_builds_a_healthy_cluster_that_can_be_frozen():

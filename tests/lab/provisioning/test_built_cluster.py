@@ -8,7 +8,6 @@ from tests.lab.conftest import SPEC
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.smoke
 def test_the_cluster_is_healthy_and_serves_writers_readers_and_pooled_clients(cluster):
     status = cluster.wait_until_healthy(SPEC.nodes)
 

@@ -17,7 +17,6 @@ WISH = {"network": {"vpc_id": ""}, "kms_key": "create", "ssh_arguments": ""}
 READS = ("Describe", "Get", "List", "Simulate")
 
 
-@pytest.mark.smoke
 def test_whatever_the_playbooks_change_preflight_has_asked_for(cluster: Cluster) -> None:
     history = LabPaths(cluster.lab.name).api_history
     calls = map(json.loads, history.read_text().splitlines())

@@ -1,4 +1,4 @@
-"""The shared cluster has no partner. Building a pair takes too long for a smoke test."""
+"""The commands of a pair on the shared cluster, which has no partner."""
 
 import pytest
 
@@ -9,7 +9,6 @@ from tests.lab.conftest import SPEC
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.smoke
 def test_a_cluster_without_a_partner_refuses_a_takeover_and_keeps_no_slot_for_one(cluster):
     before = cluster.wait_until_healthy(SPEC.nodes)
 

@@ -90,7 +90,6 @@ def assert_without_a_gap(run: TestRun, consumer: Consumer, since: float) -> None
     assert consumer.ids <= run.recorder.present()
 
 
-@pytest.mark.smoke
 def test_every_member_has_its_physical_slot_on_every_node(cluster: Cluster) -> None:
     cluster.wait_until_healthy(SPEC.nodes)
     for node in cluster.nodes():

@@ -71,7 +71,6 @@ def all_nodes_have(cluster: Cluster, wanted: list[str]) -> dict[str, Any]:
     return status
 
 
-@pytest.mark.smoke
 def test_all_nodes_go_back_to_a_time(cluster: Cluster) -> None:
     target, before = two_rows(cluster), cluster.wait_until_healthy(SPEC.nodes)
 

@@ -12,7 +12,7 @@ from .test_in_place import rows, target_time, write
 
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
-NEW = ClusterSpec(nodes=1, pooler="pgbouncer")  # so that the smoke tests also reach the other pooler
+NEW = ClusterSpec(nodes=1, pooler="pgbouncer")  # not the pooler of the source
 
 
 def cut_ssh_during_the_restore(lab):
@@ -30,7 +30,6 @@ def cut_ssh_during_the_restore(lab):
     return on_db1("ss -HK sport = :22; systemctl kill -s CONT primacy-restore").splitlines()
 
 
-@pytest.mark.smoke
 def test_a_new_cluster_has_the_rows_of_the_target_time_and_no_later_ones(cluster, tmp_path):
     cluster.change("create table if not exists history (what text); truncate history")
     write(cluster, "1 kept")

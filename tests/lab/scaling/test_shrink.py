@@ -9,7 +9,6 @@ from tests.lab.conftest import SPEC
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 
-@pytest.mark.smoke
 def test_a_primary_that_is_surplus_hands_over_and_leaves_with_its_rows_kept(cluster, tmp_path):
     cluster.switch_over("db3")
     cluster.wait_until_healthy(SPEC.nodes)

@@ -100,7 +100,6 @@ def logs_in_as(cluster: Cluster, published: str) -> str:
     ).strip()
 
 
-@pytest.mark.smoke
 @pytest.mark.usefixtures("empty_home")
 def test_after_the_move_the_command_works_on_a_second_controller(
     first: Controller, second: Controller

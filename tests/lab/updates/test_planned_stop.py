@@ -24,7 +24,6 @@ pytestmark = pytest.mark.lab
 SOON_S = 90.0
 
 
-@pytest.mark.smoke
 def test_drain_returns_when_nothing_relies_on_the_standby_and_undrain_brings_it_back(run: TestRun) -> None:
     cluster, node = run.cluster, own_standby(run.cluster)
     wait_for(f"{node} in use", lambda: reads_from(cluster) == node and node in members(cluster), SOON_S)

@@ -17,7 +17,6 @@ from tests.support.releases import CHANGED_VERSION, another_release
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 
 
-@pytest.mark.smoke
 def test_an_upgrade_of_the_agents_is_no_failover_and_loses_nothing(run: TestRun, tmp_path: Path) -> None:
     cluster, before = run.cluster, run.cluster.wait_until_healthy(SPEC.nodes)
     source = another_release(tmp_path / "source")

@@ -1,26 +1,53 @@
-"""No test is outside the features, and `./run test` tries every feature on hosts."""
+"""No file is outside the features, and `./run test full` leaves out no test."""
 
 import subprocess
 
 import pytest
-from tests.runner import plans
+from tests.runner import checkout, fixed, owners, plans
 from tests.runner.features import FEATURES, ROOT, SCENARIOS
+from tests.runner.features import tests_in as files_in
 from tests.runner.jobs import PYTEST
 
-
-@pytest.mark.parametrize("kind", ["contract", "lab"])
-def test_every_test_file_is_in_the_folder_of_a_feature(kind):
-    folders = {file.relative_to(ROOT).parts[2] for file in (ROOT / "tests" / kind).rglob("test_*.py")}
-
-    assert folders
-    assert folders - set(FEATURES) == set()
+in_a_clone = pytest.mark.skipif(not (ROOT / ".git").exists(), reason="only Git knows the project's files")
 
 
-def test_every_feature_has_a_smoke_test_on_hosts():
-    command = (*PYTEST, "--collect-only", "-q", "-m", "smoke and lab", "tests/lab")
-    listed = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
+def files_run_by(jobs):
+    return [file for job in jobs for step in job.steps for file in step.files]
 
-    assert {line.split("/")[2] for line in listed.splitlines() if "::" in line} == set(FEATURES)
+
+@in_a_clone
+def test_every_file_belongs_to_a_feature():
+    assert [path for path in checkout.files() if not owners.features_of(path)] == []
+
+
+@in_a_clone
+def test_every_pattern_of_source_finds_a_file():
+    paths, patterns = checkout.files(), {one for feature in FEATURES.values() for one in feature.patterns()}
+
+    assert [pattern for pattern in patterns if not any(map(owners.matcher([pattern]).match, paths))] == []
+
+
+@pytest.mark.parametrize(
+    ("path", "features"),
+    [
+        ("src/failover_agent/rotation/steps.py", ["secrets"]),
+        ("src/failover_agent/migration/deleted_since.py", ["migrate"]),
+        ("src/failover_agent/core/failover/fencing.py", ["failover", "fencing"]),
+        ("src/failover_agent/new_service/__main__.py", []),
+        ("roles/pgbouncer/tasks/main.yml", ["pooling"]),
+        ("roles/new_role/tasks/main.yml", []),
+        ("molecule/rotation/verify.yml", ["secrets"]),
+        ("tests/unit/secrets/test_playbooks.py", ["secrets"]),
+        ("tests/contract/secrets/test_rotation.py", ["secrets"]),
+        ("tests/lab/nat/deleted_since.py", ["nat"]),
+        ("tests/support/s3_listing.py", ["backup", "restore"]),
+        ("tools/rehearsal/blue_green.py", ["migrate", "ec2_lab", "operator"]),
+        ("tests/conftest.py", list(FEATURES)),
+        ("docs/index.md", ["project"]),
+    ],
+)
+def test_a_file_belongs_to_the_features_that_name_it_or_whose_tests_import_it(path, features):
+    assert set(owners.features_of(path)) == set(features)
 
 
 def test_every_molecule_scenario_belongs_to_one_feature():
@@ -29,15 +56,35 @@ def test_every_molecule_scenario_belongs_to_one_feature():
 
 @pytest.mark.parametrize("feature", FEATURES.values(), ids=FEATURES)
 def test_every_pattern_of_a_feature_finds_tests(feature):
-    assert [
-        pattern for pattern in feature.units.split() if not any((ROOT / "tests/unit").glob(pattern))
-    ] == []
-    assert [path for path in feature.also.split() if not (ROOT / path).is_dir()] == []
+    assert [one for one in feature.units.split() if not files_in(ROOT.glob(f"tests/unit/{one}"))] == []
+    assert [path for path in feature.also.split() if not (ROOT / path).exists()] == []
 
 
-@pytest.mark.parametrize(("plan", "left_out"), [(plans.ci, {"long"}), (plans.full, set())])
-def test_a_plan_names_every_kind_of_test(plan, left_out):
-    words = [word for job in plan() for step in job.steps for word in step.command]
-    kinds = {file.relative_to(ROOT).parts[1] for file in (ROOT / "tests").rglob("test_*.py")}
+def test_full_runs_every_test_file_once_and_whole_except_the_long_ones():
+    jobs = plans.of_files(plans.everything())
+    long = set(files_in(["tests/long"])) - set(files_in(["tests/long/upgrade"]))
+    expected = {*files_in(["tests"]), *plans.LINTERS, *(f"molecule/{name}" for name in SCENARIOS)} - long
 
-    assert kinds - {word.split("/")[1] for word in words if word.startswith("tests/")} == left_out
+    assert sorted(files_run_by(jobs)) == sorted(expected)
+    assert [step for job in jobs for step in job.steps if "-m" in step.command[len(PYTEST) :]] == []
+
+
+def test_every_pattern_of_the_unit_tests_left_out_finds_some():
+    assert [one for one in fixed.below("tests/unit", fixed.UNITS_LEFT_OUT) if not any(ROOT.glob(one))] == []
+
+
+@pytest.mark.slow
+def test_the_fixed_tests_on_hosts_keep_their_order_and_share_one_cluster():
+    build, step = plans.ci()[0].steps
+    command = (*step.command, "--setup-plan")
+    plan = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    tests = [line.strip() for line in plan.splitlines() if "::" in line]
+
+    assert build.files == (fixed.BUILD,)
+    assert tuple(dict.fromkeys(test.split("::")[0] for test in tests)) == step.files
+    assert [test for test in tests if "shared_copy" not in test] == []
+
+
+@pytest.mark.slow
+def test_the_long_tests_can_be_collected():
+    subprocess.run((*PYTEST, "--collect-only", "-q", "tests/long"), cwd=ROOT, check=True)

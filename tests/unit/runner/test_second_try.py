@@ -45,9 +45,11 @@ def run(tmp_path, monkeypatch):
     (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers = lab\naddopts = -p tests.runner.times\n")
     (tmp_path / "conftest.py").write_text(CONFTEST)
 
-    def run(tests, step):
+    def run(tests, *words, workers=1):
         (tmp_path / "test_case.py").write_text(tests)
-        job = Running(Job("case", (step,)), tmp_path, tmp_path)
+        job = Running(
+            Job("case", plans.pytest(["test_case.py"], *words, workers=workers)), tmp_path, tmp_path
+        )
         Running.start([job])
         job.ended.wait()
         return job, times.read(tmp_path / "times.jsonl")
@@ -69,7 +71,7 @@ def run(tmp_path, monkeypatch):
 def test_what_failed_is_run_once_more_by_itself_and_what_was_unsafe_is_not(
     run, tmp_path, workers, fails, error, status, asked
 ):
-    job, records = run(CASE.format(fails=fails, error=error), plans.pytest("-m", "lab", workers=workers))
+    job, records = run(CASE.format(fails=fails, error=error), "-m", "lab", workers=workers)
 
     log = job.log.read_text()
     assert job.status == status, log
@@ -81,7 +83,7 @@ def test_what_failed_is_run_once_more_by_itself_and_what_was_unsafe_is_not(
 
 
 def test_a_test_process_that_dies_fails_the_job_and_is_counted(run):
-    job, records = run(CASE.format(fails=1, error="__import__('os')._exit(1)"), plans.pytest(workers=2))
+    job, records = run(CASE.format(fails=1, error="__import__('os')._exit(1)"), workers=2)
 
     assert job.status == 70
     failed = [test for test, record in report.final(records).items() if record.outcome == "failed"]
@@ -89,14 +91,14 @@ def test_a_test_process_that_dies_fails_the_job_and_is_counted(run):
 
 
 def test_an_interrupted_test_is_not_recorded_as_passed(run):
-    job, records = run(CASE.format(fails=2, error="KeyboardInterrupt"), plans.pytest())
+    job, records = run(CASE.format(fails=2, error="KeyboardInterrupt"))
 
     assert job.status != 0
     assert [record.test for record in records] == ["test_case.py::test_good"]
 
 
 def test_the_cpu_time_of_a_test_includes_the_programs_that_it_ran(run):
-    _, (record,) = run(BUSY, plans.pytest())
+    _, (record,) = run(BUSY)
 
     assert record.cpu_s >= 0.25
     assert record.wall_s >= 0.25

@@ -1,0 +1,87 @@
+"""Sums up the records of tests by file, and estimates the time left."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+
+from .jobs import Job, Step
+from .report import final
+from .times import Record
+
+# Seconds on two busy cores for a file that has never run on this machine: for the tests that `./run test`
+# selects, and for all. The longest matching prefix counts.
+TYPICAL_S = {
+    "lint": (40, 40),
+    "molecule": (0, 75),
+    "tests/contract": (25, 35),
+    "tests/lab": (50, 330),
+    "tests/lab/major_upgrade": (0, 900),
+    "tests/lab/migrate": (0, 1100),
+    "tests/lab/provisioning/test_build.py": (480, 480),
+    "tests/lab/region": (0, 800),
+    "tests/long": (0, 3000),
+    "tests/model": (15, 40),
+    "tests/sim": (15, 60),
+    "tests/unit": (3, 4),
+    "tests/unit/roles": (3, 35),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class FileState:
+    """How far the tests of one file have come."""
+
+    done: float  # 0 to 1
+    outcome: str  # passed, failed, unsafe, or empty while undecided
+    wall_s: float
+
+
+def by_file(records: list[Record]) -> dict[str, FileState]:
+    files: dict[str, list[Record]] = defaultdict(list)
+    for record in records:
+        files[record.file].append(record)
+    return {file: _state(tries) for file, tries in files.items()}
+
+
+def _state(tries: list[Record]) -> FileState:
+    last = final(tries).values()
+    done = min(len(last) / max(record.tests_in_file for record in tries), 1)
+    if any(record.unsafe for record in tries):
+        outcome = "unsafe"
+    elif any(record.outcome == "failed" for record in last):
+        outcome = "failed"
+    else:
+        outcome = "passed" if done == 1 else ""
+    return FileState(done, outcome, sum(record.wall_s for record in last))
+
+
+@dataclass(frozen=True, slots=True)
+class Estimate:
+    """Durations from this machine's earlier runs, or else typical ones."""
+
+    measured_s: Mapping[str, float]
+    whole: bool
+
+    def of_file(self, file: str) -> float:
+        typical = max((prefix for prefix in TYPICAL_S if file.startswith(prefix)), key=len, default="lint")
+        return self.measured_s.get(file, TYPICAL_S[typical][self.whole])
+
+    def of_step(self, step: Step, states: Mapping[str, FileState], running_s: float = 0) -> float:
+        done = {file: states[file].done for file in step.files if file in states}
+        left_s = [self.of_file(file) * (1 - done.get(file, 0)) for file in step.files]
+        total_s = max([sum(left_s) / step.workers, *left_s])
+        return total_s if done else max(total_s - running_s, 0)
+
+    def of_jobs(self, jobs: Iterable[tuple[Job, float]], states: Mapping[str, FileState]) -> float:
+        """Return the seconds for these jobs, each with the time for which its first step has been running."""
+        together_s, computing_s, alone_s = 0.0, 0.0, 0.0
+        for job, running_s in jobs:
+            steps = [(s, self.of_step(s, states, 0 if n else running_s)) for n, s in enumerate(job.steps)]
+            job_s = sum(left_s for step, left_s in steps if not step.alone)
+            alone_s += sum(left_s for step, left_s in steps if step.alone)
+            computing_s += job_s if job.computes else 0
+            together_s = max(together_s, job_s)
+        return max(together_s, computing_s / (os.cpu_count() or 1)) + alone_s

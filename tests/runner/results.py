@@ -1,0 +1,57 @@
+"""This machine's record of test files: how each ended on which tree, and how long it took.
+
+It is kept outside the checkout, so a new clone of the same tree continues where another stopped.
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from pathlib import Path
+
+DIRECTORY = Path(os.environ.get("PRIMACY_TEST_RESULTS", "/var/cache/primacy-tests"))
+SCHEMA = """
+CREATE TABLE IF NOT EXISTS outcomes (tree, file, outcome, at DEFAULT (unixepoch()), PRIMARY KEY (tree, file));
+CREATE TABLE IF NOT EXISTS durations (file, whole, wall_s, PRIMARY KEY (file, whole));
+DELETE FROM outcomes WHERE at < unixepoch('now', '-30 days');
+"""
+
+
+class Results:
+    def __init__(self, directory: Path = DIRECTORY) -> None:
+        directory.mkdir(parents=True, exist_ok=True)
+        self.second_tries = directory / "second-tries.jsonl"
+        self._database = sqlite3.connect(directory / "results.sqlite", timeout=60)
+        self._database.executescript(SCHEMA)
+
+    def outcomes(self, tree: str) -> dict[str, str]:
+        """Return `passed`, `failed` or `unsafe` for each file that has run on this tree."""
+        return dict(self._database.execute("SELECT file, outcome FROM outcomes WHERE tree = ?", (tree,)))
+
+    def last_passed(self) -> dict[str, int]:
+        """Return the Unix time at which each file last passed, on any tree."""
+        query = "SELECT file, max(at) FROM outcomes WHERE outcome = 'passed' GROUP BY file"
+        return dict(self._database.execute(query))
+
+    def record(self, tree: str, outcomes: dict[str, str]) -> None:
+        """Store outcomes. `unsafe` stays, because a later pass does not undo two writers or a lost commit."""
+        with self._database:
+            self._database.executemany(
+                "INSERT INTO outcomes (tree, file, outcome) VALUES (?, ?, ?) ON CONFLICT DO UPDATE"
+                " SET outcome = excluded.outcome, at = excluded.at WHERE outcome != 'unsafe'",
+                [(tree, *pair) for pair in outcomes.items()],
+            )
+
+    def forget(self, tree: str, files: list[str]) -> None:
+        with self._database:
+            rows = [(tree, file) for file in files]
+            self._database.executemany("DELETE FROM outcomes WHERE tree = ? AND file = ?", rows)
+
+    def durations(self, whole: bool) -> dict[str, float]:
+        """Return each file's last wall time: of all its tests, or of those that `./run test` selects."""
+        return dict(self._database.execute("SELECT file, wall_s FROM durations WHERE whole = ?", (whole,)))
+
+    def record_durations(self, whole: bool, wall_s: dict[str, float]) -> None:
+        with self._database:
+            rows = [(file, whole, seconds) for file, seconds in wall_s.items()]
+            self._database.executemany("REPLACE INTO durations VALUES (?, ?, ?)", rows)

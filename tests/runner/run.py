@@ -1,0 +1,163 @@
+"""One run of jobs: starts them, shows progress, records outcomes as they come, and prints the summary."""
+
+from __future__ import annotations
+
+import fcntl
+import math
+import os
+import signal
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from ec2_lab.model import LabPaths
+from rehearsal.lab import Lab
+
+from . import progress, report, times
+from .features import LAB_PREFIX, LABS, LOGS, ROOT
+from .jobs import Job, Running
+from .results import Results
+
+PROGRESS_EVERY_S = 60
+MOLECULE_LAB = f"{LAB_PREFIX}-molecule"
+
+
+def new_logs(logs: Path = LOGS) -> Path:
+    """Return the directory for this run's logs: `logs`, or one below it while another run writes there."""
+    logs.mkdir(parents=True, exist_ok=True)
+    lock = os.open(logs, os.O_RDONLY)  # held until this process ends, also if it becomes pytest
+    os.set_inheritable(lock, True)
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        (logs := logs / f"run-{os.getpid()}").mkdir(exist_ok=True)
+    for name in (times.TIMES, times.FAILURES):
+        (logs / name).unlink(missing_ok=True)
+    return logs
+
+
+class Run:
+    """Runs jobs once. If they run whole files, `keep` is given each file's outcome as soon as it is known."""
+
+    def __init__(
+        self,
+        jobs: list[Job],
+        results: Results,
+        keep: Callable[[dict[str, str]], None] | None = None,
+        root: Path = ROOT,
+    ) -> None:
+        self._logs, self._results, self._keep = new_logs(root / LOGS.relative_to(ROOT)), results, keep
+        self._running = [Running(job, self._logs, root) for job in jobs]
+        self._estimate = progress.Estimate(results.durations(whole=bool(keep)), whole=bool(keep))
+        self._records: list[times.Record] = []
+        self._kept: dict[str, str] = {}
+        self._began = time.monotonic()
+
+    @property
+    def has_failed(self) -> bool:
+        return any(one.verdict == "FAILED" for one in self._running)
+
+    def to_the_end(self, limit_s: float = math.inf, budget_s: float = 0) -> bool:
+        """Run until all jobs have ended, or are interrupted after `limit_s`. True if all succeeded."""
+        names = ", ".join(one.job.name for one in self._running)
+        print(
+            f"running {names} for {self._time_left(self._running)}; logs and times.jsonl: {self._logs}",
+            flush=True,
+        )
+        os.environ["EC2_LAB_OF_MOLECULE"] = MOLECULE_LAB
+        LABS.unlink(missing_ok=True)
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):  # first: jobs inherit what is ignored
+            signal.signal(number, lambda *_: self._interrupt())
+        Running.start(self._running)
+        self._follow(limit_s)
+        self._remove_labs()
+        self._results.record_durations(self._estimate.whole, self._durations())
+        self._sum_up(budget_s)
+        return not any(one.status for one in self._running)
+
+    def _interrupt(self) -> None:
+        for one in self._running:
+            one.interrupt()
+
+    def _follow(self, limit_s: float) -> None:
+        """Print each job's end, each failed test, and the progress once a minute."""
+        left, shown_at_s = list(self._running), 0.0
+        while left:
+            left[0].ended.wait(2)
+            ended = [one for one in left if one.ended.is_set()]  # first, so that their records are complete
+            self._read_records()
+            for one in ended:
+                left.remove(one)
+                self._say(f"{one.job.name} {one.verdict}")
+            if left and self._elapsed_s() >= limit_s:
+                limit_s = math.inf
+                self._say("the time is up; stopping the tests and removing their labs")
+                self._interrupt()
+            if left and self._elapsed_s() - shown_at_s >= PROGRESS_EVERY_S:
+                shown_at_s = self._elapsed_s()
+                files = [file for one in self._running for step in one.job.steps for file in step.files]
+                done = f"{len(self._records)} tests, {len(self._outcomes())} of {len(files)} files done"
+                self._say(
+                    f"{done}; {self._time_left(left)} left; running: {', '.join(o.job.name for o in left)}"
+                )
+
+    def _read_records(self) -> None:
+        for record in times.read(self._logs / times.TIMES, skip=len(self._records)):
+            self._records.append(record)
+            if record.outcome == "failed":
+                self._say(f"failed, try {record.attempt}: {record.test}")
+        if self._keep and (new := dict(self._outcomes().items() - self._kept.items())):
+            self._keep(new)
+            self._kept |= new
+
+    def _outcomes(self) -> dict[str, str]:
+        found = {
+            file: state.outcome for file, state in progress.by_file(self._records).items() if state.outcome
+        }
+        for one in self._running:
+            found |= {file: "passed" for step, _ in one.passed for file in step.files}
+            if one.verdict == "FAILED" and len(files := one.rest()[0].steps[0].files) == 1:
+                found.setdefault(files[0], "failed")  # a linter, or a file that could not be collected
+        return found
+
+    def _durations(self) -> dict[str, float]:
+        """Return the wall time of each file that passed. One whose tests were all deselected took none."""
+        found: dict[str, float] = {}
+        for step, wall_s in (passed for one in self._running for passed in one.passed):
+            found |= dict.fromkeys(step.files, wall_s if len(step.files) == 1 else 0.0)
+        states = progress.by_file(self._records)
+        return found | {file: state.wall_s for file, state in states.items() if state.outcome == "passed"}
+
+    def _time_left(self, jobs: list[Running]) -> str:
+        return report.roughly(
+            self._estimate.of_jobs((o.rest() for o in jobs), progress.by_file(self._records))
+        )
+
+    def _remove_labs(self) -> None:
+        """Remove labs left behind by a test process that died, or whose teardown pytest-xdist cut short."""
+        names = set(LABS.read_text().split()) if LABS.exists() else set()
+        names |= {MOLECULE_LAB for one in self._running if one.job.name == "molecule"}
+        for name in names:
+            if LabPaths(name).run.exists() or LabPaths(name).disks.exists():
+                Lab(name).down()
+        LABS.unlink(missing_ok=True)
+
+    def _sum_up(self, budget_s: float) -> None:
+        for one in sorted(
+            self._running, key=lambda one: bool(one.status)
+        ):  # failures last, where they are seen
+            log = one.log.read_text(errors="replace")
+            if one.verdict == "FAILED" or "--last-failed" in log:
+                print(f"--- {one.job.name} {one.verdict}\n{report.failures(log)}")
+        failed = ", ".join(one.job.name for one in self._running if one.verdict == "FAILED") or "none"
+        budget = f", with a budget of {report.minutes(budget_s)} on two cores" if budget_s else ""
+        print(f"\nTook {report.minutes(self._elapsed_s())}{budget}. Failed jobs: {failed}")
+        print(*report.summary(self._records, times.read(self._results.second_tries)), sep="\n")
+        for record in report.second_tries(self._records):
+            record.append_to(self._results.second_tries)
+
+    def _elapsed_s(self) -> float:
+        return time.monotonic() - self._began
+
+    def _say(self, words: str) -> None:
+        print(f"{report.minutes(self._elapsed_s()):>6}  {words}", flush=True)

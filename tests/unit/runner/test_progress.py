@@ -1,0 +1,52 @@
+"""A file's outcome follows from the records of its tests, and the time left from the files that are left."""
+
+import pytest
+from tests.runner.jobs import Job, Step
+from tests.runner.progress import Estimate, FileState, by_file
+from tests.runner.times import Record
+
+
+def record(test, outcome, attempt=1, of=2, **more):
+    return Record(f"file::{test}", outcome, 1, 1, attempt, tests_in_file=of, **more)
+
+
+@pytest.mark.parametrize(
+    ("records", "outcome"),
+    [
+        ([record("a", "passed")], ""),
+        ([record("a", "passed"), record("b", "skipped")], "passed"),
+        ([record("a", "failed")], "failed"),
+        ([record("a", "failed"), record("a", "passed", 2, of=1)], ""),
+        ([record("a", "failed"), record("b", "passed"), record("a", "passed", 2, of=1)], "passed"),
+        ([record("a", "failed", unsafe=True), record("b", "passed")], "unsafe"),
+    ],
+)
+def test_a_file_has_passed_when_the_last_try_of_each_test_has(records, outcome):
+    assert by_file(records)["file"].outcome == outcome
+
+
+ESTIMATE = Estimate({"build": 300, "long": 1000, "a": 200, "b": 200}, whole=True)
+
+
+@pytest.mark.parametrize(
+    ("files", "done", "running_s", "left_s"),
+    [
+        (("a", "b"), {}, 0, 200),
+        (("a", "b", "long"), {}, 0, 1000),  # a file stays in one worker
+        (("a", "b", "long"), {"long": 0.9}, 0, 250),
+        (("build",), {}, 100, 200),
+        (("build",), {}, 400, 0),
+    ],
+)
+def test_two_workers_share_the_files_that_are_left(files, done, running_s, left_s):
+    states = {file: FileState(share, "", 0) for file, share in done.items()}
+
+    assert ESTIMATE.of_step(Step((), files, workers=2), states, running_s) == pytest.approx(left_s)
+
+
+@pytest.mark.parametrize(("alone", "left_s"), [(False, 1000), (True, 1200)])
+def test_jobs_overlap_except_for_a_step_that_runs_alone(alone, left_s):
+    hosts = Job("hosts", (Step((), ("build",)), Step((), ("a",), alone=alone)))
+    contracts = Job("contracts", (Step((), ("long",)),))
+
+    assert ESTIMATE.of_jobs([(hosts, 0), (contracts, 0)], {}) == left_s

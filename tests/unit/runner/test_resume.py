@@ -1,0 +1,128 @@
+"""`./run test full` continues where it stopped, and never takes a file for passed that has not."""
+
+import os
+import signal
+import subprocess
+from dataclasses import replace
+
+import pytest
+from tests.runner import checkout, plans
+from tests.runner.features import ROOT
+from tests.runner.jobs import Job, Step
+from tests.runner.results import Results
+from tests.runner.resume import FAILED, UNFINISHED, Options, resume
+
+FILES = ["test_a.py", "test_b.py", "test_c.py"]
+# Each test does what the file `orders` says for it, which Git ignores.
+CASE = """
+import os, signal, time
+from pathlib import Path
+from tests.support.unsafe import Unsafe
+
+def act(name):
+    with open("ran", "a") as ran:
+        ran.write(name + " ")
+    exec(eval(Path("orders").read_text()).get(name, ""))
+
+def test_1():
+    act("{name}1")
+
+def test_2():
+    act("{name}2")
+"""
+
+
+class Project:
+    """A checkout with three test files, each with two tests."""
+
+    def __init__(self, root, results):
+        self.root, self.results = root, results
+        root.mkdir()
+        subprocess.run(("git", "init", "--quiet"), cwd=root, check=True)
+        (root / ".gitignore").write_text("ran\norders\n.cache\n__pycache__\n.hypothesis\n.pytest_cache\n")
+        (root / "pytest.ini").write_text("[pytest]\naddopts = -p tests.runner.times\n")
+        (root / "conftest.py").write_text("from tests.conftest import *\n")
+        for name in "abc":
+            (root / f"test_{name}.py").write_text(CASE.format(name=name))
+
+    def full(self, options=Options(), plan=None, **orders):  # noqa: B008  # frozen
+        """Return the exit status, and the tests that ran."""
+        (self.root / "orders").write_text(repr(orders))
+        (self.root / "ran").write_text("")
+        plan = plan or (lambda files: [Job("case", plans.pytest(files, second_try=False))])
+        status = resume(FILES, plan, options, self.results, self.root)
+        return status, (self.root / "ran").read_text().strip()
+
+    def outcomes(self):
+        return self.results.outcomes(checkout.tree(self.root))
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setattr("tests.runner.run.LABS", tmp_path / "labs")  # not those of the run that this is in
+    handlers = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)}
+    yield Project(tmp_path / "checkout", Results(tmp_path / "results"))
+    for number, handler in handlers.items():
+        signal.signal(number, handler)
+
+
+def test_an_interrupted_run_continues_with_the_file_that_it_had_not_finished(project):
+    ctrl_c = f"os.kill({os.getpid()}, signal.SIGINT); time.sleep(600)"
+
+    assert project.full(b2=ctrl_c) == (UNFINISHED, "a1 a2 b1 b2")
+    assert project.full() == (0, "b1 b2 c1 c2")
+    assert project.full() == (0, "")
+
+
+def test_a_run_stops_when_its_minutes_are_up(project):
+    status, _ = project.full(Options(minutes=0.001), a1="time.sleep(600)")
+
+    assert (status, project.outcomes()) == (UNFINISHED, {})
+
+
+def test_a_file_that_failed_runs_again_and_one_that_was_unsafe_does_not(project):
+    assert project.full(a1="assert False", b1="raise Unsafe()")[0] == FAILED
+
+    assert project.full() == (FAILED, "a1 a2")
+    assert project.outcomes() == {"test_a.py": "passed", "test_b.py": "unsafe", "test_c.py": "passed"}
+
+
+@pytest.mark.parametrize(("options", "edit"), [(Options(again=True), ""), (Options(), "# another tree")])
+def test_everything_runs_again_on_request_or_on_another_tree_and_what_never_passed_first(
+    project, options, edit
+):
+    project.results.record("earlier", {"test_a.py": "passed", "test_b.py": "passed"})
+    project.results.record(checkout.tree(project.root), {"test_a.py": "passed", "test_b.py": "unsafe"})
+    with (project.root / "conftest.py").open("a") as file:
+        file.write(edit)
+
+    assert project.full(options) == (0, "c1 c2 a1 a2 b1 b2")
+
+
+def test_no_pass_counts_for_a_tree_that_was_edited_during_the_run(project):
+    tree = checkout.tree(project.root)
+
+    status, _ = project.full(a1="Path('edited').touch()")
+
+    assert (status, project.results.outcomes(tree), project.outcomes()) == (UNFINISHED, {}, {})
+
+
+def test_a_dry_run_runs_and_forgets_nothing(project):
+    project.results.record(checkout.tree(project.root), {"test_a.py": "passed"})
+
+    assert project.full(Options(dry_run=True, again=True)) == (0, "")
+    assert project.outcomes() == {"test_a.py": "passed"}
+
+
+@pytest.mark.parametrize(("needs_success", "outcomes"), [(True, {}), (False, {"test_b.py": "passed"})])
+def test_changed_leaves_out_the_tests_on_hosts_after_a_failure_and_full_does_not(
+    project, needs_success, outcomes
+):
+    last = replace(Step(("true",), ("test_b.py",)), alone=True, needs_success=needs_success)
+    jobs = [Job("lint", (Step(("false",), ("test_a.py",)),)), Job("hosts", (last,))]
+
+    status, _ = project.full(plan=lambda _: jobs)
+
+    assert (status, project.outcomes()) == (FAILED, {"test_a.py": "failed", **outcomes})
