@@ -25,10 +25,16 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
 # `./run test` gives a second try only after pytest's own status for failures, which is 1.
 UNSAFE_STATUS = 70
 _unsafe: list[str] = []
+_uncollected: list[str] = []
 
 
 def pytest_collection_finish() -> None:
     gc.freeze()  # the modules and tests stay until the end, so no garbage collection needs to visit them
+
+
+def pytest_collectreport(report: pytest.CollectReport) -> None:
+    if report.failed:
+        _uncollected.append(report.nodeid)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -52,3 +58,5 @@ def pytest_handlecrashitem(crashitem: str) -> None:
 def pytest_sessionfinish(session: pytest.Session) -> None:
     if _unsafe:
         session.exitstatus = UNSAFE_STATUS
+    elif _uncollected:  # pytest-xdist may have run nothing, and a second try would run only that file
+        session.exitstatus = pytest.ExitCode.INTERRUPTED

@@ -7,13 +7,14 @@ import contextlib
 import functools
 import math
 import os
+import signal
 import sys
 from pathlib import Path
 from typing import NoReturn
 
 from . import checkout, fixed, owners, plans, times
 from .features import FEATURES, ROOT, SCENARIOS
-from .jobs import PYTEST
+from .jobs import PYTEST, Job
 from .results import Results
 from .resume import Keeper, Options, resume
 from .run import Run, new_logs
@@ -36,27 +37,27 @@ def main(words: list[str]) -> int:
     if part == "roles":
         if unknown := [name for name in words if name not in SCENARIOS]:
             refuse(f"Molecule has no scenario {', '.join(unknown)}", f"choose from {', '.join(SCENARIOS)}")
-        return whole_files([f"molecule/{name}" for name in words or SCENARIOS])
+        return run(plans.of_files([f"molecule/{name}" for name in words or SCENARIOS]))
     if words or part == "long":
         only_pytest(["-m", plans.SELECTIONS[part], *words])
     if part == "lab":
-        return int(not Run(plans.lab(), Results(), keep=lambda _: None).to_the_end())
+        return run(plans.lab(), whole=False)
     jobs, budget_s = (plans.quick(), fixed.QUICK_BUDGET_S) if part else (plans.ci(), fixed.BUDGET_S)
-    return int(not Run(jobs, Results()).to_the_end(budget_s=budget_s))
+    return run(jobs, whole=False, budget_s=budget_s)
 
 
 def of_feature(name: str, words: list[str]) -> int:
     if words:
         only_pytest(with_files(FEATURES[name].tests(), words))
-    return whole_files(plans.files_of([FEATURES[name]]))
+    return run(plans.of_files(plans.files_of([FEATURES[name]])))
 
 
-def whole_files(files: list[str]) -> int:
-    """Run all tests of these files. In a Git checkout, `full` need not repeat those that pass."""
+def run(jobs: list[Job], whole: bool = True, budget_s: float = 0) -> int:
+    """Run the jobs. In a Git clone, their outcomes also count for `full` and `changed`."""
     results, keep = Results(), lambda _: None
     with contextlib.suppress(checkout.GitFailed):
         keep = Keeper(results)
-    return int(not Run(plans.of_files(files), results, keep).to_the_end())
+    return int(not Run(jobs, results, keep, whole).to_the_end(budget_s=budget_s))
 
 
 def resumable(part: str, words: list[str]) -> int:
@@ -87,8 +88,8 @@ def resumable(part: str, words: list[str]) -> int:
 
 def changed_files(commit: str) -> list[str]:
     """Print the features that differ from `commit`, and return their tests."""
-    changed = checkout.changed_since(commit)
-    if orphans := [path for path in changed if (ROOT / path).exists() and not owners.features_of(path)]:
+    changed, present = checkout.changed_since(commit), set(checkout.files())
+    if orphans := [path for path in changed if path in present and not owners.features_of(path)]:
         refuse(
             f"no feature has {', '.join(orphans)}",
             "add a pattern to tests/runner/features.toml, or to .gitignore",
@@ -127,4 +128,7 @@ def only_pytest(words: list[str]) -> NoReturn:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    try:
+        sys.exit(main(sys.argv[1:]))
+    except BrokenPipeError:  # as after `| head`
+        os._exit(128 + signal.SIGPIPE)

@@ -26,7 +26,8 @@ def _names(root: Path, command: str, *words: str) -> set[str]:
 
 def files(root: Path = ROOT) -> list[str]:
     """Return the files that `git add --all` would commit."""
-    names = _names(root, "ls-files", "--cached", "--others", "--exclude-standard")
+    if not (names := _names(root, "ls-files", "--cached", "--others", "--exclude-standard")):
+        raise GitFailed(f"{root} is in a directory that another Git repository ignores")
     return sorted(name for name in names if (root / name).is_symlink() or (root / name).is_file())
 
 
@@ -38,6 +39,11 @@ def tree(root: Path = ROOT) -> str:
         content = bytes(path.readlink()) if path.is_symlink() else path.read_bytes()
         digest.update(f"{name}\0{path.lstat().st_mode & 0o100}\0{len(content)}\0".encode() + content)
     return digest.hexdigest()[:12]
+
+
+def change_times(root: Path = ROOT) -> dict[str, int]:
+    """Return when each file last changed. Unlike the tree, this shows an edit that was undone."""
+    return {name: (root / name).lstat().st_ctime_ns for name in files(root)}
 
 
 def last_pushed(root: Path = ROOT) -> str:

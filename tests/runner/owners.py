@@ -56,11 +56,14 @@ def _modules_of(feature: str) -> set[str]:
 
 @functools.cache
 def _loaded_with(module: str) -> set[str]:
+    """Return the files that Python or pytest would look for. A deleted one still has its users."""
+    if not (ROOT / module).is_file():
+        return set()
     implied = ("__init__.py", "conftest.py") if Path(module).match("test_*.py") else ("__init__.py",)
     candidates = [ROOT / directory / name for directory in Path(module).parents for name in implied]
     for imported in _imports(ROOT / module):
         candidates += [Path(f"{imported}.py"), imported / "__init__.py"]
-    return {str(path.relative_to(ROOT)) for path in candidates if path.is_file()}
+    return {str(path.relative_to(ROOT)) for path in candidates}
 
 
 def _imports(module: Path) -> Iterator[Path]:
@@ -70,5 +73,5 @@ def _imports(module: Path) -> Iterator[Path]:
             below = root.joinpath(*package.split("."))
             if below.is_dir():
                 yield from (below.joinpath(*name.split(".")) for name in re.findall(r"\w[\w.]*", names))
-            if package:
+            if package and (dots or (root / package.partition(".")[0]).exists()):
                 yield below

@@ -35,7 +35,7 @@ class FileState:
     """How far the tests of one file have come."""
 
     done: float  # 0 to 1
-    outcome: str  # passed, failed, unsafe, or empty while undecided
+    outcome: str  # one of results.py, or empty while undecided
     wall_s: float
 
 
@@ -53,8 +53,10 @@ def _state(tries: list[Record]) -> FileState:
         outcome = "unsafe"
     elif any(record.outcome == "failed" for record in last):
         outcome = "failed"
+    elif done < 1:
+        outcome = ""
     else:
-        outcome = "passed" if done == 1 else ""
+        outcome = "skipped" if any(record.outcome == "skipped" for record in last) else "passed"
     return FileState(done, outcome, sum(record.wall_s for record in last))
 
 

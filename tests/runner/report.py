@@ -65,7 +65,7 @@ def summary(records: list[Record], earlier_second_tries: list[Record]) -> Iterat
 
 
 def not_passed(files: list[str], outcomes: Mapping[str, str]) -> Iterator[str]:
-    """Yield the files that have not run, by directory, and then those that failed."""
+    """Yield the files that have not run, by directory, and then those with skips or failures."""
     directories: dict[str, list[str]] = defaultdict(list)
     for file in sorted(files):
         directories[file.rpartition("/")[0]].append(file)
@@ -73,4 +73,5 @@ def not_passed(files: list[str], outcomes: Mapping[str, str]) -> Iterator[str]:
         if names := [file.rpartition("/")[2] for file in members if file not in outcomes]:
             listed = f"all {len(names)}" if len(names) == len(members) > 3 else " ".join(names)
             yield f"  not run  {directory}: {listed}"
-    yield from (f"  {outcomes[f]:<8} {f}" for f in sorted(files) if outcomes.get(f, "passed") != "passed")
+    for outcome in ("skipped", "failed", "unsafe"):
+        yield from (f"  {outcome:<8} {file}" for file in sorted(files) if outcomes.get(file) == outcome)

@@ -10,6 +10,8 @@ import sqlite3
 from pathlib import Path
 
 DIRECTORY = Path(os.environ.get("PRIMACY_TEST_RESULTS", "/var/cache/primacy-tests"))
+# A file's other outcomes are `failed`, and `unsafe` for two writers or a lost commit.
+PASSED = ("passed", "skipped")  # the second: some of its tests could not run on this machine
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS outcomes (tree, file, outcome, at DEFAULT (unixepoch()), PRIMARY KEY (tree, file));
 CREATE TABLE IF NOT EXISTS durations (file, whole, wall_s, PRIMARY KEY (file, whole));
@@ -25,13 +27,13 @@ class Results:
         self._database.executescript(SCHEMA)
 
     def outcomes(self, tree: str) -> dict[str, str]:
-        """Return `passed`, `failed` or `unsafe` for each file that has run on this tree."""
+        """Return the outcome of each file that has run on this tree."""
         return dict(self._database.execute("SELECT file, outcome FROM outcomes WHERE tree = ?", (tree,)))
 
     def last_passed(self) -> dict[str, int]:
         """Return the Unix time at which each file last passed, on any tree."""
-        query = "SELECT file, max(at) FROM outcomes WHERE outcome = 'passed' GROUP BY file"
-        return dict(self._database.execute(query))
+        query = "SELECT file, max(at) FROM outcomes WHERE outcome IN (?, ?) GROUP BY file"
+        return dict(self._database.execute(query, PASSED))
 
     def record(self, tree: str, outcomes: dict[str, str]) -> None:
         """Store outcomes. `unsafe` stays, because a later pass does not undo two writers or a lost commit."""

@@ -11,7 +11,7 @@ from pathlib import Path
 from . import checkout, progress, report
 from .features import ROOT
 from .jobs import Job
-from .results import Results
+from .results import PASSED, Results
 from .run import Run
 
 FAILED, UNFINISHED = 1, 3  # exit statuses
@@ -25,11 +25,11 @@ class Options:
 
 
 class Keeper:
-    """Stores outcomes under the tree that the run began with, for as long as the checkout is that tree."""
+    """Stores outcomes under the tree that the run began with, until the checkout is edited."""
 
     def __init__(self, results: Results, root: Path = ROOT) -> None:
         self._results, self._root = results, root
-        self.tree = checkout.tree(root)
+        self._change_times, self.tree = checkout.change_times(root), checkout.tree(root)
         self.has_stopped = False
         if os.environ.get("PYTEST_ADDOPTS"):
             self._stop("PYTEST_ADDOPTS may leave tests out")
@@ -42,7 +42,7 @@ class Keeper:
 
     def _is_unchanged(self) -> bool:
         try:
-            return checkout.tree(self._root) == self.tree
+            return checkout.change_times(self._root) == self._change_times
         except FileNotFoundError:
             return False
 
@@ -71,12 +71,13 @@ def resume(
     has_failed = False
     if left and not options.dry_run:
         print(f"{len(left)} of {len(files)} files are left to run on tree {keep.tree}")
-        run = Run(plan(left), results, keep, root)
+        run = Run(plan(left), results, keep, root=root)
         run.to_the_end(options.minutes * 60)
         outcomes, has_failed = results.outcomes(keep.tree), run.has_failed
-    left = [file for file in files if outcomes.get(file) != "passed"]
+    left = [file for file in files if outcomes.get(file) not in PASSED]
     if not left and not has_failed:
         print(f"All {len(files)} files have passed on tree {keep.tree}. --again runs them again.")
+        print(*report.not_passed(files, outcomes), sep="\n")  # those with skipped tests
         return 0
     estimate = progress.Estimate(results.durations(whole=True), whole=True)
     needs = report.roughly(estimate.of_jobs(((job, 0) for job in plan(left)), {}))

@@ -16,7 +16,7 @@ from rehearsal.lab import Lab
 from . import progress, report, times
 from .features import LAB_PREFIX, LABS, LOGS, ROOT
 from .jobs import Job, Running
-from .results import Results
+from .results import PASSED, Results
 
 PROGRESS_EVERY_S = 60
 MOLECULE_LAB = f"{LAB_PREFIX}-molecule"
@@ -31,24 +31,29 @@ def new_logs(logs: Path = LOGS) -> Path:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         (logs := logs / f"run-{os.getpid()}").mkdir(exist_ok=True)
+        os.environ["EC2_LAB_OF_TESTS"] = f"p{os.getpid() % 0x10000:04x}"  # labs of its own, too
     for name in (times.TIMES, times.FAILURES):
         (logs / name).unlink(missing_ok=True)
     return logs
 
 
 class Run:
-    """Runs jobs once. If they run whole files, `keep` is given each file's outcome as soon as it is known."""
+    """Runs jobs once, and gives `keep` each file's outcome as soon as it is known.
+
+    `whole` says that the jobs run all tests of their files. Otherwise a pass says nothing about the file.
+    """
 
     def __init__(
         self,
         jobs: list[Job],
         results: Results,
-        keep: Callable[[dict[str, str]], None] | None = None,
+        keep: Callable[[dict[str, str]], None],
+        whole: bool = True,
         root: Path = ROOT,
     ) -> None:
         self._logs, self._results, self._keep = new_logs(root / LOGS.relative_to(ROOT)), results, keep
         self._running = [Running(job, self._logs, root) for job in jobs]
-        self._estimate = progress.Estimate(results.durations(whole=bool(keep)), whole=bool(keep))
+        self._whole, self._estimate = whole, progress.Estimate(results.durations(whole), whole)
         self._records: list[times.Record] = []
         self._kept: dict[str, str] = {}
         self._began = time.monotonic()
@@ -69,9 +74,14 @@ class Run:
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):  # first: jobs inherit what is ignored
             signal.signal(number, lambda *_: self._interrupt())
         Running.start(self._running)
-        self._follow(limit_s)
-        self._remove_labs()
-        self._results.record_durations(self._estimate.whole, self._durations())
+        try:
+            self._follow(limit_s)
+        finally:  # also if the terminal is gone
+            self._interrupt()
+            for one in self._running:
+                one.ended.wait()
+            self._remove_labs()
+        self._results.record_durations(self._whole, self._durations())
         self._sum_up(budget_s)
         return not any(one.status for one in self._running)
 
@@ -106,18 +116,22 @@ class Run:
             self._records.append(record)
             if record.outcome == "failed":
                 self._say(f"failed, try {record.attempt}: {record.test}")
-        if self._keep and (new := dict(self._outcomes().items() - self._kept.items())):
+        outcomes = self._outcomes().items() - self._kept.items()
+        if new := {file: outcome for file, outcome in outcomes if self._whole or outcome == "unsafe"}:
             self._keep(new)
             self._kept |= new
 
     def _outcomes(self) -> dict[str, str]:
-        found = {
-            file: state.outcome for file, state in progress.by_file(self._records).items() if state.outcome
-        }
+        states = progress.by_file(self._records)
+        found = {file: state.outcome for file, state in states.items() if state.outcome}
         for one in self._running:
-            found |= {file: "passed" for step, _ in one.passed for file in step.files}
-            if one.verdict == "FAILED" and len(files := one.rest()[0].steps[0].files) == 1:
-                found.setdefault(files[0], "failed")  # a linter, or a file that could not be collected
+            files = (file for step, _ in one.passed for file in step.files)
+            found |= {file: "passed" for file in files if found.get(file) not in PASSED}
+            if one.verdict == "FAILED":
+                files = one.rest()[0].steps[0].files
+                if len(files) == 1 or all(found.get(file) in PASSED for file in files):
+                    # No test explains it: a linter, or a process that failed before or after its tests.
+                    found |= {file: "failed" for file in files if found.get(file) != "unsafe"}
         return found
 
     def _durations(self) -> dict[str, float]:
@@ -126,7 +140,7 @@ class Run:
         for step, wall_s in (passed for one in self._running for passed in one.passed):
             found |= dict.fromkeys(step.files, wall_s if len(step.files) == 1 else 0.0)
         states = progress.by_file(self._records)
-        return found | {file: state.wall_s for file, state in states.items() if state.outcome == "passed"}
+        return found | {file: state.wall_s for file, state in states.items() if state.outcome in PASSED}
 
     def _time_left(self, jobs: list[Running]) -> str:
         return report.roughly(

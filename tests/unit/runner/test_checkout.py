@@ -63,3 +63,11 @@ def test_without_an_upstream_branch_changes_count_from_the_last_commit(clone):
 def test_a_name_that_is_no_commit_is_refused(clone, name):
     with pytest.raises(checkout.GitFailed):
         checkout.changed_since(name, clone)
+
+
+def test_a_copy_that_another_repository_ignores_has_no_tree(clone):
+    (clone / "ignored").mkdir()
+    (clone / "ignored/file").write_text("text")
+
+    with pytest.raises(checkout.GitFailed):
+        checkout.tree(clone / "ignored")

@@ -14,7 +14,8 @@ def record(test, outcome, attempt=1, of=2, **more):
     ("records", "outcome"),
     [
         ([record("a", "passed")], ""),
-        ([record("a", "passed"), record("b", "skipped")], "passed"),
+        ([record("a", "passed"), record("b", "passed")], "passed"),
+        ([record("a", "passed"), record("b", "skipped")], "skipped"),
         ([record("a", "failed")], "failed"),
         ([record("a", "failed"), record("a", "passed", 2, of=1)], ""),
         ([record("a", "failed"), record("b", "passed"), record("a", "passed", 2, of=1)], "passed"),

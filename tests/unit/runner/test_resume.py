@@ -61,6 +61,7 @@ class Project:
 def project(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setenv("EC2_LAB_OF_TESTS", "unused")  # a second run in one process sets it
     monkeypatch.setattr("tests.runner.run.LABS", tmp_path / "labs")  # not those of the run that this is in
     handlers = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)}
     yield Project(tmp_path / "checkout", Results(tmp_path / "results"))
@@ -101,12 +102,33 @@ def test_everything_runs_again_on_request_or_on_another_tree_and_what_never_pass
     assert project.full(options) == (0, "c1 c2 a1 a2 b1 b2")
 
 
-def test_no_pass_counts_for_a_tree_that_was_edited_during_the_run(project):
+@pytest.mark.parametrize(
+    "edit", ["Path('new').touch()", "(p := Path('pytest.ini')).write_text(p.read_text())"]
+)
+def test_no_pass_counts_for_a_tree_that_was_edited_during_the_run_even_if_that_was_undone(project, edit):
     tree = checkout.tree(project.root)
 
-    status, _ = project.full(a1="Path('edited').touch()")
+    status, _ = project.full(a1=edit)
 
     assert (status, project.results.outcomes(tree), project.outcomes()) == (UNFINISHED, {}, {})
+
+
+def test_files_that_did_not_run_because_one_worker_failed_to_collect_have_not_passed(project):
+    (project.root / "test_a.py").write_text("import os\nos.mkdir('.cache/only-once')\ndef test_1(): pass\n")
+    workers = plans.pytest(FILES, "-p", "xdist", workers=2)
+
+    status, _ = project.full(plan=lambda _: [Job("case", workers)], b1="assert False")
+
+    assert (status, project.outcomes()) == (FAILED, {})
+
+
+def test_a_process_that_fails_after_its_tests_have_passed_fails_their_files(project):
+    (step,) = plans.pytest(FILES, second_try=False)
+    failing = replace(step, command=("sh", "-c", '"$@"; exit 3', "sh", *step.command))
+
+    status, _ = project.full(plan=lambda _: [Job("case", (failing,))])
+
+    assert (status, project.outcomes()) == (FAILED, dict.fromkeys(FILES, "failed"))
 
 
 def test_a_dry_run_runs_and_forgets_nothing(project):
