@@ -16,7 +16,7 @@ from ec2_lab.model import LabPaths
 from rehearsal.clients.history import Ack, double, longest_gap, lost
 from rehearsal.clients.recorder import POOL, Recorder
 from rehearsal.cluster import ROOT, Cluster, ClusterSpec, generation_of
-from rehearsal.errors import RehearsalError
+from rehearsal.errors import DeadEnd, RehearsalError
 from rehearsal.waiting import wait_for
 
 OLD, NEW = 17, 18
@@ -81,7 +81,7 @@ class BlueGreen:
         def replicating() -> Json | None:
             status = self.attempt("status")
             if status.get("code") in ("MustCopyAgain", "ReverseSlotLost"):
-                raise RehearsalError(status["message"], hint=status["hint"])
+                raise DeadEnd(status["message"], hint=status["hint"])
             return status if status.get("phase") == "replicating" and not status["problem"] else None
 
         return wait_for("the migration to replicate", replicating, COMMAND_S, every_s=2)

@@ -13,9 +13,10 @@ from typing import Any
 import yaml
 
 from ec2_lab.image.recipe import PGDG, POSTGRES, release_of
+from rehearsal import dead_ends
 from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
-from rehearsal.waiting import wait_for
+from rehearsal.waiting import Check, wait_for
 
 ORDER_S = 180.0  # how long a refused command is retried
 CHANGE_S = 900.0
@@ -163,13 +164,22 @@ class Cluster:
         seen = self.lab.get(node, AGENT_SOCKET, "/cluster")
         return seen if isinstance(seen, dict) and "members" in seen else None
 
+    def needs(self, agents: int = 1) -> Check:
+        """Return the check for a wait that takes working agents on this many database nodes."""
+        return dead_ends.agents(self.lab, agents, self._has, "the database nodes")
+
+    def needs_node(self, node: str) -> Check:
+        """Return the check for a wait that takes a working agent on `node`."""
+        return dead_ends.agents(self.lab, 1, lambda host: host == node, f"the hosts named {node}")
+
     def mode(self) -> str:
         """Return the replication mode: async, quorum or strict."""
-        return str(wait_for("a node's status", self.status, timeout_s=60)["mode"])
+        return str(wait_for("a node's status", self.status, timeout_s=60, check=self.needs())["mode"])
 
     def order(self, node: str, *words: str) -> None:
         """Run failoverctl on `node`, retrying while it is refused: a busy agent may respond late."""
-        wait_for(f"failoverctl {' '.join(words)}", lambda: self._taken(node, *words) is not None, ORDER_S)
+        what = f"failoverctl {' '.join(words)}"
+        wait_for(what, lambda: self._taken(node, *words) is not None, ORDER_S, check=self.needs_node(node))
 
     def switch_over(self, to: str) -> str:
         """Request a switchover until `to` is the primary, and return failoverctl's JSON output.
@@ -183,14 +193,14 @@ class Cluster:
                 return "{}"
             return self._taken(primary, "switchover", "--to", to, "--yes", "--json")
 
-        return wait_for(f"a switchover to {to} to be accepted", ordered, ORDER_S)
+        return wait_for(f"a switchover to {to} to be accepted", ordered, ORDER_S, check=self.needs_node(to))
 
     def _taken(self, node: str, *words: str) -> str | None:
-        """Return failoverctl's output. If it refuses, print the reason and return None."""
+        """Return failoverctl's output. If it refuses for now, print the reason and return None."""
         try:
             return self.lab.execute(node, "failoverctl", *words, timeout_s=120)
         except BuildFailed as refused:
-            print(refused)
+            dead_ends.retry_after(refused)
             return None
 
     def switch_mode(self, mode: str) -> None:
@@ -200,7 +210,7 @@ class Cluster:
 
     def primary(self) -> str:
         """Return the current primary, waiting for one if necessary."""
-        return wait_for("a primary", lambda: _primary(self.status()), timeout_s=120)
+        return wait_for("a primary", lambda: _primary(self.status()), timeout_s=120, check=self.needs())
 
     def successor(self) -> str:
         """Wait for a valid switchover target. A standby that has just rejoined may not claim yet."""
@@ -213,7 +223,7 @@ class Cluster:
             streaming = (str(m["name"]) for m in status["members"] if m["state"] == "streaming")
             return next((name for name in streaming if not may_claim or name in may_claim), None)
 
-        return wait_for("a standby that may take over", found, timeout_s=120)
+        return wait_for("a standby that may take over", found, timeout_s=120, check=self.needs(2))
 
     def wait_until_healthy(self, nodes: int, timeout_s: float = 240) -> Status:
         """Wait for one primary that has a successor and its endpoints, with all other nodes streaming."""
@@ -222,11 +232,12 @@ class Cluster:
             status = self.status()
             return status if status is not None and is_healthy(status, nodes) else None
 
-        return wait_for(f"{nodes} nodes running and streaming", healthy, timeout_s)
+        return wait_for(f"{nodes} nodes running and streaming", healthy, timeout_s, check=self.needs(nodes))
 
     def wait_until_streaming(self, node: str, since: float, timeout_s: float = 240) -> float:
         """Wait until `node` streams, and return the seconds since the Unix time `since`."""
-        wait_for(f"{node} streaming", lambda: _state(self.status(), node) == "streaming", timeout_s)
+        what, check = f"{node} streaming", self.needs_node(node)
+        wait_for(what, lambda: _state(self.status(), node) == "streaming", timeout_s, check=check)
         return time.time() - since
 
     def alarms(self, node: str) -> list[str] | None:

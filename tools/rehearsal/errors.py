@@ -28,3 +28,11 @@ class BuildFailed(RehearsalError):
 
 class WaitTimedOut(RehearsalError):
     """A wait timed out."""
+
+
+class DeadEnd(RehearsalError):
+    """An awaited condition can no longer come true."""
+
+
+class LabGone(BuildFailed, DeadEnd):
+    """The lab's daemon is not running."""

@@ -14,7 +14,7 @@ from ec2_lab import control, enter
 from ec2_lab.errors import LabError
 from ec2_lab.image.recipe import POSTGRES
 from ec2_lab.model import REGIONS, LabPaths, host_name
-from rehearsal.errors import BuildFailed
+from rehearsal.errors import BuildFailed, LabGone
 
 EC2_LAB = str(Path(sys.executable).parent / "ec2-lab")
 
@@ -87,7 +87,9 @@ class Lab:
         try:
             return control.call(LabPaths(self.name), path, order)
         except LabError as error:
-            raise BuildFailed(f"lab {self.name}: {error.args[0]}", hint=error.hint) from error
+            is_gone = isinstance(error.__cause__, FileNotFoundError | ConnectionRefusedError)  # not just busy
+            kind = LabGone if is_gone else BuildFailed
+            raise kind(f"lab {self.name}: {error.args[0]}", hint=error.hint) from error
 
     def hosts(self) -> list[dict[str, str]]:
         found: list[dict[str, str]] = self._ask("/hosts")

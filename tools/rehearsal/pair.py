@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from ec2_lab.model import REGIONS
+from rehearsal import dead_ends
 from rehearsal.cluster import ORDER_S, Cluster, ClusterSpec, Say, Status, is_healthy
 from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
@@ -68,7 +69,13 @@ class Pair:
                     return one, self.other(one)
             return None
 
-        return wait_for("a writer and a standby cluster that streams from it", healthy, SETTLE_S, every_s=0.5)
+        checks = [cluster.needs(nodes) for cluster in self.both]
+
+        def check() -> None:
+            for one in checks:
+                one()
+
+        return wait_for("a writer and a standby cluster that streams from it", healthy, SETTLE_S, 0.5, check)
 
     def switch_over(self, to: Cluster) -> dict[str, Any]:
         """Request a switchover until it is accepted: a standby leader that has just started is refused."""
@@ -77,10 +84,10 @@ class Pair:
             try:
                 return region(to, "switchover", "--to", name_of(to), "--yes")
             except BuildFailed as refused:
-                print(refused)
+                dead_ends.retry_after(refused)
                 return None
 
-        return wait_for(f"a switchover to {name_of(to)} to be accepted", accepted, ORDER_S, every_s=1)
+        return wait_for(f"a switchover to {name_of(to)} to be accepted", accepted, ORDER_S, 1, to.needs())
 
 
 def name_of(cluster: Cluster) -> str:
@@ -102,7 +109,8 @@ def partner(cluster: Cluster) -> dict[str, Any]:
 
 def holder(cluster: Cluster) -> str:
     """Return the primary or the standby leader, waiting for one if necessary."""
-    return str(wait_for("a holder", lambda: (cluster.status() or {}).get("holder"), SETTLE_S))
+    check = cluster.needs()
+    return str(wait_for("a holder", lambda: (cluster.status() or {}).get("holder"), SETTLE_S, check=check))
 
 
 def follows(status: Status, nodes: int) -> bool:

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from rehearsal.cluster import Cluster
+from rehearsal.dead_ends import end_of
 from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for
 from tests.lab.backups import BACKUP_S, backups
@@ -46,7 +48,8 @@ def test_backups_are_switched_on_and_go_where_the_primary_goes(run: TestRun, tmp
     with ThreadPoolExecutor(1) as elsewhere:
         made = elsewhere.submit(backups, cluster, old, "create", "too-late")
         runs = ("pgrep", "-f", "pgbackrest.* backup$")
-        wait_for("a backup that runs", lambda: cluster.lab.execute(old, *runs, check=False), BACKUP_S)
+        is_running = partial(cluster.lab.execute, old, *runs, check=False)
+        wait_for("a backup that runs", is_running, BACKUP_S, check=end_of(made))
         cluster.switch_over(new)
         assert made.result()["error"] == "BackupElsewhere"
     assert cluster.lab.execute(old, *runs, check=False) == "", "nothing of it is left"

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from rehearsal.errors import DeadEnd
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_one_writer
 from tests.lab.labs import copy_of, written_to
@@ -31,13 +32,18 @@ def test_the_upgrade_is_completed_with_the_files_of_the_last_run(tmp_path: Path)
         def upgrade() -> dict[str, object]:
             return (cluster.status() or {}).get("upgrade") or {}
 
+        def is_done() -> bool:
+            if (last := upgrade()).get("state") == "undone" and last["why"]:
+                raise DeadEnd(f"the upgrade was undone: {last['why']}", hint="See the primary's journal.")
+            return last.get("state") == "done"
+
         for task in BEFORE_THE_ORDER:
             controller.killed_at(task, NEW)
             assert versions(cluster) == everywhere(cluster, OLD), task
 
         controller.inventory["postgresql_settings"] = SETTING
         controller.killed_at("Order the upgrade", NEW, lambda: wait_for("the order", upgrade, 120))
-        wait_for("the agents to upgrade alone", lambda: upgrade().get("state") == "done", 300)
+        wait_for("the agents to upgrade alone", is_done, 300)
         for task in AFTER_THE_ORDER:
             controller.killed_at(task, NEW)
         controller.play(UPGRADE, NEW)

@@ -16,6 +16,7 @@ from rehearsal.blue_green import NEW, OLD, BlueGreen, Turn, answer_of, turn_sinc
 from rehearsal.clients.program import Program
 from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.dead_ends import failure_of
 from rehearsal.errors import BuildFailed
 from rehearsal.scenarios.steps import give_power_back
 from rehearsal.waiting import wait_for
@@ -183,7 +184,8 @@ def test_a_failover_while_the_clients_are_stopped_leaves_one_writer(both: BlueGr
         began, victim, target = time.time(), generation.primary(), green.primary()
         with scratch_locked(green, target):
             switch = both.start("switch", "--yes", "--timeout", "60")
-            wait_for("the switch to wait", lambda: green.ask(target, WAITERS, "app") == "1", 120)
+            check = failure_of(switch)
+            wait_for("the switch to wait", lambda: green.ask(target, WAITERS, "app") == "1", 120, check=check)
             generation.lab.fault("crash", victim)
         print(answer_of(switch))
 

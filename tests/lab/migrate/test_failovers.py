@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from functools import partial
 
 import pytest
 
 from rehearsal.clients.recorder import Recorder
+from rehearsal.dead_ends import failure_of
 from rehearsal.migration import DATABASE, Json, Move, answer_of, source_for
 from rehearsal.scenarios.steps import give_power_back
 from rehearsal.waiting import wait_for
@@ -58,7 +60,8 @@ def start_and_await_the_largest_table(move: Move) -> str:
     move.allow_subscriptions()
     primary = move.cluster.primary()
     starting = move.start("start", *move.from_source)
-    wait_for("the copy", lambda: "pgbench_accounts" in move.cluster.ask(primary, COPYING, DATABASE), 300)
+    copying = partial(move.cluster.ask, primary, COPYING, DATABASE)
+    wait_for("the copy", lambda: "pgbench_accounts" in copying(), 300, check=failure_of(starting))
     assert answer_of(starting)["ok"]
     return primary
 
@@ -83,7 +86,9 @@ def switch_with_power_loss_at(move: Move, point: str) -> Json:
     lab.execute(victim, "bash", "-ec", HALT, point, timeout_s=120)
     switching = move.start("switch", "--yes")
     state = ("systemctl", "show", "-P", "SubState", "failover-migration")
-    wait_for(point, lambda: lab.execute(victim, *state).strip() == "stop-post", 180)
+    wait_for(
+        point, lambda: lab.execute(victim, *state).strip() == "stop-post", 180, check=failure_of(switching)
+    )
     lose_power(move, victim)
     return answer_of(switching)
 

@@ -14,6 +14,7 @@ import pytest
 
 from rehearsal.benchmarks.copies import PYTHON
 from rehearsal.cluster import ROOT, Cluster
+from rehearsal.dead_ends import end_of
 from rehearsal.waiting import wait_for
 from tests.lab.backups import back_up_what_is_due, backups
 from tests.lab.conftest import SPEC
@@ -165,7 +166,8 @@ def test_a_host_that_is_lost_meanwhile_goes_on_and_nobody_takes_its_place(cluste
     with ThreadPoolExecutor(1) as person:
         command = ("failoverctl", "restore", "--to", moment, "--yes")
         typed = person.submit(cluster.lab.execute, primary, *command, check=False, timeout_s=RESTORE_S)
-        wait_for("files that are copied", lambda: step(cluster, primary) in ("files", "replay"), 120)
+        copying = ("files", "replay")
+        wait_for("files that are copied", lambda: step(cluster, primary) in copying, 120, check=end_of(typed))
         cluster.lab.fault("crash", primary)
         typed.exception()  # it ends with its host
     time.sleep(20)  # three times as long as a takeover needs

@@ -12,6 +12,7 @@ from pathlib import Path
 from types import ModuleType
 
 from failover_agent.drill import attempts
+from rehearsal.errors import DeadEnd
 from rehearsal.lab import Lab
 
 # There is no package `failover_agent` on that host.
@@ -50,6 +51,8 @@ class Program:
         text = text_of(module)
         self._command = lab.command("exec", lab.named(host), "--", *python, "-uc", text, argument)
         self._hear = hear
+        self._name = f"{module.__name__} on {host}"
+        self._try = f"./run lab --lab {lab.name} exec {lab.named(host)} -- psql service=writer"
         self._process: subprocess.Popen[str] | None = None
         self._reader: threading.Thread | None = None
 
@@ -73,10 +76,18 @@ class Program:
         if self._reader:
             self._reader.join(timeout=5)
 
-    def ended_with(self) -> int | None:
-        """Return the exit status, or None while the program is running."""
+    def check(self) -> None:
+        """Raise DeadEnd if the program has exited before it was told to, and all its output was heard."""
         assert self._process is not None, "entered"
-        return self._process.poll()
+        assert self._process.stdin is not None, "opened as a pipe"
+        assert self._reader is not None, "entered"
+        if self._process.stdin.closed or self._reader.is_alive():
+            return
+        if (status := self._process.poll()) is not None:
+            raise DeadEnd(
+                f"the client {self._name} exited with {status}",
+                hint=f"Read its standard error, and try {self._try}",
+            )
 
     def _read(self) -> None:
         assert self._process is not None, "started before the reader"

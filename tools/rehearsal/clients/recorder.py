@@ -63,7 +63,7 @@ class Recorder:
 
     def __enter__(self) -> Recorder:
         self._program.__enter__()
-        wait_for("the first acknowledged write", lambda: self._alive() and bool(self._acks), timeout_s=90)
+        wait_for("the first acknowledged write", lambda: bool(self._acks), 90, check=self._program.check)
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -73,7 +73,11 @@ class Recorder:
         return list(self._acks)
 
     def sent_since(self, moment: float, via: str = "writer") -> list[Ack]:
-        """Return the acks of writes *sent* after `moment`, oldest first. Cheap enough for polling."""
+        """Return the acks of writes *sent* after `moment`, oldest first. Cheap enough for polling.
+
+        Raises DeadEnd if the clients have died, which ends any wait for a write.
+        """
+        self._program.check()
         found = []
         for ack in reversed(self._acks):
             if ack.received < moment:
@@ -98,15 +102,6 @@ class Recorder:
             with contextlib.suppress(BuildFailed):
                 return self._lab.execute(self._app, *query, timeout_s=60)
         return None
-
-    def _alive(self) -> bool:
-        status = self._program.ended_with()
-        if status is None:
-            return True
-        raise BuildFailed(
-            f"the writer on {self._app} exited with {status} before its first write",
-            hint=f"Try `./run lab exec {self._app} -- psql service=writer`.",
-        )
 
 
 def first_id() -> int:

@@ -29,6 +29,7 @@ class Writers(ExitStack):
         self._pair, self._every_s, self._connect_s = pair, every_s, connect_s
         self._ids = count(first_id(), IDS_PER_STREAM)
         self._acks = Acks()
+        self._programs: dict[str, Program] = {}
 
     def start(self, writing: Cluster) -> Writers:
         """Start all clients, and wait for the first write."""
@@ -46,7 +47,7 @@ class Writers(ExitStack):
             dsn = f"service=writer host={address} target_session_attrs=any"
             streams.append((f"{name}.{node}", dsn, DIRECT_INTERVAL_S, next(self._ids), self._connect_s))
         python = ("env", f"{writer.PREPARED}=1", "python3")
-        self.enter_context(
+        self._programs[name] = self.enter_context(
             Program(cluster.lab, cluster.app, writer, json.dumps(streams), self._acks.hear, python)
         )
 
@@ -61,7 +62,7 @@ class Writers(ExitStack):
         def first() -> Ack | None:
             return next((a for a in list(self._acks) if a.sent > moment and a.via == via), None)
 
-        return wait_for(f"a write in {via}", first, SETTLE_S)
+        return wait_for(f"a write in {via}", first, SETTLE_S, check=self._programs[via].check)
 
     def longest_gap(self, since: float) -> Gap:
         """Return the longest period after `since` in which neither virtual IP acknowledged a write."""

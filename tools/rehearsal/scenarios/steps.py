@@ -7,6 +7,7 @@ import time
 from dataclasses import asdict, dataclass, field, replace
 
 from failover_agent.core.timings import PROFILES
+from rehearsal import dead_ends
 from rehearsal.clients.history import Ack, acked_after, double, longest_gap, lost
 from rehearsal.clients.recorder import POOL, Recorder
 from rehearsal.cluster import Cluster, Say
@@ -128,7 +129,11 @@ def wait_for_another(run: TestRun, not_this: str, since: float) -> float:
         answers = (a.received for a in run.recorder.sent_since(since) if a.node != not_this)
         return min(answers, default=None)
 
-    return wait_for(f"a write on a node other than {not_this}", first, timeout_s=90, every_s=0.05)
+    def is_another(host: str) -> bool:
+        return host.startswith("db") and host != not_this
+
+    check = dead_ends.agents(run.cluster.lab, 1, is_another, "the other database nodes")
+    return wait_for(f"a write on a node other than {not_this}", first, 90, every_s=0.05, check=check)
 
 
 def result(
