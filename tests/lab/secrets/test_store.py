@@ -1,6 +1,6 @@
 """A running cluster's secrets move to Secrets Manager, serve a second controller, and move back.
 
-The tests run in this order.
+The tests run in this order. Any may be left out: fixtures make up for the earlier ones.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import pytest
@@ -41,6 +41,7 @@ class Controller:
     cluster: Cluster
     place: Path
     secrets: Path
+    played: set[str] = field(default_factory=set)
 
     def declare(self, **settings: object) -> None:
         settings["primacy_secrets_dir"] = str(self.secrets)
@@ -51,6 +52,7 @@ class Controller:
         recap = self.cluster.play(playbook, SPEC, print, log, "-v")
         passwords = [file.read_text().strip() for file in self.secrets.glob("passwords/*")]
         assert not any(password in log.read_text() for password in passwords)
+        self.played.add(playbook)
         return recap
 
     def primacy(self, *words: str) -> str:
@@ -77,6 +79,21 @@ def first(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Control
 def second(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Controller:
     place = tmp_path_factory.mktemp("second")
     return controller(cluster, place, place / "inventory/.secrets")
+
+
+@pytest.fixture
+def moved(first: Controller, second: Controller) -> None:
+    """The secrets are in Secrets Manager, and both controllers have a working copy."""
+    if "move_secrets.yml" not in first.played:
+        first.play("move_secrets.yml")
+        second.primacy("psql", "-c", "select")
+
+
+@pytest.fixture
+def applied(moved: None, first: Controller) -> None:
+    """The cluster also has the roles of the new inventory."""
+    if "site.yml" not in first.played:
+        first.play("site.yml")
 
 
 @pytest.fixture
@@ -113,6 +130,7 @@ def test_after_the_move_the_command_works_on_a_second_controller(
     assert directory.read(second.secrets) == directory.read(first.secrets)
 
 
+@pytest.mark.usefixtures("moved")
 def test_applications_get_their_logins_without_a_failover(cluster: Cluster, first: Controller) -> None:
     before = cluster.wait_until_healthy(SPEC.nodes)
 
@@ -128,13 +146,14 @@ def test_applications_get_their_logins_without_a_failover(cluster: Cluster, firs
     assert logs_in_as(cluster, parameter["Parameter"]["Value"]) == "report"
 
 
-@pytest.mark.usefixtures("empty_home")
+@pytest.mark.usefixtures("applied", "empty_home")
 def test_a_second_controller_with_an_empty_home_changes_nothing(second: Controller) -> None:
     shutil.rmtree(second.secrets)
 
     assert second.play("site.yml")["changed"] == 0
 
 
+@pytest.mark.usefixtures("applied")
 def test_a_failover_and_the_command_need_no_secrets_manager(run: TestRun, first: Controller) -> None:
     cluster, kms = run.cluster, client(run.cluster.lab, "kms")
     key = kms.describe_key(KeyId="alias/primacy/primacy/secrets")["KeyMetadata"]["KeyId"]
@@ -150,6 +169,7 @@ def test_a_failover_and_the_command_need_no_secrets_manager(run: TestRun, first:
     kms.enable_key(KeyId=key)
 
 
+@pytest.mark.usefixtures("applied")
 def test_the_secrets_move_back(cluster: Cluster, first: Controller, second: Controller) -> None:
     second.declare(postgresql_roles=ROLES)
     with pytest.raises(BuildFailed, match="SecretsMoved"):
