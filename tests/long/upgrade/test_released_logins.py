@@ -60,10 +60,15 @@ def test_a_released_cluster_moves_to_all_of_it_without_a_failover(tmp_path_facto
         ) as recorder:
             for playbook in ("move_secrets.yml", "site.yml"):
                 cluster.play(playbook, SPEC, print, place / f"{playbook}.log")
+            upgraded = cluster.wait_until_healthy(SPEC.nodes)
             rotate(cluster, "--yes")
             rotate(cluster, "authority", "--yes")
 
-            assert cluster.wait_until_healthy(SPEC.nodes)["epoch"] == before["epoch"]
+            # A released agent cannot extend its lease (L8). If that expires during the restart, the
+            # playbook's pause lets only the same node claim it.
+            assert upgraded["holder"] == before["holder"]
+            assert upgraded["epoch"] - before["epoch"] in (0, 1)
+            assert cluster.wait_until_healthy(SPEC.nodes)["epoch"] == upgraded["epoch"]
             assert_one_writer(recorder)
             assert_all_there(recorder)
 
