@@ -9,6 +9,9 @@ from rehearsal.scenarios.disturbances import DisturbanceResult
 from rehearsal.scenarios.steps import StepResult
 from tests.support.unsafe import Unsafe
 
+# The services give a login 2 s, which a busy machine can exceed. For clients that have only one attempt.
+PATIENT = "connect_timeout=20"
+
 
 def assert_safe(step: StepResult) -> None:
     if not step.good:

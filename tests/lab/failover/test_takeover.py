@@ -12,15 +12,21 @@ from rehearsal.scenarios.faults import postmaster_killed
 from rehearsal.scenarios.steps import TestRun, power_loss, switchover
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
-from tests.lab.judgement import assert_in_order, assert_safe
+from tests.lab.judgement import PATIENT, assert_in_order, assert_safe
 
 pytestmark = pytest.mark.lab
+
+# Writes WAL that no standby receives. Clients' commits wait from then on, so the fault must follow at once.
+DIVERGE = """
+kill -STOP $(psql -h /run/postgresql -XAtc 'select pid from pg_stat_replication')
+psql -h /run/postgresql -Xq -c 'set synchronous_commit = local' -c 'create table diverged ()'
+"""
 
 
 @contextmanager
 def a_client_without_timeouts(cluster: Cluster) -> Iterator[Callable[[], bool]]:
     """It waits for an answer, for long enough that the standbys have heard of it."""
-    dsn = "service=writer keepalives=0 application_name=patient"
+    dsn = f"service=writer {PATIENT} keepalives=0 application_name=patient"
     run = ("systemd-run", "--unit=patient", "--collect", "--setenv=HOME=/root")
     cluster.lab.execute(cluster.app, *run, "psql", dsn, "-Xc", "select pg_sleep(3600)")
     known = "select now() > backend_start + '8 s' from pg_stat_activity where application_name = 'patient'"
@@ -39,6 +45,7 @@ def test_after_a_power_loss_the_standby_takes_over_and_the_old_primary_comes_bac
     victim = run.cluster.primary()
 
     with a_client_without_timeouts(run.cluster) as has_given_up:
+        run.cluster.as_superuser(victim, "sh", "-ec", DIVERGE)
         step = power_loss(run)
 
         assert has_given_up(), "R2: else it waits for hours"
@@ -48,6 +55,10 @@ def test_after_a_power_loss_the_standby_takes_over_and_the_old_primary_comes_bac
     assert status["holder"] != victim
     led = [e["target"] for e in status["endpoints"] if e["leads_to"] == "primary"]
     assert led == [status["holder"]]
+    journal = run.cluster.journal(victim, step.began_at)
+    assert "name=rewind step=done" in journal
+    assert "name=clone" not in journal
+    assert run.cluster.ask(victim, "select to_regclass('diverged') is null") == "t"
 
 
 def test_a_switchover_loses_nothing_and_needs_no_rewind(run: TestRun) -> None:
