@@ -16,6 +16,7 @@ import psycopg
 from psycopg.pq import ExecStatus
 
 ATTEMPTS = 50
+POOL = "service=pool connect_timeout=20"  # the service's 2 s are too short on a busy machine
 GOT_IT = "select count(*) from pg_stat_activity where application_name = %s and query = %s"
 
 Nodes = Mapping[str, psycopg.Connection]
@@ -35,7 +36,7 @@ def land_once(
     nodes: Nodes, name: str, before: Sequence[str], statement: str, extended: bool
 ) -> tuple[list[str], str]:
     """`name`: of a session that no other had."""
-    with closing(psycopg.connect("service=pool", application_name=name, autocommit=True)) as session:
+    with closing(psycopg.connect(POOL, application_name=name, autocommit=True)) as session:
         for one in before:
             if error := run(session, one, extended=False):
                 return [], f"{one}: {error}"

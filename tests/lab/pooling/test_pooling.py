@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
+from contextlib import ExitStack
 from functools import partial
 
 import pytest
@@ -12,7 +13,7 @@ from rehearsal.clients.program import text_of
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
-from tests.lab.judgement import own_standby, reads_from
+from tests.lab.judgement import PATIENT, own_standby, reads_from
 
 from . import landing
 from .statements import CASES, NO_OBJECTS, OBJECTS, Case
@@ -22,9 +23,9 @@ pytestmark = pytest.mark.lab
 BACK_S = 240.0  # a former primary has to be well for a while before it takes readers
 WRITER_IS = "select current_setting('cluster_name') where not pg_is_in_recovery()"
 # A session that waits for an answer, and one in the middle of a transaction.
-TWO_SESSIONS = """
+TWO_SESSIONS = f"""
 import psycopg
-first, second = (psycopg.connect("service=pool") for _ in range(2))
+first, second = (psycopg.connect("service=pool {PATIENT}") for _ in range(2))
 second.execute("select 1")
 print("begun", flush=True)
 for session, statement in ((first, "select pg_sleep(600)"), (second, "select 1")):
@@ -41,13 +42,17 @@ def test_every_statement_lands_where_it_can_work(cluster: Cluster) -> None:
     own = own_standby(cluster)
     wait_for(f"readers who stay at {own}", lambda: reads_from(cluster) == own, BACK_S)
     primary = cluster.primary()
+    # The pooler runs on the primary, whose zone has a route of its own to a reader.
+    reader = partial(through, cluster, "pool", "select current_setting('cluster_name')", check=False)
+    wait_for("a standby behind the pooler", lambda: reader() not in ("", primary), BACK_S)
     through(cluster, "writer", NO_OBJECTS + OBJECTS)
     for node in cluster.nodes():
         wait_for(f"the tables on {node}", partial(has_tables, cluster, node), 30)
     sent = [(case, extended) for case in CASES for extended in (False, True)[: 1 if case.simple_only else 2]]
 
     direct = {
-        node: f"service=writer host={at} target_session_attrs=any" for node, at in cluster.nodes().items()
+        node: f"service=writer {PATIENT} host={at} target_session_attrs=any"
+        for node, at in cluster.nodes().items()
     }
     asked = [(case.before, case.statement, extended) for case, extended in sent]
     words = ("python3", "-c", text_of(landing), json.dumps(direct), json.dumps(asked))
@@ -61,7 +66,8 @@ def test_every_statement_lands_where_it_can_work(cluster: Cluster) -> None:
 def test_no_session_of_a_pooler_waits_for_a_primary_that_left(cluster: Cluster) -> None:
     cluster.wait_until_healthy(SPEC.nodes)
     command = cluster.lab.command("exec", cluster.app, "--", "python3", "-c", TWO_SESSIONS)
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as sessions:
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as sessions, ExitStack() as stack:
+        stack.callback(sessions.terminate)  # or a failure waits for pg_sleep
         assert sessions.stdout is not None, "opened as a pipe"
         assert sessions.stdout.readline() == "begun\n"
 
@@ -91,5 +97,5 @@ def has_tables(cluster: Cluster, node: str) -> bool:
 
 
 def through(cluster: Cluster, service: str, statements: str, check: bool = True) -> str:
-    words = ("psql", f"service={service}", "-XAtqc", statements)
+    words = ("psql", f"service={service} {PATIENT}", "-XAtqc", statements)
     return cluster.lab.execute(cluster.app, *words, check=check).strip()
