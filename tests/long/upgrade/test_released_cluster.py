@@ -9,14 +9,17 @@ import json
 import os
 import subprocess
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
 import pytest
 
+from ec2_lab.daemon import Process
 from ec2_lab.hosts.cgroups import scheduling_group
 from ec2_lab.image import mirror, recipe
 from ec2_lab.image.builder import WHEEL_FOLDER
+from ec2_lab.model import LabPaths
 from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import ROOT, Cluster, ClusterSpec, without_speedups
 from rehearsal.lab import Lab
@@ -28,6 +31,7 @@ from tests.lab.labs import evidence, removed_afterwards
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
+AGENTS_NICE = -10
 RELEASES = ("a42a8e5", "24e36fc")
 SPEC = ClusterSpec(nodes=3, mode="quorum")
 
@@ -56,11 +60,23 @@ class Checkout:
         )
 
 
+def put_the_api_first(lab: Lab) -> None:
+    """One process is both DynamoDB and EC2. Short of CPU, it delays renewals behind a playbook's calls."""
+    daemon = Process.running(LabPaths(lab.name))
+    assert daemon, "the lab is up"
+    for thread in Path(f"/proc/{daemon.pid}/task").iterdir():
+        with suppress(ProcessLookupError):
+            os.setpriority(os.PRIO_PROCESS, int(thread.name), AGENTS_NICE)
+    with suppress(FileNotFoundError):  # outside a CPU cgroup, the kernel shares time by session
+        Path(f"/proc/{daemon.pid}/autogroup").write_text(str(AGENTS_NICE))
+
+
 @pytest.fixture(params=RELEASES)
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Checkout]:
     with removed_afterwards(f"released-{request.param}") as lab:
         made = Checkout(tmp_path_factory.mktemp("released"), request.param, lab)
         made.run("cluster", "--nodes", str(SPEC.nodes), "--mode", SPEC.mode)
+        put_the_api_first(lab)
         yield made
 
 
