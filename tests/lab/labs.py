@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import shutil
 import subprocess
@@ -50,10 +49,7 @@ def copy_of(spec: ClusterSpec, lab_name: str = LAB) -> Iterator[Cluster]:
 
 def built(spec: ClusterSpec, lab_name: str = LAB) -> str:
     """The name of the frozen region with this cluster, and with a first backup if it is backed up."""
-    name = frozen.name_of(spec)
-    LOGS.mkdir(parents=True, exist_ok=True)
-    with (LOGS / f"{name}.lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with frozen.reserved(spec) as name:
         if not frozen.is_usable(name):
             with fresh_lab(lab_name, spec.postgres, spec.pgdg) as lab:
                 cluster = Cluster(lab)

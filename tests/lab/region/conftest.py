@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import json
 from collections.abc import Generator, Iterator
 
@@ -24,10 +23,7 @@ def built() -> str:
     """Return the name of the frozen pair. Only the first process that asks for it builds it."""
     pair = Pair.in_lab(LAB)
     spec = pair.spec_of(pair.first, SPEC)
-    name = frozen.name_of(spec)
-    LOGS.mkdir(parents=True, exist_ok=True)
-    with (LOGS / f"{name}.lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with frozen.reserved(spec) as name:
         if not frozen.is_usable(name):
             with fresh_lab(LAB):
                 pair.first.play("site.yml", SPEC, print, LOGS / f"{name}.log")

@@ -9,7 +9,7 @@ import json
 import signal
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from tempfile import TemporaryFile
 from types import FrameType
@@ -60,7 +60,12 @@ def demo(json_file: Path | None, svg_file: Path | None, verbose: bool) -> bool:
 def provide(cluster: Cluster, spec: ClusterSpec, fresh: bool, verbose: bool) -> None:
     """`./run cluster`: start a copy of the matching frozen cluster, building it first if there is none."""
     refuse_if_running(cluster.lab)
-    name = frozen.name_of(spec)
+    with nullcontext("") if fresh else frozen.reserved(spec) as name:
+        refuse_if_running(cluster.lab)  # the process that we waited for may have started this lab
+        _provide(cluster, spec, name, fresh, verbose)
+
+
+def _provide(cluster: Cluster, spec: ClusterSpec, name: str, fresh: bool, verbose: bool) -> None:
     is_frozen = not fresh and frozen.is_usable(name)
     building = () if is_frozen else _building(spec)
     saving = () if fresh or is_frozen else ("freeze",)
