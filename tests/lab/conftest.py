@@ -8,17 +8,18 @@ from __future__ import annotations
 
 from collections.abc import Generator, Iterator
 from contextlib import ExitStack
+from dataclasses import replace
 
 import pytest
 
-from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.cluster import Cluster
 from rehearsal.scenarios.steps import TestRun
 
+from . import clusters
 from .labs import copy_of, evidence, written_to
 
-SETTINGS = {"max_prepared_transactions": "10"}
-SPEC = ClusterSpec(nodes=3, settings=SETTINGS, backup=True)  # so the mode is quorum, as by default
-BUILT = ClusterSpec(nodes=3, settings=SETTINGS, backup=True, plain_ansible=True)  # as users build theirs
+SETTINGS, BUILT = clusters.SETTINGS, clusters.SHARED
+SPEC = replace(BUILT, plain_ansible=False)  # for playbooks on a copy
 
 
 class SharedCopy:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import inspect
 import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 from ec2_lab.model import LabPaths
@@ -20,6 +21,7 @@ from rehearsal.scenarios.steps import TestRun
 from tests.runner.features import LAB_PREFIX, LABS, LOGS
 from tests.runner.times import count_cpu_of, count_cpu_until_now
 
+from . import clusters
 from .backups import back_up_what_is_due
 
 # One per test process. Never the name of a cluster that somebody works with: the tests remove it.
@@ -28,6 +30,8 @@ LAB = f"{LAB_PREFIX}-{os.environ.get('PYTEST_XDIST_WORKER', 'main')}"
 WRITE_EVERY_S = 0.03
 # On a busy machine no login fits into a measurement's half second, and the attempts keep it busy.
 CONNECT_S = 3.0
+
+Build = Callable[[ClusterSpec, str], AbstractContextManager[Cluster]]
 
 
 @contextmanager
@@ -39,24 +43,32 @@ def fresh_lab(name: str, postgres: int = 0, pgdg: bool = False) -> Iterator[Lab]
 
 
 @contextmanager
-def copy_of(spec: ClusterSpec, lab_name: str = LAB) -> Iterator[Cluster]:
-    """A healthy cluster, removed afterwards. Only the first process that asks for `spec` builds it."""
-    name = built(spec, lab_name)
+def from_nothing(spec: ClusterSpec, lab_name: str) -> Iterator[Cluster]:
+    """A cluster that site.yml has just built, with a first backup if it is backed up."""
+    with fresh_lab(lab_name, spec.postgres, spec.pgdg) as lab:
+        cluster = Cluster(lab)
+        cluster.play("site.yml", spec, print, LOGS / f"{frozen.name_of(spec)}.log")
+        if spec.backup:
+            back_up_what_is_due(cluster)
+        yield cluster
+
+
+@contextmanager
+def copy_of(spec: ClusterSpec, lab_name: str = LAB, build: Build = from_nothing) -> Iterator[Cluster]:
+    """A healthy copy of what `built` returns, removed afterwards."""
+    name = built(spec, lab_name, build)
     with removed_afterwards(lab_name) as lab:
         frozen.thaw(Cluster(lab), spec, name)
         yield Cluster(lab)
 
 
-def built(spec: ClusterSpec, lab_name: str = LAB) -> str:
-    """The name of the frozen region with this cluster, and with a first backup if it is backed up."""
-    with frozen.reserved(spec) as name:
+def built(spec: ClusterSpec, lab_name: str = LAB, build: Build = from_nothing) -> str:
+    """The name of the frozen region with the cluster that `build` yields. Only the first caller builds it."""
+    assert spec in clusters.ALL, "take a cluster from tests/lab/clusters.py, or add this one there"
+    with frozen.reserved(spec, variant="" if build is from_nothing else inspect.getsource(build)) as name:
         if not frozen.is_usable(name):
-            with fresh_lab(lab_name, spec.postgres, spec.pgdg) as lab:
-                cluster = Cluster(lab)
-                cluster.play("site.yml", spec, print, LOGS / f"{name}.log")
-                if spec.backup:
-                    back_up_what_is_due(cluster)
-                count_cpu_until_now(lab.name)
+            with build(spec, lab_name) as cluster:
+                count_cpu_until_now(lab_name)
                 frozen.freeze(cluster, spec, name)
     assert frozen.is_usable(name), "the checkout changed while the cluster was built"
     return name

@@ -15,12 +15,13 @@ from rehearsal.dead_ends import end_of
 from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for
 from tests.lab.backups import BACKUP_S, backups
-from tests.lab.conftest import SPEC
+from tests.lab.clusters import WITHOUT_BACKUPS
 from tests.lab.judgement import assert_all_there, assert_one_writer
 from tests.lab.labs import copy_of
 
 pytestmark = pytest.mark.lab
 
+SPEC = replace(WITHOUT_BACKUPS, backup=True)
 # A backup of it takes a while.
 MUCH = (
     "create table much as select md5(n::text) || md5((-n)::text) as text from generate_series(1, 3000000) n"
@@ -29,7 +30,7 @@ MUCH = (
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
-    with copy_of(replace(SPEC, backup=False), "without-backups") as made:
+    with copy_of(WITHOUT_BACKUPS) as made:
         yield made
 
 

@@ -8,11 +8,11 @@ from dataclasses import replace
 import pytest
 
 from rehearsal.clients.recorder import DEFAULT_SETTINGS, Recorder
-from rehearsal.cluster import ClusterSpec
 from rehearsal.scenarios import faults
 from rehearsal.scenarios.leases import last_write
 from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_until
+from tests.lab.clusters import TWO_NODES
 from tests.lab.labs import CONNECT_S, copy_of
 
 pytestmark = pytest.mark.lab
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.lab
 
 @pytest.fixture(scope="module")
 def run() -> Iterator[TestRun]:
-    with copy_of(ClusterSpec(2, mode="quorum"), "two-nodes") as cluster:
+    with copy_of(TWO_NODES) as cluster:
         given = {"connect_s": CONNECT_S, "conninfo": f"service=writer {DEFAULT_SETTINGS}"}
         with Recorder(cluster.lab, cluster.app, cluster.nodes(), **given) as recorder:
             yield TestRun(cluster, recorder, 2, print, mode="quorum", still_s=0)

@@ -13,15 +13,16 @@ import pytest
 
 from rehearsal import aws
 from rehearsal.benchmarks.aws_s3 import BUCKET, EXPORT, IMPORT, ROWS, checksum, measure, prepare, sql
-from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.cluster import Cluster
 from rehearsal.errors import BuildFailed
 from rehearsal.waiting import wait_for
+from tests.lab import clusters
 from tests.lab.labs import copy_of
 from tests.lab.major_upgrade.playbook import NEW, UPGRADE, Controller, everywhere, versions
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
-SPEC = ClusterSpec(nodes=2, stack="agents", upgradable_to=NEW, s3_bucket=BUCKET)
+SPEC = clusters.WITH_AWS_S3
 
 
 @pytest.fixture(scope="module")

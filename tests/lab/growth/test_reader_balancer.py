@@ -11,8 +11,9 @@ from typing import Any
 import pytest
 
 from rehearsal.aws import client
-from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
+from tests.lab import clusters
 from tests.lab.growth.settings import setting
 from tests.lab.labs import LAB, copy_of
 from tests.lab.reads import BALANCER, read, reading, wait_until_read_by, why_not
@@ -20,7 +21,7 @@ from tests.lab.sessions import busy_session, restart_agent
 
 pytestmark = pytest.mark.lab
 
-SPEC = ClusterSpec(nodes=3, stack="agents", reader_balancer=True)
+SPEC = clusters.BALANCED
 
 
 @pytest.fixture(scope="module")

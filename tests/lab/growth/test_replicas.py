@@ -7,26 +7,17 @@ from dataclasses import replace
 import pytest
 
 from rehearsal import aws, replicas
-from rehearsal.benchmarks.aws_s3 import BUCKET
-from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.cluster import Cluster
 from rehearsal.scenarios.steps import power_loss
 from rehearsal.waiting import wait_for
+from tests.lab import clusters
 from tests.lab.growth.settings import setting
 from tests.lab.labs import LAB, copy_of, written_to
 from tests.lab.reads import read, reading, wait_until_read_by
 
 pytestmark = pytest.mark.lab
 
-POLICY = {"max": 2, "sessions": 5, "scale_out_after_s": 10, "scale_in_after_s": 10}
-SPEC = ClusterSpec(
-    nodes=2,
-    stack="agents",
-    mode="quorum",
-    backup=True,
-    reader_balancer=True,
-    s3_bucket=BUCKET,
-    variables={"primacy_replicas": POLICY, "primacy_data_volume_max_gib": 32},
-)
+SPEC = clusters.WITH_REPLICAS
 BOTH = {"read1", "read2"}
 
 
@@ -152,7 +143,7 @@ def test_site_configures_stopped_replicas_and_shrink_removes_one(cluster, tmp_pa
     one = replace(
         SPEC,
         settings={"work_mem": "5MB"},
-        variables=SPEC.variables | {"primacy_replicas": POLICY | {"max": 1}},
+        variables=SPEC.variables | {"primacy_replicas": clusters.REPLICA_POLICY | {"max": 1}},
     )
 
     cluster.play("shrink.yml", one, print, tmp_path / "shrink", "-e", "shrink_confirm=read2")

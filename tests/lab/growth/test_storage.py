@@ -20,10 +20,11 @@ from failover_agent.storage.filesystem import GIB, MARKER
 from failover_agent.storage.settings import STATE
 from primacy.controller.data_volumes import of_nodes
 from rehearsal.aws import client
-from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.cluster import Cluster
 from rehearsal.errors import BuildFailed
 from rehearsal.scenarios.steps import power_loss
 from rehearsal.waiting import wait_for
+from tests.lab import clusters
 from tests.lab.judgement import assert_safe
 from tests.lab.labs import LAB, copy_of, written_to
 from tests.lab.monitoring.troubles import ask
@@ -32,14 +33,6 @@ from tests.support.capabilities import GROWS_MOUNTED
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
 MOUNT = "/srv/postgresql"
-SMALL = {
-    "primacy_data_volume_gib": 1,
-    "primacy_pooler": "none",
-    "failover_agent_ballast_bytes": 16 << 20,
-    "postgresql_min_wal_size": "32MB",
-    "postgresql_max_wal_size": "128MB",
-    "postgresql_wal_keep_size": "64MB",
-}
 RAISED = {
     "primacy_data_volume_gib": 9,
     "primacy_data_volume_max_gib": 64,
@@ -47,7 +40,7 @@ RAISED = {
     "primacy_data_volume_throughput": 200,
 }
 BATCH = "insert into bulk select repeat('x', 7000) from generate_series(1, 8192)"  # a page each: 64 MiB
-SPEC = ClusterSpec(variables=SMALL)
+SPEC = clusters.SMALL_VOLUMES
 
 
 @pytest.fixture(scope="module")
@@ -57,7 +50,7 @@ def cluster() -> Iterator[Cluster]:
 
 
 def site(cluster: Cluster, place: Path, nodes: int = 2, **variables: object) -> dict[str, int]:
-    spec = replace(SPEC, variables=SMALL | variables, nodes=nodes, mode="async")
+    spec = replace(SPEC, variables={**SPEC.variables, **variables}, nodes=nodes, mode="async")
     return cluster.play("site.yml", spec, lambda _: None, place / "site.log")
 
 

@@ -13,10 +13,10 @@ import pytest
 from rehearsal.benchmarks.major_upgrade import forget_column_versions
 from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.errors import BuildFailed
+from tests.lab import clusters
 
 OLD, NEW = 17, 18
-SPEC = ClusterSpec(nodes=3, backup=True, pooler="pgbouncer", upgradable_to=NEW)
-PACEMAKER = ClusterSpec(nodes=3, stack="pacemaker", upgradable_to=NEW)
+SPEC = clusters.UPGRADABLE
 UPGRADE = "upgrade_postgresql.yml"
 
 

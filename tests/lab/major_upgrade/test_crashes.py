@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from rehearsal.cluster import Cluster
+from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.scenarios.steps import TestRun, give_power_back
 from rehearsal.waiting import wait_for
 from tests.lab import labs
@@ -58,19 +58,18 @@ def shell(cluster: Cluster, node: str, script: str) -> str:
 
 
 @contextmanager
-def staged(lab_name: str) -> Iterator[Cluster]:
+def staged(spec: ClusterSpec, lab_name: str) -> Iterator[Cluster]:
     """A cluster on whose nodes the playbook has installed the new version and staged its files."""
-    with labs.copy_of(SPEC, lab_name) as cluster:
-        if not shell(cluster, "db1", f"ls {FOLDER}/plan.json || true"):
-            forget_column_versions(cluster)
-            words = ("-e", f"postgresql_version={NEW}", "-e", "upgrade_check_only=true")
-            cluster.play("upgrade_postgresql.yml", SPEC, print, LOGS / f"{lab_name}-staging.log", *words)
+    with labs.copy_of(spec, lab_name) as cluster:
+        forget_column_versions(cluster)
+        words = ("-e", f"postgresql_version={NEW}", "-e", "upgrade_check_only=true")
+        cluster.play("upgrade_postgresql.yml", spec, print, LOGS / f"{lab_name}-staging.log", *words)
         yield cluster
 
 
 @pytest.fixture(scope="class")
 def cluster() -> Iterator[Cluster]:
-    with staged(f"{labs.LAB}-undone") as made:
+    with labs.copy_of(SPEC, f"{labs.LAB}-undone", staged) as made:
         yield made
 
 
@@ -150,7 +149,7 @@ class TestBeforeTheLeaseWrite:
 @FAULTS
 @pytest.mark.parametrize("points", AFTER, ids=lambda points: points[0])
 def test_after_the_lease_write_the_new_version_serves(points: tuple[str, ...], power: bool) -> None:
-    with staged(f"{labs.LAB}-upgraded") as cluster, labs.written_to(cluster, SPEC) as run:
+    with labs.copy_of(SPEC, f"{labs.LAB}-upgraded", staged) as cluster, labs.written_to(cluster, SPEC) as run:
         began, told = time.time(), upgrade_with_deaths(run, points, power)
 
         assert (told.get("state"), told.get("to_version")) == ("done", NEW), told

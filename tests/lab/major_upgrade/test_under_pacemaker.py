@@ -7,10 +7,11 @@ from pathlib import Path
 import pytest
 
 from rehearsal.scenarios.steps import power_loss
+from tests.lab.clusters import PACEMAKER
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
 from tests.lab.labs import copy_of, written_to
 
-from .playbook import NEW, PACEMAKER, UPGRADE, Controller, everywhere, versions
+from .playbook import NEW, UPGRADE, Controller, everywhere, versions
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 

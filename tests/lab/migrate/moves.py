@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 
 from rehearsal.clients.recorder import Recorder
-from rehearsal.cluster import ClusterSpec
 from rehearsal.migration import DIGESTS, TRACES, Move, turn_since
 from rehearsal.waiting import wait_for
+from tests.lab import clusters
 from tests.support.unsafe import Unsafe
 
-SPEC = ClusterSpec(nodes=3, stack="agents", upgradable_to=18)  # these hosts can install PostgreSQL 15
+SPEC = clusters.WITHOUT_BACKUPS
 OLD = 15
 
 

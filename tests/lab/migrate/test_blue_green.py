@@ -15,11 +15,12 @@ import pytest
 from rehearsal.blue_green import NEW, OLD, BlueGreen, Turn, answer_of, turn_since
 from rehearsal.clients.program import Program
 from rehearsal.clients.recorder import Recorder
-from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.cluster import Cluster
 from rehearsal.dead_ends import failure_of
 from rehearsal.errors import BuildFailed
 from rehearsal.scenarios.steps import give_power_back
 from rehearsal.waiting import wait_for
+from tests.lab import clusters
 from tests.lab.labs import CONNECT_S, WRITE_EVERY_S, copy_of
 from tests.lab.operator.command import primacy
 from tests.lab.pooling import patient_clients
@@ -27,16 +28,7 @@ from tests.support.unsafe import Unsafe
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
-SPEC = ClusterSpec(
-    nodes=2,
-    stack="agents",
-    mode="quorum",
-    pooler="pgbouncer",
-    pool_vip="172.16.52.3",
-    backup=True,
-    upgradable_to=NEW,
-    variables={"pgbouncer_pool_mode": "transaction"},
-)
+SPEC = clusters.BLUE_GREEN
 ROUNDS = int(os.environ.get("SWITCHES", "10"))
 BLUE, GREEN = 1, 2
 # A switch copies the unlogged table while the clients are stopped, so a lock on it prolongs that moment.

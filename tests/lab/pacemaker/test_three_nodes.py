@@ -7,10 +7,11 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.cluster import Cluster
 from rehearsal.scenarios.faults import cut_off, disk_full, frozen_agent, postmaster_killed, storage_hung
 from rehearsal.scenarios.steps import StepResult, TestRun, give_power_back, power_loss, wait_for_another
 from rehearsal.waiting import wait_for
+from tests.lab import clusters
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
 from tests.lab.labs import copy_of, written_to
 from tests.lab.logs import unbounded_logs
@@ -19,13 +20,13 @@ from .looks import SOON_S, runs_postgresql, serving, shown, wait_until_agreed, w
 
 pytestmark = pytest.mark.lab
 
-SPEC = ClusterSpec(3, "pacemaker", "quorum")
+SPEC = clusters.PACEMAKER
 WORDS = {"ours": ("failoverctl", "confirm-fenced", "--yes"), "its own": ("stonith_admin", "--confirm")}
 
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
-    with copy_of(SPEC, "pacemaker") as made:
+    with copy_of(SPEC) as made:
         yield made
 
 

@@ -4,34 +4,28 @@ from __future__ import annotations
 
 import json
 from collections.abc import Generator, Iterator
+from contextlib import contextmanager
 
 import pytest
 
-from rehearsal import frozen
 from rehearsal.clients.history import lost
 from rehearsal.clients.recorder import Recorder
 from rehearsal.clients.regions import Writers
+from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.pair import ROUND_TRIP_S, Pair
-from tests.lab.backups import back_up_what_is_due
-from tests.lab.labs import CONNECT_S, LAB, WRITE_EVERY_S, evidence, fresh_lab, removed_afterwards
+from tests.lab.labs import CONNECT_S, LAB, WRITE_EVERY_S, built, evidence, from_nothing, removed_afterwards
 from tests.runner.features import LOGS
 
 from .promises import NODES, SPEC, joining_file
 
 
-def built() -> str:
-    """Return the name of the frozen pair. Only the first process that asks for it builds it."""
-    pair = Pair.in_lab(LAB)
-    spec = pair.spec_of(pair.first, SPEC)
-    with frozen.reserved(spec) as name:
-        if not frozen.is_usable(name):
-            with fresh_lab(LAB):
-                pair.first.play("site.yml", SPEC, print, LOGS / f"{name}.log")
-                back_up_what_is_due(pair.first)
-                joining_file(pair).write_text(json.dumps(join_under_writes(pair)))
-                frozen.freeze(pair.first, spec, name)
-    assert frozen.is_usable(name), "the checkout changed while the pair was built"
-    return name
+@contextmanager
+def paired(spec: ClusterSpec, lab_name: str) -> Iterator[Cluster]:
+    """Build both clusters, and yield the first."""
+    with from_nothing(spec, lab_name) as first:
+        pair = Pair.in_lab(lab_name)
+        joining_file(pair).write_text(json.dumps(join_under_writes(pair)))
+        yield first
 
 
 def join_under_writes(pair: Pair) -> dict[str, object]:
@@ -53,7 +47,7 @@ def join_under_writes(pair: Pair) -> dict[str, object]:
 
 @pytest.fixture(scope="module")
 def copy() -> Iterator[Pair]:
-    name = built()
+    name = built(SPEC, build=paired)
     with removed_afterwards(LAB) as lab:
         lab.call("up", "--from", name, timeout_s=600)
         lab.fault("peering", "delay", str(ROUND_TRIP_S))

@@ -12,17 +12,15 @@ from pathlib import Path
 from ec2_lab.model import LabPaths
 from rehearsal.clients.history import overlapping
 from rehearsal.clients.regions import Writers
-from rehearsal.cluster import Cluster, ClusterSpec
-from rehearsal.pair import EGRESS, SETTLE_S, Pair, holder
+from rehearsal.cluster import Cluster
+from rehearsal.pair import SETTLE_S, Pair, holder
 from rehearsal.scenarios.steps import give_power_back
 from rehearsal.waiting import wait_for
+from tests.lab import clusters
 from tests.support.unsafe import Unsafe
 
-NODES = 2
-WRITER_NAME = "shop.db.internal"
-# pg_rewind copies all WAL that its source keeps, which takes minutes through the relay.
-VARIABLES = {**EGRESS, "primacy_writer_dns": {"name": WRITER_NAME}, "postgresql_wal_keep_size": "64MB"}
-SPEC = ClusterSpec(nodes=NODES, stack="agents", backup=True, variables=VARIABLES)
+SPEC = clusters.OF_A_PAIR
+NODES = SPEC.nodes
 PERMISSION_S = 20.0  # X1
 
 

@@ -5,8 +5,9 @@ import pytest
 from rehearsal.aws import client
 from rehearsal.pair import SETTLE_S, region
 from rehearsal.waiting import wait_for
+from tests.lab.clusters import WRITER_NAME
 
-from .promises import NODES, WRITER_NAME
+from .promises import NODES
 
 pytestmark = pytest.mark.lab
 

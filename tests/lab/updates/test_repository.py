@@ -7,11 +7,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from rehearsal.cluster import ROOT, Cluster, ClusterSpec
-from tests.lab import labs
-from tests.lab.conftest import SETTINGS
+from rehearsal.cluster import ROOT, Cluster
+from tests.lab import clusters, labs
 
-SPEC = ClusterSpec(nodes=3, settings=SETTINGS, backup=True, pooler="pgbouncer", postgres=15, upgradable_to=18)
+SPEC = clusters.POSTGRES_15
 NODE = "db3"
 SUITE = "/srv/mirror/pgdg/dists/trixie-pgdg"
 OFF = ("-e", "primacy_pgdg=false")

@@ -7,9 +7,9 @@ import time
 import pytest
 
 from rehearsal.clients.recorder import Recorder
-from rehearsal.cluster import ClusterSpec
 from rehearsal.errors import BuildFailed
 from rehearsal.scenarios.steps import TestRun
+from tests.lab import clusters
 from tests.lab.labs import CONNECT_S, copy_of, written_to
 from tests.lab.pacemaker.looks import wait_until_agreed
 
@@ -19,8 +19,8 @@ pytestmark = pytest.mark.lab
 
 
 def test_two_nodes_in_quorum_mode_reboot_with_one_switchover() -> None:
-    spec = ClusterSpec(2, mode="quorum")
-    with copy_of(spec, "update-two") as cluster:
+    spec = clusters.TWO_NODES
+    with copy_of(spec) as cluster:
         nodes, epoch = [*cluster.nodes()], cluster.wait_until_healthy(2)["epoch"]
         old, booted = versions(cluster), boots(cluster, nodes)
         publish(cluster)
@@ -35,8 +35,8 @@ def test_two_nodes_in_quorum_mode_reboot_with_one_switchover() -> None:
 
 
 def test_pacemaker_and_corosync_are_updated_without_fencing_or_failover() -> None:
-    spec = ClusterSpec(3, "pacemaker", "quorum")
-    with copy_of(spec, "update-pacemaker") as cluster:
+    spec = clusters.PACEMAKER
+    with copy_of(spec) as cluster:
         wait_until_agreed(cluster)
         nodes, epoch = [*cluster.nodes()], cluster.wait_until_healthy(3)["epoch"]
         old, booted, started = (
@@ -59,8 +59,8 @@ def test_pacemaker_and_corosync_are_updated_without_fencing_or_failover() -> Non
 
 
 def test_a_single_node_is_updated_only_with_consent() -> None:
-    spec = ClusterSpec(1)
-    with copy_of(spec, "update-one") as cluster:
+    spec = clusters.ONE_NODE
+    with copy_of(spec) as cluster:
         old, started = versions(cluster), starts(cluster)
         publish(cluster, *MINOR)
 

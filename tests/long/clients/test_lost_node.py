@@ -7,7 +7,8 @@ from collections.abc import Iterator
 import pytest
 
 from rehearsal.benchmarks import resets
-from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.cluster import Cluster
+from tests.lab import clusters
 from tests.lab.labs import copy_of
 
 from .bench import PASSWORD, network_of
@@ -15,7 +16,7 @@ from .install import install_stranded
 
 pytestmark = pytest.mark.long
 
-SPEC = ClusterSpec(3, "agents", "quorum", pooler="pgbouncer", pool_vip=resets.POOL_VIP)
+SPEC = clusters.WITH_POOL_VIP
 
 
 @pytest.fixture(scope="module")

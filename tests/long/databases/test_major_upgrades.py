@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 
 from rehearsal.benchmarks.major_upgrade import forget_column_versions
-from rehearsal.cluster import Cluster, ClusterSpec
+from rehearsal.cluster import Cluster
 from rehearsal.scenarios.steps import power_loss
+from tests.lab import clusters
 from tests.lab.backups import archive_all_wal
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
 from tests.lab.labs import copy_of, written_to
@@ -25,14 +26,7 @@ from .dump import Dump, differences, dump
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
-SPEC = ClusterSpec(
-    nodes=3,
-    settings={"max_prepared_transactions": "10"},
-    backup=True,
-    pooler="pgbouncer",
-    postgres=15,
-    upgradable_to=18,
-)
+SPEC = clusters.POSTGRES_15
 WORDS = "select string_agg(word, ', ' order by word) from public.words where word like 'version %'"
 
 

@@ -18,6 +18,7 @@ from rehearsal.aws import client
 from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.scenarios.steps import power_loss
 from rehearsal.waiting import wait_for
+from tests.lab import clusters
 from tests.lab.fences import instance
 from tests.lab.judgement import assert_safe
 from tests.lab.labs import copy_of, written_to
@@ -26,7 +27,7 @@ from tests.long.pacemaker.interruptions import kill_at
 
 pytestmark = pytest.mark.long
 
-THREE = ClusterSpec(3, "pacemaker", "quorum")
+THREE = clusters.PACEMAKER
 QUORUM_LOST = "non-primary component"  # in Corosync's log
 
 

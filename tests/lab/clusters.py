@@ -1,0 +1,68 @@
+"""The clusters that tests start copies of. Each takes minutes to build, so use one of these if it will do."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from rehearsal.benchmarks import resets
+from rehearsal.benchmarks.aws_s3 import BUCKET
+from rehearsal.cluster import ClusterSpec
+from rehearsal.pair import EGRESS
+
+# Without a mode, three nodes are in quorum mode and fewer in async mode.
+SETTINGS = {"max_prepared_transactions": "10"}
+SHARED = ClusterSpec(nodes=3, settings=SETTINGS, backup=True, plain_ansible=True)  # as users build theirs
+ONE_NODE = ClusterSpec(nodes=1)
+TWO_NODES = ClusterSpec(nodes=2, mode="quorum")
+BALANCED = ClusterSpec(nodes=3, stack="agents", reader_balancer=True)
+SMALL_VOLUMES = ClusterSpec(
+    nodes=2,
+    variables={
+        "primacy_data_volume_gib": 1,
+        "primacy_pooler": "none",
+        "failover_agent_ballast_bytes": 16 << 20,
+        "postgresql_min_wal_size": "32MB",
+        "postgresql_max_wal_size": "128MB",
+        "postgresql_wal_keep_size": "64MB",
+    },
+)
+REPLICA_POLICY = {"max": 2, "sessions": 5, "scale_out_after_s": 10, "scale_in_after_s": 10}
+WITH_REPLICAS = ClusterSpec(
+    nodes=2,
+    stack="agents",
+    mode="quorum",
+    backup=True,
+    reader_balancer=True,
+    s3_bucket=BUCKET,
+    variables={"primacy_replicas": REPLICA_POLICY, "primacy_data_volume_max_gib": 32},
+)
+WRITER_NAME = "shop.db.internal"
+# pg_rewind copies all WAL that its source keeps, which takes minutes through the relay.
+OF_A_PAIR = ClusterSpec(
+    nodes=2,
+    stack="agents",
+    backup=True,
+    variables={**EGRESS, "primacy_writer_dns": {"name": WRITER_NAME}, "postgresql_wal_keep_size": "64MB"},
+)
+
+# These hosts can install PostgreSQL 15, 17 and 18.
+WITHOUT_BACKUPS = ClusterSpec(nodes=3, upgradable_to=18)
+PACEMAKER = ClusterSpec(nodes=3, stack="pacemaker", mode="quorum", upgradable_to=18)  # also once shrunk
+UPGRADABLE = ClusterSpec(nodes=3, backup=True, pooler="pgbouncer", upgradable_to=18)
+POSTGRES_15 = replace(UPGRADABLE, settings=SETTINGS, postgres=15)
+WITH_AWS_S3 = ClusterSpec(nodes=2, stack="agents", upgradable_to=18, s3_bucket=BUCKET)
+BLUE_GREEN = ClusterSpec(
+    nodes=2,
+    stack="agents",
+    mode="quorum",
+    pooler="pgbouncer",
+    pool_vip="172.16.52.3",
+    backup=True,
+    upgradable_to=18,
+    variables={"pgbouncer_pool_mode": "transaction"},
+)
+
+# Only tests/long uses this one.
+WITH_POOL_VIP = ClusterSpec(nodes=3, stack="agents", pooler="pgbouncer", pool_vip=resets.POOL_VIP)
+
+ALL = [spec for spec in tuple(globals().values()) if isinstance(spec, ClusterSpec)]

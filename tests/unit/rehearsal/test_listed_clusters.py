@@ -1,0 +1,32 @@
+"""The tests on hosts build few clusters, because each takes about five minutes of two cores."""
+
+from dataclasses import replace
+
+import pytest
+from tests.lab import clusters, labs
+
+
+def test_the_number_of_clusters_does_not_grow_unnoticed():
+    assert len(clusters.ALL) == 14
+
+
+def test_no_two_clusters_differ_only_in_a_default_or_in_how_ansible_runs():
+    plain = [
+        replace(
+            spec,
+            stack="pacemaker" if spec.stack == "pacemaker" else "agents",
+            pooler=spec.pooler or ("pgpool" if spec.stack == "pgpool" else "none"),
+            mode=spec.mode or ("quorum" if spec.nodes >= 3 else "async"),
+            plain_ansible=False,
+        )
+        for spec in clusters.ALL
+    ]
+
+    assert [spec for spec in plain if plain.count(spec) > 1] == []
+
+
+def test_a_cluster_that_is_not_listed_is_not_built(monkeypatch):
+    monkeypatch.delattr(labs, "frozen")
+
+    with pytest.raises(AssertionError, match=r"clusters\.py"):
+        labs.built(replace(clusters.SHARED, nodes=4))
