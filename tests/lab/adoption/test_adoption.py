@@ -10,11 +10,10 @@ import pytest
 from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
-from tests.lab.labs import fresh_lab
+from tests.lab.labs import LAB, fresh_lab
 
 pytestmark = pytest.mark.lab
 
-LAB = "adoption"
 SPEC = ClusterSpec(nodes=2)
 OLD_DIR = "/var/lib/postgresql/17/main"
 NAMED = (

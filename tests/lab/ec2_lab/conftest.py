@@ -7,12 +7,14 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.runner.features import LAB_PREFIX
+
 from .vpc_world import World
 
 
 @pytest.fixture(scope="module")
 def region() -> Iterator[World]:
-    made = World(f"vpctest{os.getpid()}")
+    made = World(f"{LAB_PREFIX}-vpctest{os.getpid()}")
     yield made
     made.close()
 

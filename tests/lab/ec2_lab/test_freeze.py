@@ -14,7 +14,7 @@ from rehearsal.errors import BuildFailed
 from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for
 from tests.lab.fences import state
-from tests.lab.labs import fresh_lab
+from tests.lab.labs import LAB, fresh_lab
 
 pytestmark = pytest.mark.lab
 
@@ -89,7 +89,7 @@ def listed(lab):
 @pytest.fixture
 def frozen():
     """Two labs that are not up, and the hosts of the region that is frozen as NAME."""
-    one, other = Lab("freeze-one"), Lab("freeze-other")
+    one, other = Lab(f"{LAB}-one"), Lab(f"{LAB}-other")
     with ExitStack() as stack:
         stack.callback(other.down)
         stack.callback(one.call, "frozen", "delete", NAME, check=False)

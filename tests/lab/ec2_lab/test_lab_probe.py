@@ -24,6 +24,7 @@ from ec2_lab.vpc.names import link
 from rehearsal.aws import client
 from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for
+from tests.runner.features import LAB_PREFIX
 
 pytestmark = pytest.mark.lab
 
@@ -128,7 +129,7 @@ class Region:
 
 @pytest.fixture(scope="module")
 def region() -> Iterator[Region]:
-    lab = Lab(f"probe{os.getpid()}")
+    lab = Lab(f"{LAB_PREFIX}-probe{os.getpid()}")
     try:
         lab.up(sys.stderr)
         yield Region(lab)
@@ -180,7 +181,7 @@ def test_a_nat_instance_that_does_not_forward_is_found(whole: Region) -> None:
 
 
 def test_a_killed_lab_is_removed_by_the_next_up_or_down_and_its_neighbour_lives_on(region: Region) -> None:
-    lab = Lab(f"killed{os.getpid()}")
+    lab = Lab(f"{LAB_PREFIX}-killed{os.getpid()}")
     paths = LabPaths(lab.name)
     try:
         for remove in ("up", "down"):

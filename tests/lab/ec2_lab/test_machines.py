@@ -3,8 +3,6 @@
 lab namespace ── veth 10.99.0.1 ◀──▶ 10.99.0.10 ── host db1 with one data volume
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal
@@ -27,10 +25,11 @@ from ec2_lab.hosts.disk_limits import BLKIO
 from ec2_lab.hosts.disks import VolumeBusy, VolumeHangs, VolumeNotMounted
 from ec2_lab.hosts.machines import device_node
 from ec2_lab.model import HostSpec, LabPaths, Power, Volume
+from tests.runner.features import LAB_PREFIX
 
 pytestmark = pytest.mark.lab
 
-PATHS = LabPaths(f"machines{os.getpid()}")
+PATHS = LabPaths(f"{LAB_PREFIX}-machines{os.getpid()}")
 VOLUME = Volume("vol-0123456789abcdef0", size_gib=1, device="/dev/sdf")
 NODE = device_node(VOLUME.volume_id)
 SPEC = HostSpec(

@@ -23,6 +23,7 @@ from ec2_lab.model import (
     TargetKind,
 )
 from ec2_lab.vpc import Vpc, namespace, sweep
+from tests.runner.features import LAB_PREFIX
 
 from .vpc_world import (
     ADDRESSES,
@@ -324,7 +325,7 @@ def no_program(*argv: object, **_: object) -> None:
 
 
 def test_the_next_lab_of_the_name_removes_what_a_killed_one_left(region: World) -> None:
-    paths = LabPaths(f"left{os.getpid()}")
+    paths = LabPaths(f"{LAB_PREFIX}-left{os.getpid()}")
     left = Vpc(paths)
     left.plug(NETWORK.interfaces[0], prefix_length=24, gateway="10.0.11.1")
     mine = f"ec2-{paths.name}-"

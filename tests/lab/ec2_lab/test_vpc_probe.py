@@ -11,6 +11,7 @@ import pytest
 from ec2_lab.probe import packets
 from ec2_lab.probe.packets import Probe
 from ec2_lab.probe.reading import Host
+from tests.runner.features import LAB_PREFIX
 
 from .vpc_world import ADDRESSES, ANSWER_S, PORT, World, eni
 
@@ -24,7 +25,7 @@ APP1 = Host("app1", "i-1", eni("app1"), "subnet-a", (ADDRESSES["app1"],), "", Tr
 
 @pytest.fixture
 def world() -> Iterator[World]:
-    made = World(f"probetest{os.getpid()}")
+    made = World(f"{LAB_PREFIX}-probetest{os.getpid()}")
     yield made
     made.close()
 

@@ -47,7 +47,7 @@ class Poolers:
 
 @pytest.fixture(scope="module")
 def bench(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Bench]:
-    with labs.copy_of(BUILT, "clients") as cluster:
+    with labs.copy_of(BUILT, f"{labs.LAB}-clients") as cluster:
         bench = Bench(cluster, tmp_path_factory.mktemp("clients"))
         bench.create_roles()
         yield bench

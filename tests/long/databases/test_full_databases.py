@@ -11,7 +11,7 @@ from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.scenarios.faults import cut_off, postmaster_killed
 from rehearsal.scenarios.steps import StepResult, TestRun, power_loss, switchover
 from tests.lab.judgement import assert_safe
-from tests.lab.labs import fresh_lab, written_to
+from tests.lab.labs import LAB, fresh_lab, written_to
 from tests.support.copying import lose_data
 
 from .contents import (
@@ -27,7 +27,6 @@ from .dump import Dump, differences, dump
 
 pytestmark = pytest.mark.long
 
-LAB = "databases"
 SPEC = ClusterSpec(nodes=3, settings={"max_prepared_transactions": "10"})  # so the mode is quorum
 PREPARE = "begin; insert into public.promised values ({0}); prepare transaction 'step {0}'"
 
@@ -46,7 +45,7 @@ COPIED_BEFORE = {4, 8}  # a standby that has lost its data, tablespaces included
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     """Full, with its subscriber up to date."""
-    with fresh_lab(LAB) as lab:
+    with fresh_lab(f"{LAB}-databases") as lab:
         cluster = Cluster(lab)
         cluster.play("site.yml", SPEC, print, tmp_path_factory.mktemp("site") / "site.log")
         cluster.wait_until_healthy(SPEC.nodes)

@@ -23,11 +23,10 @@ from rehearsal.scenarios.steps import TestRun
 from rehearsal.waiting import wait_for
 from tests.lab.fences import instance
 from tests.lab.judgement import assert_kept
-from tests.lab.labs import fresh_lab
+from tests.lab.labs import LAB, fresh_lab
 
 pytestmark = pytest.mark.long
 
-LAB = "growing"
 ZONES = "abc"
 SLOTS = "select count(*) from pg_replication_slots where slot_name = 'primacy_db4'"
 LET_IN = "select count(*) from pg_hba_file_rules where address = '{}'"
@@ -85,7 +84,7 @@ def in_zones(count: int) -> tuple[str, str]:
 
 @pytest.fixture(scope="module")
 def grown(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Grown]:
-    with fresh_lab(LAB) as lab:
+    with fresh_lab(f"{LAB}-growing") as lab:
         made = Grown(Cluster(lab), tmp_path_factory.mktemp("growing"))
         made.begin_with(1, 2)
         yield made

@@ -20,7 +20,7 @@ from rehearsal.errors import BuildFailed
 from rehearsal.scenarios.steps import TestRun, give_power_back, power_loss
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
-from tests.lab.labs import fresh_lab, written_to
+from tests.lab.labs import LAB, fresh_lab, written_to
 from tests.lab.pacemaker.looks import SOON_S, serving, shown, wait_until_agreed
 from tests.long.pacemaker.interruptions import kill_at
 
@@ -49,7 +49,7 @@ DECIDE_STEPS = (
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with fresh_lab("stacks") as lab:
+    with fresh_lab(f"{LAB}-stacks") as lab:
         made = Cluster(lab)
         made.play("site.yml", AGENTS, print, tmp_path_factory.mktemp("logs") / "site.log", *BACKED_UP)
         lab.execute(made.primary(), "systemctl", "start", "failover-backup", timeout_s=RESTORE_S)

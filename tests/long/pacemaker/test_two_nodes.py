@@ -13,7 +13,7 @@ from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for
 from tests.lab.fences import state
 from tests.lab.judgement import assert_all_there, assert_one_writer
-from tests.lab.labs import fresh_lab, written_to
+from tests.lab.labs import LAB, fresh_lab, written_to
 from tests.lab.pacemaker.looks import SOON_S, serving, shown, wait_until_agreed, why_no_primary
 
 pytestmark = pytest.mark.long
@@ -23,7 +23,7 @@ ALONE_S = 10.0
 
 
 def test_a_standby_that_was_away_and_boots_alone_waits_and_says_for_whom(tmp_path: Path) -> None:
-    with fresh_lab("third-vote") as lab:
+    with fresh_lab(f"{LAB}-third-vote") as lab:
         cluster = Cluster(lab)
         cluster.play("site.yml", SPEC, print, tmp_path / "site.log")
         primary, standby = wait_until_agreed(cluster), cluster.successor()

@@ -22,7 +22,7 @@ from rehearsal.scenarios.faults import cut_off, postmaster_killed
 from rehearsal.scenarios.steps import StepResult, TestRun, power_loss
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_safe
-from tests.lab.labs import fresh_lab, written_to
+from tests.lab.labs import LAB, fresh_lab, written_to
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3 * 3600)]
 
@@ -43,7 +43,7 @@ RESTORES = 20
 
 
 def test_a_restore_to_any_second_has_exactly_what_was_committed_by_then(tmp_path: Path) -> None:
-    with fresh_lab("seconds") as lab:
+    with fresh_lab(f"{LAB}-seconds") as lab:
         cluster = Cluster(lab)
         cluster.play("site.yml", SPEC, print, tmp_path / "site.log", *BACKED_UP)
         with written_to(cluster, SPEC) as run:

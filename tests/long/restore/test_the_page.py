@@ -17,7 +17,7 @@ from rehearsal.cluster import Cluster
 from rehearsal.lab import Lab
 from rehearsal.waiting import wait_for, wait_until
 from tests.lab.backups import archive_all_wal, back_up_what_is_due, backups
-from tests.lab.labs import fresh_lab
+from tests.lab.labs import LAB, fresh_lab
 from tests.lab.restore.test_in_place import has_rows, restore, rows, target_time, write
 
 from .reader import PAGE, PRINTED, Reader
@@ -36,7 +36,7 @@ MINUTES = (
 
 @pytest.fixture(scope="module")
 def reader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
-    with fresh_lab("page") as lab:
+    with fresh_lab(f"{LAB}-page") as lab:
         made = Reader(Cluster(lab), tmp_path_factory.mktemp("inventory"))
         made.make_inventory("NAME", "primacy", NODES)
         made.on_the_controller(SITE)

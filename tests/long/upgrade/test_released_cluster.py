@@ -27,7 +27,7 @@ from rehearsal.scenarios.disturbances import DisturbanceResult, watch
 from rehearsal.scenarios.steps import TestRun, switchover
 from rehearsal.waiting import wait_for
 from tests.lab.judgement import assert_all_there, assert_kept, assert_one_writer, assert_safe
-from tests.lab.labs import evidence, removed_afterwards
+from tests.lab.labs import LAB, evidence, removed_afterwards
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
@@ -73,7 +73,7 @@ def put_the_api_first(lab: Lab) -> None:
 
 @pytest.fixture(params=RELEASES)
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Checkout]:
-    with removed_afterwards(f"released-{request.param}") as lab:
+    with removed_afterwards(f"{LAB}-{request.param}") as lab:
         made = Checkout(tmp_path_factory.mktemp("released"), request.param, lab)
         made.run("cluster", "--nodes", str(SPEC.nodes), "--mode", SPEC.mode)
         put_the_api_first(lab)

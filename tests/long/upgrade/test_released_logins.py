@@ -16,7 +16,7 @@ from rehearsal.aws import client
 from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import Cluster, without_speedups
 from tests.lab.judgement import assert_all_there, assert_one_writer
-from tests.lab.labs import CONNECT_S, WRITE_EVERY_S, fresh_lab
+from tests.lab.labs import CONNECT_S, LAB, WRITE_EVERY_S, fresh_lab
 from tests.lab.logins import test_directory as directory
 from tests.lab.operator.command import primacy
 from tests.lab.secrets.test_password_rotation import rotate, secret
@@ -36,7 +36,7 @@ def build_with(released: Checkout) -> None:
 
 
 def test_a_released_cluster_moves_to_all_of_it_without_a_failover(tmp_path_factory) -> None:
-    with fresh_lab("released-logins") as lab:
+    with fresh_lab(f"{LAB}-logins") as lab:
         build_with(Checkout(tmp_path_factory.mktemp("released"), "24e36fc", lab))
         place, secrets = tmp_path_factory.mktemp("controller"), Path(lab.environment()["PRIMACY_SECRETS_DIR"])
         operator = controller(Cluster(lab), place, secrets)

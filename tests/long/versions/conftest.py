@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,9 +10,7 @@ import pytest
 from ec2_lab.image.recipe import DEBIAN_OF
 from rehearsal.cluster import Cluster, ClusterSpec
 from rehearsal.scenarios.steps import TestRun
-from tests.lab.labs import fresh_lab, written_to
-
-LAB = os.environ.get("EC2_LAB_OF_TESTS", "versions")
+from tests.lab.labs import LAB, fresh_lab, written_to
 
 
 @pytest.fixture(scope="session", params=sorted(DEBIAN_OF))
@@ -25,7 +22,7 @@ def spec(request: pytest.FixtureRequest) -> ClusterSpec:
 @pytest.fixture(scope="session")
 def cluster(spec: ClusterSpec, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     log = tmp_path_factory.mktemp(f"postgres{spec.postgres}") / "site.log"
-    with fresh_lab(LAB, spec.postgres) as lab:
+    with fresh_lab(f"{LAB}-versions", spec.postgres) as lab:
         cluster = Cluster(lab)
         cluster.play("site.yml", spec, print, log)
         yield cluster
