@@ -62,13 +62,14 @@ def test_after_a_power_loss_the_standby_takes_over_and_the_old_primary_comes_bac
 
 
 def test_a_switchover_loses_nothing_and_needs_no_rewind(run: TestRun) -> None:
-    target = run.cluster.successor()
+    old, target = run.cluster.primary(), run.cluster.successor()
 
     step = switchover(run, to=target)
 
     assert_safe(step)
     assert step.lost == 0
     assert run.cluster.primary() == target
+    assert "name=rewind" not in run.cluster.journal(old, step.began_at)
 
 
 def test_a_killed_postmaster_costs_no_acknowledged_write(run: TestRun) -> None:
