@@ -41,7 +41,7 @@ INPUTS = (
 )
 PREFIX = "run-"  # only regions with this prefix are ever deleted
 MAX_AGE_S = 24 * 3600  # an older copy would start with an overdue backup
-FREE_BYTES = 12 << 30  # for one more region, of about 2.2 GB, and the labs that run meanwhile
+FREE_BYTES = 12 << 30  # for one more region, of 2 to 3 GB, and the labs that run meanwhile
 STARTING_S = 120  # a region that was asked for this recently may be about to be copied
 REGIONS = frozen.FrozenRegions(LabPaths("any").frozen)
 
