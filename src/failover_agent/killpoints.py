@@ -88,6 +88,7 @@ POINTS = {
     "synced-before-built": "the new directory is complete, the state file does not say so",
     "removed-before-enabled": "the new directory is removed, the old one is still disabled",
     "switched-before-unit": "the new directory can no longer be undone, the old version's files are in place",
+    "old-tablespace-before-link": "the old version's tablespace is moved, its data directory links elsewhere",
     # major upgrade, before the lease names the new version
     "upgrade-ordered-before-lease": "the order is recorded, the lease does not name it",
     "upgrade-named-before-stop": "the lease names the upgrade, clients are still served",
@@ -108,6 +109,7 @@ POINTS = {
     "granted-before-stop": "the holder granted the slot, PostgreSQL may run",
     "noted-before-rewind": "the rewind is recorded, nothing was changed",
     "marked-before-overwrite": "the marker exists, pg_rewind was not started",
+    "tablespace-link-before-isolated": "a link leads to pg_rewind's directory, the tablespace is not in it",
     "overwritten-before-unmark": "pg_rewind has ended, the marker still exists",
     "rewound-before-notes": "the directory is consistent, the state file still says rewinding",
     "rewound-before-start": "the directory is consistent, and nothing runs",

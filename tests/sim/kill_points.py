@@ -21,6 +21,8 @@ IN_ADAPTERS = {
     "placed-before-tablespaces",
     "tablespace-aside-before-place",
     "tablespace-placed-before-link",
+    "tablespace-link-before-isolated",
+    "old-tablespace-before-link",
     "marked-before-overwrite",
     "overwritten-before-unmark",
 }

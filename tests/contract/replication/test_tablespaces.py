@@ -32,6 +32,14 @@ class Died(BaseException):
     """The agent came to the point where it was told to die."""
 
 
+def die() -> None:
+    raise Died
+
+
+def contents(place: Path | str) -> dict[Path, bytes]:
+    return {path: path.read_bytes() for path in Path(place).rglob("*") if path.is_file()}
+
+
 @dataclass
 class Pair:
     db1: Node
@@ -130,9 +138,6 @@ def test_every_copy_brings_them_along_and_keeps_the_old_ones(pair: Pair) -> None
     ],
 )
 def test_an_agent_that_dies_while_they_take_their_places_leaves_whole_data(pair: Pair, point: str) -> None:
-    def die() -> None:
-        raise Died
-
     pair.copy()
     killpoints.arm(point, die)
     with pytest.raises(Died):

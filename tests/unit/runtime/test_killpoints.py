@@ -41,6 +41,8 @@ ON_DISK = {
     "placed-before-tablespaces",
     "tablespace-aside-before-place",
     "tablespace-placed-before-link",
+    "tablespace-link-before-isolated",
+    "old-tablespace-before-link",
     "marked-before-overwrite",
     "overwritten-before-unmark",
     "offered-before-promote",

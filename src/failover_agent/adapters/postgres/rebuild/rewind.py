@@ -1,8 +1,9 @@
 """Runs pg_rewind safely: with a dry run, a marker while it overwrites, and a copy of the diverged WAL.
 
 The steps: crash recovery, which loses nothing → a dry run until data flows (a failure here can be retried) →
-copy the WAL that only this node has → write the marker durably → pg_rewind → standby.signal → remove the
-marker. If the rewind is interrupted after the marker is written, the node is cloned.
+copy the WAL that only this node has → write the marker durably → pg_rewind, with the tablespaces set apart →
+standby.signal → remove the marker. If the rewind is interrupted after the marker is written, the node is
+cloned.
 """
 
 from __future__ import annotations
@@ -74,6 +75,8 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
     refuse_half_rewound(plan)
     try:
         options = _prepare(plan, upstream, progress)
+        theirs, own = tablespaces.by_oid(plan, upstream), plan.data_dir / "pg_tblspc"
+        tablespaces.refuse_missing(plan, (at for oid, at in theirs.items() if not (own / oid).exists()))
         kept, note = _keep_diverged(plan, upstream, progress)
         note_rewind(plan, upstream, str(kept))
     except AgentError as error:
@@ -87,7 +90,7 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
             expected=error.expected,
         ) from error
     crash_point("marked-before-overwrite")
-    with _fetched_removed(plan, options):
+    with _fetched_removed(plan, options), tablespaces.isolated(plan, theirs, utc_name()):
         _pg_rewind(plan, upstream, lambda percent: progress(f"rewind {percent} %"), *options)
     archive_status.leave_to_source(plan)
     crash_point("overwritten-before-unmark")

@@ -141,6 +141,7 @@ class ServerControl:
         refuse_half_rewound(self._plan)
         timelines.tidy(self._plan)
         tablespaces.settle(self._plan)
+        tablespaces.hide_old_versions(self._plan)
         if self._unit.processes():
             if self._postmaster() is not None:
                 raise PostgresFailed("PostgreSQL is already running", hint="Stop it first.")
