@@ -147,11 +147,13 @@ class Check:
         if _existing(new).stat().st_dev != plan.data_dir.stat().st_dev:
             value = f"on another file system than {plan.data_dir}, so files cannot be linked"
             yield refusal("directories", str(new), value, "Keep postgresql_data_dir on the data volume.")
-        if work.load().step not in (Step.UNUSABLE, Step.INITIALIZED):  # else `prepare` replaces them
-            for path in (new, *work.new_tablespaces(self._target.to_version)):
-                if path.exists() and any(path.iterdir()):
-                    hint = "It may hold the data of an earlier upgrade. Move it aside."
-                    yield refusal("directories", f"{path} on {plan.node}", "already contains files", hint)
+        hint = "It may hold the data of an earlier upgrade. Move it aside."
+        is_ours = work.load().step in (Step.UNUSABLE, Step.INITIALIZED)  # `prepare` replaces it
+        if not is_ours and new.exists() and any(new.iterdir()):
+            yield refusal("directories", f"{new} on {plan.node}", "already contains files", hint)
+        for path in work.new_tablespaces(self._target.to_version):
+            value = "already contains files" if any(path.iterdir()) else "already exists"
+            yield refusal("directories", f"{path} on {plan.node}", value, hint)
         move = "Move its contents to a tablespace outside the data directory, and drop it."
         for path in plan.data_dir.glob("pg_tblspc/*"):
             if path.resolve().is_relative_to(plan.data_dir.resolve()):

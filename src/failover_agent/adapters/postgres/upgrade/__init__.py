@@ -206,7 +206,8 @@ class LocalUpgrade:
                 f"{prepared.data_dir} was not prepared on {self._plan.node}",
                 hint="Run playbooks/upgrade_postgresql.yml, which prepares it.",
             )
-        if state.step is Step.INITIALIZED and (prepared.data_dir / CONTROL).exists():
+        is_taken = self._work.new_tablespaces(prepared.to_version)  # by another server, since `prepare`
+        if state.step is Step.INITIALIZED and (prepared.data_dir / CONTROL).exists() and not is_taken:
             return state
         preparation.make_room(self._work, prepared)
         return self._step("initdb", progress, partial(preparation.initialize, self._work, state))

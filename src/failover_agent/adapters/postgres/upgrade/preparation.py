@@ -84,11 +84,11 @@ def make_room(work: Workspace, prepared: Prepared) -> None:
         )
     remove_unused(work)
     for directory in (new, *work.new_tablespaces(prepared.to_version)):
-        if directory.exists() and any(directory.iterdir()):
+        if directory.exists() and (directory != new or any(directory.iterdir())):
             raise UpgradeFailed.about(
                 f"{directory} on {plan.node}",
-                value="contains files",
-                expected="an empty directory, or none",
+                value="contains files" if any(directory.iterdir()) else "exists",
+                expected="an empty directory, or none" if directory == new else "no such directory",
                 hint="It may hold the data of an earlier upgrade. Move it aside, and run the upgrade again.",
             )
 

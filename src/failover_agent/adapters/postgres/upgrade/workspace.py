@@ -111,7 +111,8 @@ class Workspace:
         with contextlib.suppress(OSError):  # it is gone already, or on another file system
             new.rename(self.make(self.path / "trash") / uuid.uuid4().hex)
             files.sync_directory(new.parent)
-        for directory in (*self.new_tablespaces(state.to_version), new):
+        has_tablespaces = state.step in (Step.BEGUN, Step.BUILT)  # otherwise they are another server's
+        for directory in (*(self.new_tablespaces(state.to_version) if has_tablespaces else ()), new):
             remove_tree(directory)
         self.bundle.unlink(missing_ok=True)
 
