@@ -23,8 +23,8 @@
         ~ upgrade__plan.held ~ ' clones it; the old postgresql_version with -e upgrade_go_back=' ~ primacy_cluster
         ~ ' returns to it and loses every write since the upgrade.' if upgrade__is_held else '' }}
       - >-
-        {{ 'The upgraded data is kept on the other nodes in directories named *.abandoned-TIME; delete them when you no longer need it.'
-        if upgrade__plan.step == 'go_back' else '' }}
+        {{ 'The upgraded data is kept on the other nodes in directories named *.abandoned-upgrade-TIME, and its tablespaces in'
+        ~ ' primacy-kept-upgrade-TIME; delete them when you no longer need it.' if upgrade__plan.step == 'go_back' else '' }}
       - >-
         {{ 'The old data directories keep the space of tables that you drop or rewrite. To delete them and the old packages, run this'
         ~ ' playbook with -e upgrade_remove_old=true.'

@@ -29,6 +29,8 @@ AGENT, SERVER = "failover-agent.service", "primacy-postgresql.service"
 FINISH = "failover-upgrade-finish.service"
 AGENT_CONFIG = "etc/failover-agent/agent.yml"
 DATA_NOTES = ("promotion", "incarnation", "upgrading")  # the agent's state files that describe the data
+ABANDONED = ".abandoned-upgrade-"
+KEPT, OLD = "primacy-kept-", "pgsql_tmp.primacy-"  # in a tablespace's location, as the agent names them
 Run = Callable[..., "subprocess.CompletedProcess[str]"]
 
 
@@ -115,8 +117,10 @@ class Node:
             work = f"{plan['data_dir']}.upgrade"  # its state would tell the next upgrade that one is over
             for directory in map(self._at, (plan["data_dir"], work, plan["from_data_dir"])):
                 if directory.exists():
-                    directory.rename(f"{directory}.abandoned-{suffix}")
+                    directory.rename(f"{directory}{ABANDONED}{suffix}")
                     _sync(directory.parent)
+                for kept in directory.parent.glob(f"{directory.name}{ABANDONED}*"):
+                    _keep_tablespaces(kept)
             self._remove(*(f"../{note}.json" for note in DATA_NOTES))
             self._install()
         self._remove("../upgrading.json", "switching")
@@ -137,6 +141,9 @@ class Node:
             if path != live["data_dir"] and directory.exists():
                 for tablespace in directory.glob(f"pg_tblspc/*/PG_{version}_*"):
                     shutil.rmtree(tablespace)
+                for place in map(Path.resolve, directory.glob("pg_tblspc/*")):
+                    if place.name.startswith(OLD) and place.exists():
+                        shutil.rmtree(place)
                 shutil.rmtree(f"{directory}.upgrade", ignore_errors=True)  # pg_upgrade's logs
                 if directory.parent != self._at(live["data_dir"]).parent:
                     (directory.parent / "ballast").unlink(missing_ok=True)  # the agent has made another
@@ -197,6 +204,33 @@ class Node:
 
     def _at(self, path: str) -> Path:
         return self._root / path.lstrip("/")
+
+
+def _keep_tablespaces(data_dir: Path) -> None:
+    """Move the tablespaces of a directory that was set aside, so that its links never lead to live data."""
+    for link in data_dir.glob("pg_tblspc/*"):
+        if not link.is_symlink() or link.readlink().name.startswith(KEPT):
+            continue
+        place = link.readlink()
+        location = place.parent if place.name.startswith((OLD, "primacy-")) else place
+        if not location.exists():
+            continue  # the operator has removed it
+        kept, owner = location / f"{KEPT}upgrade-{data_dir.name.rpartition('-')[2]}", data_dir.stat()
+        kept.mkdir(mode=0o700, exist_ok=True)
+        os.chown(kept, owner.st_uid, owner.st_gid)
+        version = (data_dir / "PG_VERSION").read_text().strip()
+        hidden = location / f"{OLD}{version}"  # the agent may have moved it there and not yet relinked it
+        for tablespace in {*place.glob(f"PG_{version}_*"), *hidden.glob("PG_*")}:
+            tablespace.rename(kept / tablespace.name)
+        if hidden.exists():
+            hidden.rmdir()
+        _sync(kept)
+        _sync(location)
+        fresh = data_dir / ".new-link"
+        fresh.unlink(missing_ok=True)
+        fresh.symlink_to(kept)
+        fresh.replace(link)
+        _sync(link.parent)
 
 
 def _postgres(root: Path) -> dict[str, Any]:

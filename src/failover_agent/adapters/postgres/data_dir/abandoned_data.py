@@ -2,6 +2,9 @@
 
 A clone is built beside the old data directory, which does not fit on a volume that is more than half full.
 The user has agreed to discard that data, and pg_rewind would have overwritten it. Its WAL is kept.
+
+Only a directory named `*.discarding-TIME` is emptied. It then becomes `*.abandoned-TIME`, like the data that
+going back from a major upgrade keeps.
 """
 
 from __future__ import annotations
@@ -10,10 +13,10 @@ import contextlib
 import shutil
 
 from failover_agent.adapters.linux import files
-from failover_agent.adapters.postgres.data_dir import on_disk
+from failover_agent.adapters.postgres.data_dir import on_disk, tablespaces
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.rebuild import rewind
-from failover_agent.adapters.postgres.rebuild.initdb_and_clone import utc_name
+from failover_agent.adapters.postgres.rebuild.initdb_and_clone import moment_of, utc_name
 from failover_agent.core.replication.history import restored_timeline
 from failover_agent.errors import AgentError, PostgresFailed
 from failover_agent.killpoints import crash_point
@@ -24,16 +27,20 @@ def discard(plan: PostgresPlan, upstream: str, half_restored: bool) -> None:
     data_dir = plan.data_dir
     try:
         if (data_dir / "base").exists() and (half_restored or _predates_restore(plan, upstream)):
-            data_dir.rename(data_dir.with_name(f"{data_dir.name}.abandoned-{utc_name()}"))
+            tablespaces.settle(plan)
+            data_dir.rename(data_dir.with_name(f"{data_dir.name}.discarding-{utc_name()}"))
             files.sync_directory(data_dir.parent)
             crash_point("abandoned-before-removal")
-        for base in data_dir.parent.glob(f"{data_dir.name}.abandoned-*/base"):
-            for link in base.parent.glob("pg_tblspc/*"):
-                for directory in link.glob(f"PG_{plan.version}_*"):
+        live = {link.resolve() for link in data_dir.glob("pg_tblspc/*")}
+        for old in data_dir.parent.glob(f"{data_dir.name}.discarding-*"):
+            for link in old.glob("pg_tblspc/*"):
+                for directory in () if link.resolve() in live else link.glob(f"PG_{plan.version}_*"):
                     shutil.rmtree(directory)
                 if link.is_symlink():
                     files.remove_durably(link)  # the clone's tablespace takes that place
-            shutil.rmtree(base)
+            with contextlib.suppress(FileNotFoundError):
+                shutil.rmtree(old / "base")
+            old.rename(old.with_name(f"{data_dir.name}.abandoned-{moment_of(old)}"))
     except OSError as error:
         raise PostgresFailed(
             f"the data from before the restore could not be removed: {error}", hint="Check the volume."
