@@ -58,7 +58,7 @@ class Files:
         return done.out.strip(), [] if done.ok else complaints(done.err, "LOG|FATAL") or [done.last_words()]
 
     def _unusable(self, said: str) -> Finding:
-        hint = "Correct postgresql_settings or postgresql_hba_entries, and run playbooks/site.yml."
+        hint = "Correct postgresql_settings or postgresql_hba_entries, and run the upgrade again."
         return refusal("settings", f"the configuration for PostgreSQL {self._version}", said, hint)
 
     def _rejected(self) -> Iterator[Finding]:
@@ -78,7 +78,7 @@ class Files:
         why = re.sub(r' in file ".*" line \d+', "", error)
         for path, hint in (  # the file whose value counts comes first
             (self._auto, f"Run ALTER SYSTEM RESET {named[1]} on {self._scratch.plan.node}."),
-            (self._conf, "Change or remove it in postgresql_settings, and run playbooks/site.yml."),
+            (self._conf, "Change or remove it in postgresql_settings, and run the upgrade again."),
         ):
             text = _read(path)
             if written := line.findall(text):

@@ -259,6 +259,12 @@ def test_another_icu_needs_the_operators_consent() -> None:
     assert objects(accepted, "collations", "warning")
 
 
+def test_a_rejected_setting_needs_no_playbook_that_refuses_meanwhile(obstructed: Report) -> None:
+    [hint] = [one["hint"] for one in obstructed["findings"] if one["object"] == "work_mem in postgresql.conf"]
+
+    assert hint.endswith("run the upgrade again.")
+
+
 def test_a_minor_release_that_predates_the_old_servers_is_refused(primary: Node) -> None:
     """It rejects the internal column options of the old server. This one is unknown to every release."""
     primary.sql("CREATE TABLE t (id int)")
