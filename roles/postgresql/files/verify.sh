@@ -20,5 +20,5 @@ select 'problem: pg_ident.conf line ' || line_number || ': ' || error from pg_id
 select case when name in ('max_connections', 'max_worker_processes', 'max_wal_senders', 'max_prepared_transactions', 'max_locks_per_transaction')
   then case when coalesce((select f.setting from pg_file_settings f where f.name = s.name order by f.seqno desc limit 1), boot_val)::numeric
     < setting::numeric then 'lower: ' else 'restart: ' end
-  else 'restart: ' end || name from pg_settings s where pending_restart;
+  else 'restart: ' end || name from pg_settings s where pending_restart and name !~ '^recovery_target';
 SQL

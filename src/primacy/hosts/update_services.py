@@ -24,13 +24,14 @@ ARCHIVER_S = 2.0  # after the shutdown checkpoint
 BOOT_S = 600.0  # for all services; those of low priority start late on a busy host
 
 # A standby runs with at least its primary's value of these five, whatever its files say.
+# The recovery target of a finished restore has no effect.
 _PENDING = """
 SELECT name, name IN ('max_connections', 'max_worker_processes', 'max_wal_senders',
                       'max_prepared_transactions', 'max_locks_per_transaction')
        AND CASE WHEN vartype = 'integer' AND unit IS NULL THEN coalesce(
            (SELECT f.setting FROM pg_file_settings f WHERE f.name = s.name ORDER BY seqno DESC LIMIT 1),
            boot_val)::numeric < setting::numeric END AS lower
-  FROM pg_settings s WHERE pending_restart ORDER BY name"""
+  FROM pg_settings s WHERE pending_restart AND name !~ '^recovery_target' ORDER BY name"""
 _DEFAULT_COLLATIONS = """
 SELECT datname, datallowconn, pg_database_collation_actual_version(oid) AS version FROM pg_database
  WHERE datconnlimit <> -2"""

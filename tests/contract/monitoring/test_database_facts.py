@@ -17,6 +17,7 @@ import pytest
 
 from failover_agent.monitor.alerts import metrics
 from failover_agent.monitor.alerts.database import Database
+from primacy.hosts import update_services
 from tests.contract.postgres_nodes import USER, newest_bin_dir, until
 
 pytestmark = pytest.mark.slow
@@ -105,6 +106,19 @@ def test_slots_ages_connections_and_pending_restarts_follow_the_server(servers: 
     assert exported
     assert exported["primacy_postgres_xid_age"] == after["xid_age"]
     database.close()
+
+
+def test_the_target_of_a_finished_restore_needs_no_restart(servers: Servers) -> None:
+    servers.sql(PRIMARY, "ALTER SYSTEM SET recovery_target_inclusive = off")
+    servers.control(PRIMARY, "restart")
+    database = servers.database(PRIMARY)
+    fresh(database)
+    servers.sql(PRIMARY, "ALTER SYSTEM RESET recovery_target_inclusive", "SELECT pg_reload_conf()")
+
+    with servers.connect(PRIMARY) as session:
+        until(lambda: session.execute("SELECT 1 FROM pg_settings WHERE pending_restart").rowcount == 1)
+        assert session.execute(update_services._PENDING).fetchall() == []
+        assert fresh(database)["pending_restart"] == []
 
 
 def test_primary_and_standby_leader_measure_the_lag_and_an_idle_writer_has_none(servers: Servers) -> None:

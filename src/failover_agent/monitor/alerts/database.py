@@ -46,7 +46,8 @@ SELECT json_build_object(
   'xid_age', (SELECT max(age(datfrozenxid)) FROM databases),
   'multixact_age', (SELECT max(mxid_age(datminmxid)) FROM databases),
   'oldest_database', (SELECT datname FROM databases ORDER BY age(datfrozenxid) DESC, datname LIMIT 1),
-  'pending_restart', array(SELECT name FROM pg_settings WHERE pending_restart ORDER BY name),
+  'pending_restart', array(  -- the recovery target of a finished restore has no effect
+    SELECT name FROM pg_settings WHERE pending_restart AND name !~ '^recovery_target' ORDER BY name),
   'slots', array(
     SELECT json_build_object(
       'name', slot_name,
