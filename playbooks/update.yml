@@ -64,7 +64,9 @@
   tasks:
     - name: Update the extensions on the primary
       ansible.builtin.include_role: {name: update, tasks_from: extensions}
-      when: groups['db'] | difference(groups['update_nodes']) | length == 0 # a skipped node lacks their new libraries
+      when:
+        - update_packages | default('all') != 'none'
+        - groups['db'] | difference(groups['update_nodes']) | length == 0 # a skipped node lacks their new libraries
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml

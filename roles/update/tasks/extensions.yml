@@ -10,7 +10,9 @@
   ansible.builtin.command:
     argv: >-
       {{ ['/opt/failover-agent/current/venv/bin/python', '-m', 'failover_agent.upgrade', 'extensions', '--json']
+      + ['--pinned', postgresql_extensions | default([], true) | selectattr('version', 'defined') | selectattr('version') | list | to_json]
       + (['--check'] if ansible_check_mode else []) }}
+    expand_argument_vars: false
   register: update__extensions
   changed_when: update__extensions.rc == 0 and (update__extensions.stdout | from_json).extensions | length > 0
   failed_when: false

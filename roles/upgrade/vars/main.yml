@@ -36,6 +36,7 @@ upgrade__request:
 upgrade__plan_fields:
   hold_back: "{{ upgrade__plan.step == 'upgrade' and inventory_hostname == upgrade__plan.held }}"
   allow_reindex: "{{ upgrade_allow_reindex | bool }}"
+  pinned_extensions: "{{ postgresql_extensions | default([], true) | selectattr('version', 'defined') | selectattr('version') | list }}"
   joins: "{{ upgrade__plan.step == 'join' }}"
   goes_back: "{{ upgrade__plan.step == 'go_back' }}"
   is_fallback: "{{ upgrade__plan.step == 'go_back' and inventory_hostname == upgrade__plan.held }}"

@@ -61,7 +61,7 @@ def finish(plan: PostgresPlan, asked: argparse.Namespace) -> Report:
 
 def update_extensions(plan: PostgresPlan, asked: argparse.Namespace) -> Report:
     """Update the outdated extensions of every database."""
-    found = extensions.outdated(plan) if asked.check else extensions.update(plan)
+    found = (extensions.outdated if asked.check else extensions.update)(plan, asked.pinned)
     return {"ok": not any(one.error for one in found), "extensions": [asdict(one) for one in found]}
 
 
@@ -82,6 +82,8 @@ def main() -> None:
         command.add_argument("--json", action="store_true", help="print the result as JSON")
         if name in ("finish", "extensions"):
             command.add_argument("--check", action="store_true", help="only report what is left to do")
+        if name == "extensions":
+            command.add_argument("--pinned", type=json.loads, default=(), help="JSON: those to leave alone")
     asked = parser.parse_args()
     for number in (signal.SIGTERM, signal.SIGHUP):  # unwind, so that the scratch server is removed
         signal.signal(number, lambda received, _: sys.exit(128 + received))

@@ -126,9 +126,9 @@ def unqualified_names(plan: PostgresPlan) -> Iterator[Finding]:
             )
 
 
-def extension_updates(scratch: PostgresPlan) -> Iterator[Finding]:
+def extension_updates(scratch: PostgresPlan, pinned: extensions.Pinned) -> Iterator[Finding]:
     """Update the extensions on the scratch server, which has every database's schema."""
-    for one in extensions.update(scratch):
+    for one in extensions.update(scratch, pinned):
         if one.error:
             yield warning(
                 "extension_updates",

@@ -110,7 +110,7 @@ class Check:
                         yield from rehearsal.schemas(tuple(self._findings))
                 if "restore_s" in self._measured and "schema" not in self._refused():
                     with scratch.running(usable):
-                        yield from afterwards.extension_updates(scratch.plan)
+                        yield from afterwards.extension_updates(scratch.plan, self._target.pinned_extensions)
 
     def _backups(self, scratch: Scratch) -> Iterator[Finding]:
         """A pgBackRest that is older than the new version would fail only after the point of no return."""

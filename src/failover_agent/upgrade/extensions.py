@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 import psycopg
@@ -23,6 +24,7 @@ SELECT e.extname, e.extversion, a.default_version,
   FROM pg_extension e JOIN pg_available_extensions a ON a.name = e.extname
  WHERE e.extversion <> a.default_version ORDER BY e.oid
 """
+Pinned = Sequence[Mapping[str, object]]  # the entries of `postgresql_extensions` that have a version
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,22 +36,23 @@ class Outdated:
     error: str = ""  # why the update failed
 
 
-def outdated(plan: PostgresPlan) -> list[Outdated]:
+def outdated(plan: PostgresPlan, pinned: Pinned = ()) -> list[Outdated]:
     """Return the extensions that ALTER EXTENSION UPDATE can update. Raises PostgresFailed.
 
     That excludes one without an update path, as when it is newer than the package's default version.
     """
+    left_alone = {(str(one["database"]), one["name"]) for one in pinned}
     return [
         Outdated(database, name, installed, available)
         for database in databases.names(plan)
         for name, installed, available, has_path in databases.rows(plan, _OUTDATED, database)
-        if has_path
+        if has_path and (database, name) not in left_alone
     ]
 
 
-def update(plan: PostgresPlan) -> list[Outdated]:
+def update(plan: PostgresPlan, pinned: Pinned = ()) -> list[Outdated]:
     """Update each outdated extension; one that fails does not stop the others. Raises PostgresFailed."""
-    return [replace(extension, error=_update(plan, extension)) for extension in outdated(plan)]
+    return [replace(extension, error=_update(plan, extension)) for extension in outdated(plan, pinned)]
 
 
 def _update(plan: PostgresPlan, extension: Outdated) -> str:

@@ -27,6 +27,7 @@ from failover_agent.upgrade.target import KEEPS_STATISTICS, Target
 
 LOOK_S = 0.5
 PERMISSION_S = 300.0
+FOREIGN_TIMEOUT = "10min"  # for each table: its server may never answer
 BACKUP, DONE = "backup", "done"
 _INDEX_FILES = "index_files"
 _PREFIX = "primacy.upgrade_"
@@ -35,6 +36,7 @@ _TABLES = """
 SELECT oid::regclass::text FROM pg_class
  WHERE relkind IN ('r', 'm', 'p') AND NOT relispartition AND relpersistence <> 't' ORDER BY relpages
 """
+_FOREIGN_TABLES = "SELECT oid::regclass::text FROM pg_class WHERE relkind = 'f' AND NOT relispartition"
 _LOCAL_PARTITIONS = """
 SELECT relid::text FROM pg_partition_tree(%s::regclass) JOIN pg_class c ON c.oid = relid
  WHERE level > 0 AND relkind = 'r'
@@ -56,6 +58,7 @@ class Finish:
             "extensions": self._update_extensions,
             "indexes": self._rebuild_indexes,
             "statistics": self._analyze,
+            **({"foreign_statistics": self._analyze_foreign} if coarse else {}),
         }
 
     def report(self) -> dict[str, object]:
@@ -150,8 +153,21 @@ class Finish:
         if failed:
             raise PostgresFailed(listed(failed), hint="Remove the cause; ANALYZE is tried again.")
 
+    def _analyze_foreign(self) -> None:
+        """Analyze the foreign tables, which autovacuum never does. A failure is only logged."""
+        for database in databases.names(self._plan):
+            with databases.connect(self._plan, database, statement_timeout=FOREIGN_TIMEOUT) as connection:
+                for (table,) in connection.execute(_FOREIGN_TABLES).fetchall():
+                    try:
+                        connection.execute(sql.SQL("ANALYZE {}").format(sql.SQL(table)))
+                    except psycopg.Error as error:
+                        if connection.broken:
+                            raise
+                        why = f'{table} in "{database}": {databases.reason(error)}'
+                        print(f"event=foreign-table-not-analyzed why={why!r}", file=sys.stderr, flush=True)
+
     def _update_extensions(self) -> None:
-        failed = [one for one in extensions.update(self._plan) if one.error]
+        failed = [one for one in extensions.update(self._plan, self._target.pinned_extensions) if one.error]
         if failed:
             raise PostgresFailed(
                 "; ".join(f'{one.name} in database "{one.database}": {one.error}' for one in failed),

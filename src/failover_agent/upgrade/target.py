@@ -9,6 +9,7 @@ from pathlib import Path
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import ConfigRefused
 from failover_agent.ports import Prepared
+from failover_agent.upgrade.extensions import Pinned
 
 KEEPS_STATISTICS = 18  # the oldest version whose pg_upgrade does
 
@@ -16,6 +17,7 @@ KEEPS_STATISTICS = 18  # the oldest version whose pg_upgrade does
 @dataclass(frozen=True, slots=True)
 class Target(Prepared):
     allow_reindex: bool = False  # the operator accepts that indexes are wrong until they are rebuilt
+    pinned_extensions: Pinned = ()
 
 
 def folder(plan: PostgresPlan) -> Path:

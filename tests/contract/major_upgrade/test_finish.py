@@ -16,7 +16,7 @@ import pytest
 
 from failover_agent.adapters.postgres.upgrade import prepare
 from failover_agent.errors import BackupElsewhere, BackupFailed
-from failover_agent.upgrade import extensions
+from failover_agent.upgrade import extensions, target
 from failover_agent.upgrade.finish import Finish
 from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node
 from tests.contract.major_upgrade.test_checks import check, refusals, target_of, value
@@ -141,6 +141,41 @@ def test_an_extension_that_cannot_be_updated_does_not_hold_up_the_others() -> No
         ]
         assert [bool(one.error) for one in updated] == [True, False]
         assert extensions.outdated(primary.plan) == listed[:1]
+
+
+def test_a_declared_version_of_an_extension_is_left_alone() -> None:
+    pinned = [{"name": "hstore", "database": "postgres", "version": "1.4"}]
+    with node(17, 18) as primary:
+        create(primary)
+        for database in ("postgres", "template1"):
+            primary.sql(OLD_HSTORE, database)
+        plan = asdict(primary.prepared) | {"to_version": 17, "pinned_extensions": pinned}
+        (primary.plan.state_dir / "upgrade/plan.json").write_text(json.dumps(plan, default=str))
+
+        assert Finish(primary.plan, target.load(primary.plan), lambda: None).run()["ok"]
+
+        assert primary.sql(HSTORE) == "1.4" != primary.sql(HSTORE, "template1")
+        assert command(primary, "extensions", "--pinned", json.dumps(pinned))[1]["extensions"] == []
+        assert primary.sql(HSTORE) == "1.4"
+
+
+def test_foreign_tables_are_analyzed_and_a_broken_one_fails_nothing(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    with node(15, 17) as old:
+        create(old)
+        old.sql("""
+        CREATE EXTENSION file_fdw;
+        CREATE SERVER files FOREIGN DATA WRAPPER file_fdw;
+        CREATE FOREIGN TABLE broken (n int) SERVER files OPTIONS (filename 'missing');
+        CREATE FOREIGN TABLE far (n int) SERVER files OPTIONS (filename 'PG_VERSION');
+        """)
+        new = upgrade(old)
+
+        assert Finish(new.plan, target_of(old), lambda: None).run()["ok"]
+
+        assert new.sql("SELECT count(*) FROM pg_stats WHERE tablename = 'far'") == "1"
+        assert "public.broken" in capsys.readouterr().err
 
 
 def command(server: Node, *words: str) -> tuple[int, dict[str, Any]]:
