@@ -10,9 +10,11 @@
   ansible.builtin.command:
     argv: >-
       {{ ['/opt/failover-agent/current/venv/bin/python', '-m', 'failover_agent.upgrade', 'extensions', '--json']
-      + ['--pinned', postgresql_extensions | default([], true) | selectattr('version', 'defined') | selectattr('version') | list | to_json]
+      + (['--pinned', update__pinned | to_json] if update__pinned else [])
       + (['--check'] if ansible_check_mode else []) }}
     expand_argument_vars: false
+  vars:
+    update__pinned: "{{ postgresql_extensions | default([], true) | selectattr('version', 'defined') | selectattr('version') | list }}"
   register: update__extensions
   changed_when: update__extensions.rc == 0 and (update__extensions.stdout | from_json).extensions | length > 0
   failed_when: false
@@ -26,7 +28,9 @@
     msg: >-
       ExtensionNotUpdated: {{ update__extensions.stdout }} {{ update__extensions.stderr }} All hosts are up to date. HINT: if a view or
       another object depends on the extension, drop it, run this playbook again, and create it again.
-  when: update__extensions.rc | default(0) != 0 and 'No module named failover_agent.upgrade' not in update__extensions.stderr
+  when:
+    - update__extensions.rc | default(0) != 0
+    - "update__extensions.stderr is not search('No module named failover_agent.upgrade|unrecognized arguments: --pinned')"
 
 - name: Report the extensions
   ansible.builtin.debug:
