@@ -15,17 +15,43 @@ from tests.sim.history import History
 from tests.sim.regions.history import Crossing, Order, PairHistory
 
 FORWARDED_S = 2.0  # an order reaches the lease holder within this time
+LASTS_S = 21.0  # a write permission, on the slowest clock
+READS_TO_TELL = 6  # of the witness by a detached cluster: it has written the witness by then
+
+
+def _unkept(h: PairHistory, cluster: str) -> tuple[float, float]:
+    """Return the span in which `cluster` may write, although its partner was told that it is gone (X6).
+
+    It was the operator's part to keep it from the witness, until the partner had the chance to write that.
+    """
+    partner = next(name for name in h.clusters if name != cluster)
+    if partner not in h.alone:
+        return (math.inf, math.inf)
+    at, as_writer = h.alone[partner]
+    ordered = min(o.begin for o in h.orders if o.cluster == partner and o.says_gone)
+    chances = [r.at for r in h.reads if r.cluster == partner and r.at > at and r.is_reliable]
+    told = min(chances[READS_TO_TELL:], default=math.inf)
+    reads = (r for r in h.reads if r.cluster == cluster and r.is_attached and not r.has_ended)
+    times = [r.at for r in reads if ordered <= r.at < told] + ([at] if as_writer else [])
+    return (min(times), max(times) + LASTS_S) if times else (math.inf, math.inf)
 
 
 def _as_one(h: PairHistory) -> History:
     """Merge the windows and acknowledgements of both clusters, for as long as only one may write."""
-    until = h.parted_at
-    if not h.has_witness:  # then it is the operator who makes sure that the writer has stopped
-        until = min([until, *(o.begin for o in h.orders if o.step == "takeover")])
+    until, spans = h.parted_at, {name: _unkept(h, name) for name in h.clusters}
+    for o in h.orders:
+        first, last = spans[o.cluster]
+        if not h.has_witness and (o.step == "takeover" or o.says_gone):
+            until = min(until, o.begin)  # it is the operator who makes sure that the writer has stopped
+        elif o.step == "takeover" and o.words["accept_loss"] and first <= o.end and o.begin <= last - LASTS_S:
+            until = min(until, max(o.begin, first))  # the witness, which knew nothing, gave it a later term
     both = History(0, "", 0.0, 0, ())
     for name, own in h.clusters.items():
-        both.windows += [replace(x, node=f"{name}.{x.node}") for x in own.windows if x.begin < until]
-        both.acks += [replace(x, node=f"{name}.{x.node}") for x in own.acks if x.at < until]
+        first, last = spans[name]
+        windows = (x for x in own.windows if x.begin < until and not first <= min(x.end, until) <= last)
+        acks = (x for x in own.acks if x.at < until and not first <= x.at <= last)
+        both.windows += [replace(x, node=f"{name}.{x.node}") for x in windows]
+        both.acks += [replace(x, node=f"{name}.{x.node}") for x in acks]
     return both
 
 

@@ -38,6 +38,21 @@ class Order:
     end: float = math.inf
     answer: Mapping[str, object] | None = None
 
+    @property
+    def says_gone(self) -> bool:
+        return self.words.get("partner_is_gone") is True
+
+
+@dataclass(frozen=True, slots=True)
+class WitnessRead:
+    """A node of `cluster` read the witness."""
+
+    at: float
+    cluster: str
+    is_attached: bool  # its lease
+    is_reliable: bool  # no fault was on its way to the witness
+    has_ended: bool  # the witness said so
+
 
 @dataclass(frozen=True, slots=True)
 class Replaced:
@@ -66,4 +81,6 @@ class PairHistory:
     orders: list[Order] = field(default_factory=list)
     replaced: list[Replaced] = field(default_factory=list)
     quiet: list[Quiet] = field(default_factory=list)
-    parted_at: float = math.inf  # when a standby cluster was detached: both may write from then on
+    reads: list[WitnessRead] = field(default_factory=list)
+    alone: dict[str, tuple[float, bool]] = field(default_factory=dict)  # when it detached; as the writer?
+    parted_at: float = math.inf  # when an operator made two clusters of the pair: both may write from then on

@@ -60,10 +60,23 @@ class Pair:
         if was is not None and before is not None and before.follows and not item.follows:
             how = "takeover" if was.state == "taking over" else "switchover"
             self._begun[cluster.name] = (how if own.is_attached else "detach", host.name, self.scheduler.now)
-            if not own.is_attached:
-                self.history.parted_at = min(self.history.parted_at, self.scheduler.now)
+        if before is not None and before.is_paired and not own.is_attached:
+            self._detached(cluster, as_writer=not before.follows)
         if was is None or (was.state, was.term) != (own.state, own.term):
             cluster.trigger(host, own.state)
+
+    def _detached(self, cluster: Cluster, *, as_writer: bool) -> None:
+        """Two writers are wanted after a plain detach of a standby cluster, or after a detach of each."""
+        h, now = self.history, self.scheduler.now
+        orders = [o for o in h.orders if o.step == "detach"]
+        own = [o for o in orders if o.cluster == cluster.name]
+        if any(o.says_gone for o in own):
+            h.alone[cluster.name] = (now, as_writer)
+        is_plain = not as_writer and not (own and all(o.says_gone for o in own))
+        theirs = cluster.partner.item()
+        is_second = bool(own) and len(own) < len(orders) and theirs is not None and not theirs.is_paired
+        if is_plain or (is_second and h.alone):
+            h.parted_at = min(h.parted_at, now)
 
     def promoted(self, cluster: Cluster, host: Host) -> None:
         """At the first promotion of a term, the cluster inherits the promises that its WAL keeps."""

@@ -10,6 +10,7 @@ from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import AgentError
 from tests.sim.host import Host
 from tests.sim.network import Network
+from tests.sim.regions.history import WitnessRead
 
 if TYPE_CHECKING:
     from tests.sim.regions.cluster import Cluster
@@ -64,7 +65,19 @@ class SimWitness:
         return self._cluster.network.call(self._host, self._cluster.witness_ways, work, WITNESS_TIMEOUT_S)
 
     def notes(self, prefix: str) -> Mapping[str, Mapping[str, str]] | Unknown:
-        return self._call(lambda: self._cluster.pair.witness.notes(prefix))
+        def reads() -> Mapping[str, Mapping[str, str]] | Unknown:
+            cluster, item = self._cluster, self._cluster.item()
+            found = cluster.pair.witness.notes(prefix)
+            has_ended = not isinstance(found, Unknown) and found.get(prefix, {}).get("ended") == "yes"
+            is_reliable = sum(map(len, cluster.witness_ways.values())) == 1
+            cluster.pair.history.reads.append(
+                WitnessRead(
+                    cluster.scheduler.now, cluster.name, bool(item and item.is_paired), is_reliable, has_ended
+                )
+            )
+            return found
+
+        return self._call(reads)
 
     def replace_note(
         self, key: str, value: Mapping[str, str], *, before: Mapping[str, str] | None

@@ -20,11 +20,13 @@ from tests.sim.regions.cluster import Cluster
 from tests.sim.regions.faults import RegionFaults
 from tests.sim.regions.history import Order, Quiet
 from tests.sim.regions.operators import order, take_over
+from tests.sim.regions.outages import Outages
 from tests.sim.regions.pair import Pair
 from tests.sim.regions.postgres import postgres_of
 from tests.sim.regions.stories import Stories
 
 FIRST_SEED = 3_000_000
+ANY_COMMAND_SEED = 3_500_000  # from here on, the operator uses every command and flag
 HEALS_S = 100.0  # and 6 ttl: a takeover's wait, and one rewind after another
 AGAIN_S = 2.0  # between two of the operator's attempts
 
@@ -45,7 +47,7 @@ def phases(pair: Pair) -> None:
 
 def _under_faults(pair: Pair, dice: random.Random) -> None:
     faults = RegionFaults(pair, dice)
-    seconds = Stories(pair, dice, faults).begin()
+    seconds = (Outages if pair.seed >= ANY_COMMAND_SEED else Stories)(pair, dice, faults).begin()
     if dice.random() < 0.4:
         faults.unleash(seconds)
     for cluster in pair.clusters:
