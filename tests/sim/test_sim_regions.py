@@ -10,6 +10,7 @@ import math
 import pytest
 
 from failover_agent import killpoints
+from failover_agent.runtime.regions.answers import partner_status
 from failover_agent.runtime.regions.steps import Step
 from tests.sim.health import primary_of
 from tests.sim.hunt import run_all
@@ -32,6 +33,11 @@ ONCE_WRONG = (3000123, 3000154, 3001849, 3003912, 3004409, 3006456)  # each show
     [
         pytest.param(ONCE_WRONG, id="once wrong"),
         pytest.param(range(run.FIRST_SEED, run.FIRST_SEED + SEEDS), id="the first", marks=pytest.mark.slow),
+        pytest.param(
+            range(run.ANY_COMMAND_SEED, run.ANY_COMMAND_SEED + SEEDS),
+            id="any command",
+            marks=pytest.mark.slow,
+        ),
     ],
 )
 def test_pairs_show_no_anomaly(seeds) -> None:
@@ -85,6 +91,77 @@ def test_a_takeover_that_a_switchover_overtakes_reports_no_loss(healthy, monkeyp
     assert healthy.scheduler.run(healthy.scheduler.now + 30, lambda: takeover.answer is not None)
     assert (takeover.answer["writer"], takeover.answer["changed"]) == (standby.name, False)
     assert not takeover.answer.get("loss")
+
+
+def answer(cluster, step: str, **words: object):
+    given, scheduler = order(cluster, cluster.dice_for("test"), step, **words), cluster.scheduler
+    assert scheduler.run(scheduler.now + 100, lambda: given.answer is not None)
+    return given.answer
+
+
+def pair_status(cluster):
+    life, found = cluster.in_service()[0].life, []
+    agent = life.agent
+    life.spawn("status", lambda: found.append(partner_status(agent.context, cluster.item(), agent.report())))
+    cluster.pair.run(0.5)
+    return found[0]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", ["region_lost", "region_cut_off"])
+@pytest.mark.parametrize("reaches", ["witness", "partner", "neither"])
+def test_a_writer_that_was_said_to_be_gone_never_writes_again(healthy, fault: str, reaches: str) -> None:
+    """X6."""
+    (old, new), faults = healthy.clusters, RegionFaults(healthy, healthy.dice_for("test"))
+    returns, witness_returns = getattr(faults, fault)(old), faults.witness_lost(new)
+
+    told = answer(new, "detach", partner_is_gone=True)
+
+    assert (told["promoted"], told["witnessed"], pair_status(new)["ended"]) == (True, False, False)
+    if reaches != "partner":
+        faults.peering_cut(old)
+    if reaches == "witness":
+        witness_returns()
+        healthy.run(5)
+        assert pair_status(new)["ended"]
+    since = healthy.scheduler.now
+    returns()
+    healthy.run(30)
+    assert (primary_of(old), primary_of(new) is None) == (None, False)
+    assert all(window.end < since for window in old.history.windows)
+    assert old.item().follows == pair_status(old)["ended"] == (reaches != "neither")
+    assert (pair_status(old)["wrote_last"], pair_status(new)["wrote_last"]) == (False, True)
+    assert not [replaced for replaced in healthy.history.replaced if replaced.at > since]
+
+
+@pytest.mark.slow
+def test_a_writer_that_reaches_the_witness_is_stopped_and_cannot_take_over(healthy) -> None:
+    (old, new), faults = healthy.clusters, RegionFaults(healthy, healthy.dice_for("test"))
+    assert "still answers" in answer(new, "detach", partner_is_gone=True)["why"]
+    faults.peering_cut(old)
+
+    assert answer(new, "detach", partner_is_gone=True)["witnessed"]
+
+    assert old.history.acks[-1].at < healthy.history.crossings[-1].at
+    assert (primary_of(old), primary_of(new) is None) == (None, False)
+    assert "has ended" in answer(old, "takeover", accept_loss=True)["why"]
+
+
+@pytest.mark.slow
+def test_the_last_term_is_later_than_a_takeover_that_was_never_seen(healthy) -> None:
+    (left, gone), faults = healthy.clusters, RegionFaults(healthy, healthy.dice_for("test"))
+    reconnects = faults.peering_cut(left)
+    faults.witness_away_here(left)
+    assert answer(gone, "takeover", accept_loss=True)["changed"]
+    returns = faults.region_lost(gone)
+    faults.witness_away_here(gone)
+
+    assert answer(left, "detach", partner_is_gone=True)["changed"]
+
+    reconnects()
+    returns()
+    healthy.run(30)
+    assert (gone.item().follows, primary_of(gone), primary_of(left) is None) == (True, None, False)
 
 
 def test_the_deadline_without_a_write_permission_closes_the_gate(healthy) -> None:

@@ -15,7 +15,8 @@
         partner__next: >-
           {% set name = primacy_partner.cluster %}
           {% if partner__state == 'detached' and not partner__attacher %}
-          the pair is detached. Remove primacy_partner from both inventories, and run site.yml for each.
+          the pair is detached. Remove primacy_partner from both inventories, and run site.yml for each. After
+          --partner-is-gone, first wait until `failoverctl status` no longer warns that {{ name }} could accept writes.
           {% elif partner_found.silence %}
           the region of {{ name }} does not answer ({{ partner_found.silence }}), so its nodes stay configured as they were. When it
           answers, run site.yml for {{ name }}, and then this playbook again.

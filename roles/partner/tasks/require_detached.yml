@@ -9,9 +9,14 @@
 
 - name: Check that the pair is not attached
   ansible.builtin.assert:
-    that: (partner__status.partner | default({}, true)).state | default('detached') in ['unattached', 'detached']
+    # A standby cluster that its partner has left need not be detached, which would make it a second writer (X6).
+    that: >-
+      partner__pair.state | default('detached') in ['unattached', 'detached']
+      or partner__pair.state == 'standby' and partner__pair.ended | default(false)
     quiet: true
     fail_msg: >-
       StillAttached: {{ primacy_cluster }} is attached to {{ partner__status.partner.cluster | default('') }}, as
       {{ partner__status.partner.state | default('') }}. Nothing was changed. HINT: end the pair with `failoverctl region detach`.
+  vars:
+    partner__pair: "{{ partner__status.partner | default({}, true) }}"
   when: partner__read.rc == 0

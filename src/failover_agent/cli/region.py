@@ -13,6 +13,18 @@ from failover_agent.cli.orders import operator, reason_option
 from failover_agent.cli.output import confirm, json_option, print_json, report_errors
 from failover_agent.errors import LossNotAccepted
 
+GONE = (
+    "Write only in this cluster, and lose the partner's commits that have not arrived? Unless the witness"
+    " answers, you must keep the partner's instances stopped or cut off from it, or both will accept writes."
+)
+AFTER_GONE = {  # by the answer's `witnessed`, which older agents omit
+    True: "detached; the witness keeps the partner from writing. Remove the partner with teardown.yml, and"
+    " then primacy_partner from this inventory",
+    False: "detached, but no witness says so. Keep the partner's instances stopped, and primacy_partner in"
+    " this inventory, until `failoverctl status` no longer warns: the partner could accept writes too",
+    None: "detached by an older agent. The partner's instances must never run again: it would accept writes",
+}
+
 yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 
 
@@ -94,7 +106,8 @@ def takeover(path: Path, accept_loss: bool, reason: str, yes: bool, as_json: boo
 @click.option(
     "--partner-is-gone",
     is_flag=True,
-    help="On the writer: do not ask the witness. Confirms that the partner's instances will never run again.",
+    help="Make this cluster the only writer, even if the witness is lost too. Confirms that the partner's"
+    " instances are stopped or cut off from the witness, and stay so until this cluster has written it.",
 )
 @reason_option
 @yes_option
@@ -104,14 +117,18 @@ def takeover(path: Path, accept_loss: bool, reason: str, yes: bool, as_json: boo
 def detach(path: Path, partner_is_gone: bool, reason: str, yes: bool, as_json: bool) -> None:
     """End the pair for good. A standby cluster is promoted, with its subscriptions disabled.
 
-    Both clusters then accept writes, independently. Afterwards remove the partner from both inventories.
+    Both clusters then accept writes, independently, even one that is down now. With --partner-is-gone only
+    this one does, and a standby cluster loses the commits that have not arrived.
     """
     if not yes:
-        confirm("End the pair? Only a new full copy can pair the clusters again.", "detaching")
+        question = GONE if partner_is_gone else "End the pair, and let both clusters accept writes?"
+        confirm(f"{question} Only a new full copy can pair the clusters again.", "detaching")
     outcome = control_client(path).order(
         "region", step="detach", partner_is_gone=partner_is_gone, by=operator(), reason=reason
     )
     told = "detached; remove primacy_partner from both inventories, and run playbooks/site.yml with each"
+    if partner_is_gone:
+        told = AFTER_GONE[outcome.get("witnessed")]
     _tell(outcome, as_json, told if outcome["changed"] else "this cluster is not attached")
 
 

@@ -78,7 +78,12 @@ def partner_lines(partner: dict[str, Any] | None) -> list[str]:
         return []
     other = f"[bold]{partner['cluster']}[/] in {partner['region']}"
     if partner["state"] in ("unattached", "detached"):
-        return [f"[yellow]{partner['state']}[/]: no replication with the partner {other}"]
+        lines = [f"[yellow]{partner['state']}[/]: no replication with the partner {other}"]
+        if partner.get("wrote_last") and not partner["ended"]:
+            lines.append(
+                f"[red]no witness confirms the end of the pair[/]: {other} could still accept writes"
+            )
+        return lines
     role = {
         "writer": f"writer in term {partner['term']}; its standby cluster is {other}",
         "standby": f"standby cluster of {other}, which writes in term {partner['term']}",

@@ -25,7 +25,8 @@ class WitnessUnreachable(AgentError):
 
     remedy = (
         "Check this node's NAT route, and DynamoDB in the witness's region. If the table or its item was"
-        " deleted, run playbooks/site.yml."
+        " deleted, run playbooks/site.yml. If the writer's region is lost too, make sure that its instances"
+        " stay stopped, and run `failoverctl region detach --partner-is-gone` in the standby cluster."
     )
 
 
@@ -38,7 +39,8 @@ class NoWritePermission(AgentError):
     remedy = (
         "Restore this region's egress or the peering, or run `failoverctl region takeover` in the partner."
         " In a pair without a witness, that command also makes this cluster write again. If both other"
-        " regions are lost for good, run `failoverctl region detach --partner-is-gone` here."
+        " regions are lost, make sure that the partner's instances stay stopped, and run `failoverctl region"
+        " detach --partner-is-gone` here."
     )
 
 
@@ -46,7 +48,8 @@ class PartnerDetached(AgentError):
     """The partner has ended the pair, so this standby cluster no longer receives WAL."""
 
     remedy = (
-        "Run `failoverctl region detach` to make it a cluster of its own, or remove it with teardown.yml."
+        "Remove it with teardown.yml. Or keep the partner's clients from it, and run `failoverctl region"
+        " detach`: it then accepts writes beside the partner, as a cluster of its own."
     )
 
 

@@ -97,9 +97,10 @@ class WriterRecord:
 
 
 def may_replace(status: Json | None, members: set[str], addresses: set[str]) -> bool:
-    """True if this cluster may take the name from `addresses`. After a detach, both have a primary."""
-    state = (status.get("partner") or {"state": "writer"})["state"] if status else "unknown"
-    return state in ("writer", "unattached") or bool(addresses & members)
+    """True if this cluster may take the name from `addresses`. After a detach, the last term decides."""
+    partner: Json = (status.get("partner") or {"state": "writer"}) if status else {"state": "unknown"}
+    is_writer = partner["state"] in ("writer", "unattached") or partner.get("wrote_last") is True
+    return is_writer or bool(addresses & members)
 
 
 def start(monitor: Monitor) -> None:

@@ -110,7 +110,7 @@ class Observer:
         """Add this standby's relation to its primary: silence, wrong upstream, delay, operator requests."""
         lease, ticket = seen.lease, self._context.pending.open("region")
         if self._context.regions:
-            seen = self._context.regions.add_to(seen, ticket.order.text("step") if ticket else "")
+            seen = self._context.regions.add_to(seen, ticket.order if ticket else None)
         return seen.but(
             may_claim_early=isinstance(lease, LeaseSeen) and self._context.sealer.may_claim_early(lease),
             waiting_for_wrong_primary_s=self._time_wrong_primary(seen),

@@ -127,6 +127,17 @@ def test_after_a_detach_the_name_stays_in_the_cluster_that_has_it(
     assert zone.addresses() == {NAME: [after]}
 
 
+@pytest.mark.parametrize(("wrote_last", "after"), [(True, "10.1.1.10"), (False, "10.0.1.10")])
+def test_the_cluster_of_the_last_term_takes_the_name(zone: Zone, wrote_last: bool, after: str) -> None:
+    zone.put(NAME, "10.0.1.10")
+    node = Node(zone, "10.1.1.10")
+    node.status = {"partner": {"state": "detached", "wrote_last": wrote_last}}
+
+    node.run(0, 1)
+
+    assert zone.addresses() == {NAME: [after]}
+
+
 @pytest.mark.parametrize(("at", "within_s"), [(5, writer_dns.CHECK_AT_FIRST_S), (100, writer_dns.CHECK_S)])
 def test_a_late_call_of_the_deposed_primary_is_repaired(zone: Zone, at: int, within_s: float) -> None:
     node = Node(zone, "10.1.1.10")

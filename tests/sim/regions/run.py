@@ -7,10 +7,11 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from failover_agent.core.model import ServerState
-from failover_agent.core.regions.partner import SLOT_OWNER
-from failover_agent.core.regions.terms import PERMISSION_S
+from failover_agent.core.regions.partner import SLOT_OWNER, Witness
+from failover_agent.core.regions.terms import PERMISSION_S, parity_of
 from failover_agent.core.replication.slots import slot_name
 from failover_agent.runtime.regions.contact import READ_S
+from failover_agent.runtime.regions.witness import read as read_witness
 from tests.sim.cut import RESTART_RECEIVER_S
 from tests.sim.health import at_end, is_healthy, lend_a_hand, primary_of, until_settled
 from tests.sim.history import Phase
@@ -105,6 +106,10 @@ class _Operator:
                 and _has_lost_its_data(cluster.partner)
             ):
                 self._order(cluster, "takeover", accept_loss=True)
+            elif _was_left_alone(cluster):
+                witness = read_witness(self._pair.witness)
+                has_ended = isinstance(witness, Witness) and witness.ended
+                self._order(cluster, "detach" if has_ended else "takeover", accept_loss=True)
         return is_whole(self._pair)
 
 
@@ -113,6 +118,14 @@ class _Operator:
 
 def _is_paired(cluster: Cluster) -> bool:
     return (item := cluster.item()) is not None and item.is_paired
+
+
+def _was_left_alone(cluster: Cluster) -> bool:
+    """True if a `detach --partner-is-gone` was interrupted: both follow, in a term that is this cluster's."""
+    own, theirs = (item.pairing if (item := c.item()) else None for c in (cluster, cluster.partner))
+    if own is None or theirs is None or (own.state, theirs.state) != ("standby", "standby"):
+        return False
+    return own.term == theirs.term and own.term % 2 == parity_of(cluster.name, own.partner)
 
 
 def _is_empty(cluster: Cluster) -> bool:

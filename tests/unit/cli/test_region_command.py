@@ -6,6 +6,9 @@ import json
 
 import pytest
 from tests.support.one_agent import OneAgent
+from tests.support.pair_status import partner
+
+from failover_agent.cli.table import partner_lines
 
 LOSS = {
     "timeline": 3,
@@ -48,3 +51,22 @@ def test_the_loss_is_shown_before_the_question(standby: OneAgent) -> None:
     done = standby.hears("region", "takeover", "--accept-loss", terminal="n\n")
 
     assert all(str(LOSS[field]) in done.stderr for field in ("lsn", "partner_lsn", "bytes"))
+
+
+@pytest.mark.parametrize(
+    ("answer", "advice"),
+    [({"witnessed": True}, "teardown.yml"), ({"witnessed": False}, "stopped"), ({}, "never run again")],
+)
+def test_a_detach_from_a_partner_that_is_gone_says_what_is_left_to_do(
+    agent: OneAgent, answer, advice
+) -> None:
+    agent.answers["/region"] = lambda _: DONE | answer
+
+    assert advice in agent.hears("region", "detach", "--partner-is-gone", "--yes").stdout
+
+
+@pytest.mark.parametrize(("ended", "warns"), [(False, True), (True, False)])
+def test_status_warns_until_the_witness_has_the_end(ended: bool, warns: bool) -> None:
+    lines = partner_lines(partner("detached", wrote_last=True, ended=ended))
+
+    assert ("could still accept writes" in lines[-1]) == warns

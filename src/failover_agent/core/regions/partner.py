@@ -88,6 +88,13 @@ class PartnerView:
     def pairing(self) -> Pairing | None:
         return self.lease.pairing if self.lease else None
 
+    def shows_end(self, term: int) -> bool:
+        """True if the witness or the partner's lease was detached in this term, or in a later one."""
+        witness, theirs = self.witness, self.pairing
+        return (witness is not None and witness.ended and witness.term >= term) or (
+            theirs is not None and not theirs.is_attached and theirs.term >= term
+        )
+
     def permits_until(self, own: Pairing | None) -> float:
         """Return until when the holder of a writer's lease with this pairing may write (X1)."""
         is_current = own is not None and own.partner == self.cluster and self.highest_term <= own.term

@@ -38,6 +38,20 @@ def term_to_take(own: Pairing, highest: int, parity: int) -> int:
     return highest if highest > own.term and highest % 2 == parity else next_own(highest, parity)
 
 
+def last_term(own: Pairing, view: PartnerView) -> int:
+    """Return the term in which a cluster detaches from a partner that is gone (X6).
+
+    It skips one, because the partner may have taken over unseen.
+    """
+    return next_own(max(view.highest_term, own.term) + 1, view.parity)
+
+
+def wrote_last(own: Pairing, view: PartnerView) -> bool:
+    """True if this cluster is detached in a term of its own, and knows of no later one."""
+    is_ours = own.partner == view.cluster and own.term % 2 == view.parity
+    return not own.is_attached and is_ours and view.highest_term <= own.term
+
+
 def term_to_note(own: Pairing, view: PartnerView) -> int:
     """Return the later term that this cluster's lease must name, or 0.
 
@@ -105,6 +119,14 @@ def detached(old: LeaseItem) -> LeaseItem:
     """End the pair. The term stays: a former writer that returns must still find it (X1)."""
     assert old.pairing is not None, "only a paired cluster detaches"
     return old.but(pairing=Pairing(old.pairing.partner, old.pairing.term, "detached"))
+
+
+def left_alone(old: LeaseItem, term: int) -> LeaseItem:
+    """Name the last term (X6). A standby cluster stays one: no rule promotes it without an order."""
+    assert old.pairing is not None, "only a paired cluster has terms"
+    if old.follows:
+        return old.but(pairing=replace(old.pairing, term=term, state="standby", handed_at=None))
+    return old.but(pairing=Pairing(old.pairing.partner, term, "detached"))
 
 
 def _in_mode(old: LeaseItem, mode: Mode) -> LeaseItem:

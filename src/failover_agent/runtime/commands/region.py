@@ -1,6 +1,7 @@
 """The commands of a pair: `attach`, `switchover`, `takeover` and `detach`. Executed by the lease holder.
 
 Each commits with one write, which the rules of `core.rules.regions` complete even if this node fails.
+Only a standby cluster's `detach --partner-is-gone` is not completed for it: the operator repeats that (X6).
 """
 
 from __future__ import annotations

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from failover_agent.core.model import LeaseItem, NodeReport, Pairing, Server, Unknown
 from failover_agent.core.regions.partner import PartnerAnswer, PartnerLease, PartnerView, is_qualified
 from failover_agent.core.regions.problems import SILENT_S
+from failover_agent.core.regions.terms import wrote_last
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.json_values import encode
 from failover_agent.runtime.context import AgentContext
@@ -69,6 +70,8 @@ def partner_status(
         "witness": _witness(view),
         **_replication(leader, primary),
         "permission_s": round(left_s, 1) if writes else None,
+        "ended": own is not None and view.shows_end(own.term),
+        "wrote_last": own is not None and wrote_last(own, view),
     }
 
 

@@ -108,7 +108,7 @@ class Regions:
                 running_s=now - self._started_at,
             )
 
-    def add_to(self, seen: Snapshot, order: str) -> Snapshot:
+    def add_to(self, seen: Snapshot, order: OperatorRequest | None) -> Snapshot:
         """Add the view to a snapshot, and time what only the loop sees."""
         own, epoch = (seen.mine.item.pairing, seen.mine.epoch) if seen.mine else (None, 0)
         if epoch and epoch != self._epoch:
@@ -120,7 +120,9 @@ class Regions:
         if is_taking or seen.serving_epoch or any(report.serving for report in seen.fresh()):
             self._served_at = seen.now
         waited_s = seen.now - self._waits[2] if is_taking else 0.0
-        return seen.but(partner=replace(self.view(), waited_s=waited_s, order=order))
+        term = own.term if own else 0  # an order that names a term holds only in that one (X6)
+        step = order.text("step") if order and order.words.get("term", term) == term else ""
+        return seen.but(partner=replace(self.view(), waited_s=waited_s, order=step))
 
     def verified(self, server: Server | Unknown) -> Server | Unknown:
         """Return this node's state, as not streaming if the partner cannot be sending it WAL."""
@@ -203,9 +205,17 @@ class Regions:
     # The witness
 
     def witness_round(self) -> None:
-        self.read_witness()
+        found, item = self.read_witness(), self._keeper.latest()
+        if item and item.pairing and terms.wrote_last(item.pairing, self._view):
+            self.record_end(item.pairing.term, found)
         if self._keeper.mine() and not self.hears_witness and not self.hears_partner:
             self._workers.all([partial(self._borrow_permission, name) for name in self._members.reports()])
+
+    def record_end(self, term: int, found: Witness | Unknown | None) -> None:
+        """Write to a witness that answers with an earlier term that the pair has ended in `term` (X6)."""
+        if self.partner.witness and not isinstance(found, Unknown) and (found is None or found.term < term):
+            witness.replace(self.partner.witness, Witness(term, ended=True), found)
+            self.read_witness()
 
     def witness_pause_s(self) -> float:
         return READ_S if self.hears_witness or self.hears_partner else HOLDER_READ_S

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import threading
+
 from failover_agent.core.model import LeaseItem, Pairing, Unknown
 from failover_agent.core.regions import terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness
-from failover_agent.runtime.commands.command import LOOK_FIRST
+from failover_agent.core.requests import OperatorRequest
+from failover_agent.runtime.commands.command import LOOK_FIRST, log_order
 from failover_agent.runtime.lease.changes import if_paired_as
+from failover_agent.runtime.lease.state import Change
 from failover_agent.runtime.regions import witness
 from failover_agent.runtime.regions.steps import AGAIN, Step
 
@@ -94,12 +98,15 @@ def detach(step: Step) -> dict[str, object]:
     if item.pairing is None or not item.is_paired:
         return {"changed": False, "promoted": False, "primary": step.primary()}
     own = step.attached()
-    if item.follows:
-        _promote(step)
+    told: dict[str, object] = {}
+    if step.asked.order.words.get("partner_is_gone") is True:
+        told = _leave_partner(step, own, follows=item.follows)
+    elif item.follows:
+        _promote(step, step.asked.order)
         _tell_witness(step, own)
     else:
         _end_as_writer(step, own)
-    return {"changed": True, "promoted": item.follows, "primary": step.primary()}
+    return {"changed": True, "promoted": item.follows, "primary": step.primary()} | told
 
 
 def _is_detached(step: Step) -> bool:
@@ -107,10 +114,10 @@ def _is_detached(step: Step) -> bool:
     return item is not None and item.pairing is not None and item.pairing.state == "detached"
 
 
-def _promote(step: Step) -> None:
+def _promote(step: Step, order: OperatorRequest) -> None:
     context = step.context
     step.running_standby()
-    ticket = context.pending.place(step.asked.order)
+    ticket = context.pending.place(order)
     if ticket is None:
         raise step.refused("another region command is in progress", "one at a time", LOOK_FIRST)
     context.wake()
@@ -128,21 +135,74 @@ def _tell_witness(step: Step, own: Pairing) -> None:
 
 
 def _end_as_writer(step: Step, own: Pairing) -> None:
-    is_gone = step.asked.order.words.get("partner_is_gone") is True
-    asks_witness = step.regions.partner.witness is not None and not is_gone
-    if not asks_witness and isinstance(step.regions.poll(), PartnerAnswer) and is_gone:
-        hint = "Nothing was changed. Detach in the standby cluster instead."
-        raise step.refused(f"{step.partner} still answers", "a partner that is gone", hint)
-    before = step.read_witness() if asks_witness else None
+    has_witness = step.regions.partner.witness is not None
+    if not has_witness:
+        step.regions.poll()
+    before = step.read_witness() if has_witness else None
+    _refuse_overtaken(step, own)
+    if has_witness:
+        step.write_witness(Witness(own.term, ended=True), before)
+    _write_end(step, if_paired_as(own, terms.detached))
+
+
+def _refuse_overtaken(step: Step, own: Pairing) -> None:
     if step.regions.view().highest_term > own.term:
         hint = f"{AGAIN} when `failoverctl status` shows this cluster as the standby."
         raise step.refused(f"{step.partner} has begun a takeover", "this cluster to be the writer", hint)
-    if asks_witness:
-        step.write_witness(Witness(own.term, ended=True), before)
 
+
+def _write_end(step: Step, change: Change) -> None:
     def is_written() -> bool:
         if not _is_detached(step):
-            step.context.keeper.write_change(step.held().epoch, if_paired_as(own, terms.detached))
+            step.context.keeper.write_change(step.held().epoch, change)
         return _is_detached(step)
 
     step.wait(is_written, WRITE_S, "the lease still names the pair")
+
+
+def _leave_partner(step: Step, own: Pairing, *, follows: bool) -> dict[str, object]:
+    """Detach in a later term, which stops the partner as soon as it reads this lease or the witness (X6)."""
+    regions = step.regions
+    if isinstance(regions.poll(), PartnerAnswer):
+        hint = "Nothing was changed. Use `failoverctl region switchover`, `takeover`, or `detach` without it."
+        raise step.refused(f"{step.partner} still answers", "a partner that is gone, for this flag", hint)
+    found = regions.read_witness() if regions.partner.witness else None
+    view = regions.view()
+    term = terms.last_term(own, view)
+    change = if_paired_as(own, lambda item: terms.left_alone(item, term))
+    if follows:
+        if (own.state, own.term % 2) != ("standby", view.parity):  # or else an earlier attempt has ended it
+            step.refuse_ended(own)
+        _outwait_writer(step, term, change)
+        _promote(step, OperatorRequest("region", {"step": "detach", "term": term}))
+    else:
+        _refuse_overtaken(step, own)
+        _write_end(step, change)
+        regions.record_end(term, found)
+    return {"term": term, "witnessed": regions.view().witness == Witness(term, ended=True)}
+
+
+def _outwait_writer(step: Step, term: int, change: Change) -> None:
+    """Write the term to the lease, and to the witness if that answers; then wait as a takeover does (X2)."""
+    regions, clock = step.regions, step.context.ports.clock
+    step.running_standby()
+    log_order(step.context, step.asked.order, step.held().epoch)
+    step.context.keeper.write_change(step.held().epoch, change)
+
+    def check_term() -> None:
+        if step.attached().term != term:
+            raise step.refused(f"the lease does not name term {term}", "this cluster's last term", LOOK_FIRST)
+
+    def tells_witness() -> bool:
+        check_term()
+        found = regions.read_witness() if regions.partner.witness else Unknown("there is none")
+        if isinstance(found, Unknown) or (found is not None and found.term >= term):
+            return False
+        step.write_witness(Witness(term, ended=True), found)
+        return True
+
+    tells_witness()
+    clock.wait(threading.Event(), terms.TAKEOVER_WAIT_S)
+    if tells_witness():  # it has returned meanwhile, and may have permitted the writer once more
+        clock.wait(threading.Event(), terms.TAKEOVER_WAIT_S)
+    check_term()

@@ -51,6 +51,15 @@ class Step:
             raise self.refused(why, "a pair", "Run playbooks/site.yml with both inventories.")
         return own
 
+    def refuse_ended(self, own: Pairing) -> None:
+        """Raise RegionRefused if the pair has ended: a detached partner follows no later term."""
+        if self.regions.view().shows_end(own.term):
+            hint = (
+                f"`failoverctl region detach` promotes this cluster. If {self.partner} is detached too, both"
+                " then accept writes: keep your clients from one of them first."
+            )
+            raise self.refused("the pair has ended", "a pair", hint)
+
     def running_standby(self) -> Server:
         """Return this standby leader's PostgreSQL. Raises RegionRefused if it could not be promoted."""
         context, server = self.context, self.context.ports.postgres.observe()

@@ -105,9 +105,7 @@ def take_over(step: Step) -> dict[str, object]:
     if own.state == "writer" and step.primary():
         return {"changed": False, "writer": regions.cluster, "term": own.term, "primary": step.primary()}
     before = step.read_witness() if regions.partner.witness else None
-    if before is not None and before.ended and before.term >= own.term:  # or a switchover overtook it
-        why = f"{step.partner} has ended the pair"
-        raise step.refused(why, "a pair", "To promote this cluster, run `failoverctl region detach`.")
+    step.refuse_ended(own)
     if own.state == "writer" and regions.view().highest_term > own.term:  # its loss cannot be shown yet
         hint = f"{AGAIN} when `failoverctl status` shows this cluster as the standby."
         raise step.refused(f"{step.partner} has begun a takeover", "a standby cluster", hint)
@@ -116,6 +114,7 @@ def take_over(step: Step) -> dict[str, object]:
         again = take_over(step)  # a writer no longer knows what it lacks, but this order saw it before
         is_untold = again["changed"] and not again["loss"]
         return again | {"loss": _as_promoted(step, loss, highest)} if is_untold else again
+    step.refuse_ended(own)  # the partner may just have answered so
     if step.asked.order.words.get("accept_loss") is not True:
         return {"changed": False, "writer": regions.cluster if not loss else step.partner, "loss": loss}
     log_order(step.context, step.asked.order, step.held().epoch)
