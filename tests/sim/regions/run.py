@@ -139,6 +139,8 @@ def _has_lost_its_data(cluster: Cluster) -> bool:
 def is_whole(pair: Pair) -> bool:
     """True if one cluster writes and every other node streams its WAL, or both are detached and healthy."""
     writer, standby = pair.roles()
+    if _is_empty(writer) and not _is_paired(standby):  # it was detached from a writer that lost its data
+        writer, standby = standby, writer
     ours, theirs, primary = writer.item(), standby.item(), primary_of(writer)
     if ours is None or ours.pairing is None or primary is None or not is_healthy(writer):
         return False
