@@ -145,7 +145,8 @@ def is_whole(pair: Pair) -> bool:
     if ours is None or ours.pairing is None or primary is None or not is_healthy(writer):
         return False
     if ours.pairing.state == "detached":
-        return _is_empty(standby) or (not _is_paired(standby) and is_healthy(standby))
+        has_no_copy = all(h.postgres.wal is None or h.postgres.half_rewound for h in standby.hosts.values())
+        return has_no_copy or (not _is_paired(standby) and is_healthy(standby))
     if theirs is None or theirs.pairing is None or theirs.paused or standby.is_handing_over():
         return False
     if (theirs.pairing.state, theirs.pairing.term) != ("standby", ours.pairing.term):
