@@ -3,7 +3,7 @@
 #   packages, held; postgresql.service and postgresql@.service masked; no default Debian cluster
 #   /srv/postgresql                      the data volume, mounted; the agent creates the data directory in it
 #   /etc/primacy/tls                     the CA certificate, PostgreSQL's certificate and key (server.*)
-#   ~postgres/ldaprc                     timeouts for LDAP logins
+#   ~postgres/ldaprc                     libldap's options for LDAP logins
 #   /etc/primacy/postgresql              postgresql.conf, pg_hba.conf, pg_ident.conf; agent.conf is the agent's
 #   primacy-postgresql.service           not enabled, starts only with the agent's permission
 #
