@@ -53,11 +53,7 @@
   any_errors_fatal: true
   become: true
   gather_facts: false
-  # Override defaults that these sessions would inherit from postgresql.conf, the role or the database.
-  environment:
-    PGOPTIONS: >-
-      -c default_transaction_read_only=off -c default_transaction_isolation=read\ committed -c role=none
-      -c statement_timeout=0 -c lock_timeout=0
+  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   module_defaults:
     group/community.postgresql.all:
       login_user: postgres

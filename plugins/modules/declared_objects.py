@@ -23,6 +23,7 @@ module: declared_objects
 short_description: Create or update the declared roles and databases of a PostgreSQL server
 description:
   - Changes only what differs and drops nothing. Every name that PostgreSQL allows works.
+  - Set PGOPTIONS in the task's environment, from the session_options filter.
 options:
   socket: {description: Directory of the server's Unix socket., type: path, default: /run/postgresql}
   port: {description: The server's port., type: int, default: 5432}

@@ -4,6 +4,7 @@
   ansible.builtin.command:
     argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/inspect_server.py') }}",
            "{{ adopt__wish | to_json }}"]
+  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: adopt__inspected
   changed_when: false
   check_mode: false

@@ -1,7 +1,8 @@
 ---
 backup__s3_host: "{{ backup_s3_endpoint or 's3.' ~ backup_region ~ '.amazonaws.com' }}"
 backup__partner: "{{ primacy_partner_backup | default({}) }}"
-backup__psql: [runuser, -u, postgres, --, psql, -XAtq, -h, /run/postgresql, -p, "{{ backup_postgres_port }}", -c]
+backup__psql: [runuser, -u, postgres, --, env, "PGOPTIONS={{ {} | primacy.primacy.session_options }}",
+               psql, -XAtq, -h, /run/postgresql, -p, "{{ backup_postgres_port }}", -c]
 backup__pending: select pending_restart from pg_settings where name = 'archive_mode'
 backup__settings:
   stanza: "{{ backup_cluster }}"

@@ -1,7 +1,7 @@
 #!/bin/sh
 # role.sh PORT: create or repair the monitor's database role on a primary. Prints something if it did.
 set -eu
-export PGOPTIONS='-c role=none -c default_transaction_read_only=off -c statement_timeout=60s -c synchronous_commit=local'
+export PGOPTIONS="${PGOPTIONS:?} -c statement_timeout=60s -c synchronous_commit=local"
 port=$1
 ask() { psql -XAtq -v ON_ERROR_STOP=1 -h /run/postgresql -p "$port" -U postgres -d postgres "$@"; }
 [ "$(ask -c 'SELECT pg_is_in_recovery()' 2>/dev/null)" = f ] || exit 0

@@ -22,8 +22,8 @@
   ansible.builtin.command:
     argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/pgbouncer_auth.py') }}"]
     stdin: >-
-      {{ {'socket': '/run/postgresql', 'port': pgbouncer_postgres_port, 'password': pgbouncer__password, 'dry': ansible_check_mode}
-      | to_json }}
+      {{ {'socket': '/run/postgresql', 'port': pgbouncer_postgres_port, 'password': pgbouncer__password, 'dry': ansible_check_mode,
+      'options': {} | primacy.primacy.session_options} | to_json }}
   loop: "{{ groups['db'] | intersect(groups['up'] | default(groups['db'])) | sort }}"
   delegate_to: "{{ item }}"
   run_once: true

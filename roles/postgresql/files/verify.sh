@@ -10,8 +10,7 @@ done
 systemctl cat primacy-postgresql.service >/dev/null || echo "problem: primacy-postgresql.service is missing"
 [ "$(systemctl is-enabled primacy-postgresql.service)" = static ] || echo "problem: primacy-postgresql.service starts at boot"
 systemctl --quiet is-active primacy-postgresql.service || exit 0
-# A hot standby rejects serializable transactions, which may be the configured default.
-export PGOPTIONS='-c default_transaction_isolation=read\ committed -c role=none'
+: "${PGOPTIONS:?}" # from the filter session_options
 "$bin/psql" -X -A -t -h /run/postgresql -p "$port" -U postgres -d postgres <<'SQL' || echo "problem: PostgreSQL is running but does not respond"
 set statement_timeout = '5s';
 select 'problem: ' || sourcefile || ' line ' || sourceline || ': ' || name || ': ' || error from pg_file_settings where error is not null and error <> 'setting could not be applied';

@@ -67,6 +67,7 @@
         postgresql__sync_paths:
           socket: /run/postgresql
           port: "{{ postgresql_port | int }}"
+          options: "{{ {} | primacy.primacy.session_options }}"
           ca_file: "{{ '/etc/primacy/ldap-ca.crt' if postgresql_ldap_ca_file else '/etc/ssl/certs/ca-certificates.crt' }}"
           password_file: /etc/primacy/ldap-sync.password
           problem_file: /run/primacy-ldap-sync/problem

@@ -30,15 +30,31 @@
       {{ passwords }}
     databases: "{{ postgresql_databases | primacy.primacy.databases_declared(postgresql_version) }}"
     away: "{{ groups['db'] | default([]) | difference(groups['up'] | default(groups['db'] | default([]))) }}"
+  environment:
+    PGOPTIONS: "{{ {'TimeZone': none} | primacy.primacy.session_options }}" # VALID UNTIL is in the server's time zone
 
+- name: Read the server's version, and the extensions that fix their own schema
+  community.postgresql.postgresql_query:
+    login_db: postgres
+    login_port: "{{ postgresql_port }}"
+    query: >-
+      SELECT current_setting('server_version_num')::int / 10000 AS version,
+      array(SELECT name::text FROM pg_available_extension_versions WHERE schema IS NOT NULL) AS with_schema
+  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
+  register: postgresql__server
+  changed_when: false
+  when: postgresql_extensions is truthy
+
+# Without a schema, an extension would go to the first of the search_path, which is pg_catalog.
 - name: Create the extensions
   community.postgresql.postgresql_ext:
     name: "{{ item.name }}"
     login_db: "{{ item.database }}"
     login_port: "{{ postgresql_port }}"
-    schema: "{{ item.schema | default(omit) }}"
+    schema: "{{ item.schema | default('', true) or (omit if item.name in postgresql__server.query_result[0].with_schema else 'public') }}"
     version: "{{ item.version | default(omit) }}"
     cascade: "{{ item.name == 'aws_s3' }}"
+  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options(postgresql__server.query_result[0].version) }}"}
   loop: "{{ postgresql_extensions | default([], true) }}"
   loop_control: {label: "{{ item.name }} in {{ item.database }}"}
 
@@ -56,6 +72,7 @@
       FROM pg_db_role_setting s LEFT JOIN pg_roles r ON r.oid = setrole LEFT JOIN pg_database d ON d.oid = setdatabase,
       unnest(s.setconfig) setting
       WHERE setting ~* '^(idle_(in_transaction_)?session_timeout=.*[1-9]|default_transaction_isolation=serializable)' ORDER BY 1
+  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: postgresql__harmful
   changed_when: false
   when:

@@ -30,6 +30,7 @@
             --command=SELECT pg_reload_conf() AND (NOT pg_is_in_recovery()
             OR EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' AND conninfo LIKE '%sslcert=%')
             OR current_setting('recovery_min_apply_delay') <> '0' AND current_setting('primary_conninfo') LIKE '%sslcert=%')
+      environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
       register: postgresql__offers
       changed_when: false
       until: postgresql__offers.stdout == 't'

@@ -9,6 +9,7 @@
       - "{{ postgresql_data_mount }}"
       - "{{ postgresql__bin_dir }}"
       - "{{ postgresql_port }}"
+  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: postgresql__live
   changed_when: false
   failed_when: false

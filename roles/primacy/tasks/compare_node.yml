@@ -6,6 +6,7 @@
       {{ ['timeout', '30', '/usr/bin/python3', '-c', lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/read_node.py'),
       '/'] + postgresql_databases | default([], true) | selectattr('encoding', 'defined') | map(attribute='encoding') | map('lower')
       | map('regex_replace', '[^a-z0-9]', '') | list }}
+  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: primacy__node
   changed_when: false
   failed_when: primacy__node.rc | default(1) != 0 and not primacy__may_fail | default(false)

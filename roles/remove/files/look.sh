@@ -1,5 +1,6 @@
 #!/bin/sh
 # Print the state of the agent and of PostgreSQL on this host as JSON. usage: look.sh PORT
+: "${PGOPTIONS:?}" # from the filter session_options
 agent=false; [ -e /etc/systemd/system/failover-agent.service ] && agent=true
 agent_runs=false; systemctl --quiet is-active failover-agent.service && agent_runs=true
 plain=false; grep -q '^WantedBy=' /etc/systemd/system/primacy-postgresql.service 2>/dev/null && plain=true

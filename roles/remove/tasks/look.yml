@@ -2,6 +2,7 @@
 - name: Inspect the agent and PostgreSQL
   ansible.builtin.script:
     cmd: look.sh {{ remove_port }}
+  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: remove__looked
   changed_when: false
   check_mode: false

@@ -44,6 +44,7 @@
 - name: Wait until the server accepts writes
   ansible.builtin.script:
     cmd: look.sh {{ remove_port }}
+  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: remove__after
   changed_when: false
   retries: 60

@@ -15,5 +15,6 @@ remove__with_agent: "{{ remove__seen | dict2items | selectattr('value.agent') | 
 remove__archives: "{{ remove_hosts | length == 0 and remove_backup == 'keep' }}"
 remove__archive_command: "{{ remove_archive_command if remove__archives else '' }}"
 remove__backup: >-
-  {{ {'stanza': remove__stanza, 'port': remove_port | int, 'window': primacy_backup_window}
+  {{ {'stanza': remove__stanza, 'port': remove_port | int, 'window': primacy_backup_window,
+  'options': {} | primacy.primacy.session_options}
   if remove__archives and primacy_backup | default(false) | bool else {} }}

@@ -2,7 +2,7 @@
 # clients.sh shut-out | let-in: reject all clients of this node's PostgreSQL and terminate their sessions, or undo that.
 # The cluster's own roles keep their access. site.yml also restores client access, because it rewrites pg_hba.conf.
 set -eu
-export PGOPTIONS='-c role=none -c statement_timeout=0'
+: "${PGOPTIONS:?}" # from the filter session_options
 ask() { runuser -u postgres -- psql -h /run/postgresql -XAtq -v ON_ERROR_STOP=1 -d postgres -c "$1"; }
 cd /
 hba=$(ask 'show hba_file')

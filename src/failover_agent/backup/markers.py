@@ -12,23 +12,35 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from failover_agent import session_options
 from failover_agent.adapters.linux import programs
 from failover_agent.backup.settings import Settings
 from failover_agent.core.replication import lsn
 from failover_agent.errors import LedgerFailed
 
 SQL_S = 30.0
-SESSION = (
-    "-c default_transaction_read_only=off -c role=none -c synchronous_commit=local -c lock_timeout=2s"
-    " -c statement_timeout=20s -c client_min_messages=warning"
+SESSION = session_options.options(
+    {
+        "synchronous_commit": "local",
+        "lock_timeout": "2s",
+        "statement_timeout": "20s",
+        "client_min_messages": "warning",
+    }
 )
 KEPT_BEYOND_DAYS = 9  # a full backup stays until the next is as old as the retention
 IDLE_S = 290  # a little less than five timer intervals
 
+# A role with CREATE on the database could take the name first, and its triggers or views would run as ours.
+IS_OURS = """exists (select from pg_namespace join pg_roles r on r.oid = nspowner
+  where nspname = 'primacy_backup' and rolsuper)"""
 NOTE = """
 do $$ begin
+  if to_regnamespace('primacy_backup') is null then
+    create schema primacy_backup;
+  elsif not {is_ours} then
+    raise 'the schema primacy_backup does not belong to a superuser: rename or drop it';
+  end if;
   if to_regclass('primacy_backup.ledger') is null then
-    create schema if not exists primacy_backup;
     create table primacy_backup.ledger (at timestamptz primary key, lsn pg_lsn not null, xid bigint not null);
   end if;
 end $$;
@@ -68,19 +80,20 @@ class RestoreMarkers:
 
     def note(self) -> None:
         """Insert a marker, and delete expired ones. Raises LedgerFailed."""
-        self._ask(NOTE.format(idle=IDLE_S, kept=self._settings.retention_days + KEPT_BEYOND_DAYS))
+        kept = self._settings.retention_days + KEPT_BEYOND_DAYS
+        self._ask(NOTE.format(idle=IDLE_S, kept=kept, is_ours=IS_OURS))
 
     def rows(self) -> Sequence[Row]:
         """Return all markers, oldest first. Raises LedgerFailed."""
-        there = self._ask("select to_regclass('primacy_backup.ledger') is not null").strip() == "t"
-        return parse(self._ask(READ)) if there else []
+        there = self._ask(f"select to_regclass('primacy_backup.ledger') is not null and {IS_OURS}")
+        return parse(self._ask(READ)) if there.strip() == "t" else []
 
     def drop(self) -> None:
         """Drop the markers' schema. Raises LedgerFailed."""
         self._ask(DROP)
 
     def _ask(self, statement: str) -> str:
-        argv = ("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-d", "postgres", "-c", statement)
+        argv = ("psql", "-XAtq", "-vON_ERROR_STOP=1", "-vVERBOSITY=terse", "-d", "postgres", "-c", statement)
         env: Mapping[str, str] = {
             "PGHOST": self._settings.postgres_socket,
             "PGPORT": str(self._settings.postgres_port),

@@ -17,6 +17,7 @@ from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
+from failover_agent import session_options
 from failover_agent.adapters import archive
 from failover_agent.adapters.linux import programs
 from failover_agent.adapters.linux.systemd import SystemdUnit, looks
@@ -36,8 +37,7 @@ SAME_TIMELINE = (
 )
 # That checkpoint is spread over minutes unless one is requested. The request outlasts the statement.
 HURRY = ("-c", "set statement_timeout = '1s'", "-c", "checkpoint")
-# Override settings of roles and databases, which would apply to these sessions, too.
-SESSION = "-c default_transaction_read_only=off -c role=none -c statement_timeout=0 -c lock_timeout=0"
+SESSION = session_options.options()
 QUIET = ("--log-level-console=off", "--log-level-stderr=warn")
 SHOWN_FAULTS = 3
 FAULTS_TOLD = ("--log-level-console=info", "--log-level-stderr=off")

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from psycopg.conninfo import make_conninfo
 
+from failover_agent import session_options
 from failover_agent.adapters.postgres.access.scram import scram_verifier
 from failover_agent.killpoints import crash_point
 from failover_agent.migration import catalog, check_objects, clients, replication, roles, schema, unreplicated
@@ -226,8 +227,7 @@ def _prepare_reverse(work: Work) -> None:
             password=state.password,
             target_session_attrs="read-write",
             connect_timeout=2,
-            options="-c default_transaction_read_only=off -c default_transaction_isolation=read\\ committed"
-            " -c extra_float_digits=3 -c DateStyle=ISO -c IntervalStyle=postgres",
+            options=session_options.options({"extra_float_digits": 3, "client_encoding": None}),
         )
         if source.version >= 13 and "sslmode=require" in address:
             address += " channel_binding=require"  # authenticates the node, without a file on the source

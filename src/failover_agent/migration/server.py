@@ -10,6 +10,7 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
+from failover_agent import session_options
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.access import session
 from failover_agent.migration.errors import MigrationFailed
@@ -35,9 +36,9 @@ _TCP: dict[str, Any] = {
     "keepalives_interval": 2,
     "keepalives_count": 3,
 }
-_PLAIN = (
-    "-c client_encoding=UTF8 -c standard_conforming_strings=on -c default_transaction_read_only=off"
-    " -c statement_timeout=0 -c lock_timeout=0 -c role=none"
+# A view or an index is computed as its owner, and its functions may rely on the database's own path.
+_PLAIN = session_options.options(
+    dict.fromkeys(("search_path", "TimeZone", "DateStyle", "IntervalStyle", "bytea_output"))
 )
 _UNLOGGED = {
     "log_statement": "none",
@@ -157,7 +158,10 @@ class Server:
 
     @contextlib.contextmanager
     def plain_session(self, database: str) -> Iterator[Session]:
-        """A session with the database's own time zone and styles, for values that depend on them."""
+        """A session with the database's own time zone and styles, for values that depend on them.
+
+        It also has the database's search_path, so its statements must qualify every name, or set the path.
+        """
         options = f"{conninfo_to_dict(self._address).get('options', '')} {_PLAIN}"
         plain = Session(self, database, options=options)
         with plain.connection:

@@ -22,6 +22,7 @@ from typing import Any
 import psycopg
 from psycopg import conninfo, sql
 
+from failover_agent import session_options
 from failover_agent.adapters.linux import files, programs
 from failover_agent.adapters.postgres.data_dir import on_disk, timelines
 from failover_agent.backup.catalog import Catalog
@@ -36,11 +37,12 @@ from failover_agent.restore.plan import Refusal
 ATTEMPTS = 3
 STOP_S, TELL_S = 3600, 30.0
 DAMAGED = re.compile(r"\[0(26|29|55)\]")  # pgBackRest's errors: checksum, format, missing file
-# Settings of roles and databases would apply to these sessions, too.
-SESSION = (
-    "-c default_transaction_read_only=off -c default_transaction_isolation=read\\ committed -c role=none"
-    " -c statement_timeout=0 -c lock_timeout=0 -c session_preload_libraries="
-    " -c session_replication_role=replica"  # no event triggers: pgaudit's fail without their library
+SESSION = session_options.options(
+    {
+        "session_preload_libraries": "",
+        "session_replication_role": "replica",  # no event triggers: pgaudit's fail without their library
+        "client_encoding": None,  # pg_dump must also read rows that have no equivalent in UTF-8
+    }
 )
 SUBSCRIPTIONS = """
 SELECT subname FROM pg_subscription

@@ -10,7 +10,8 @@ from typing import Any
 import psycopg
 from psycopg.sql import SQL, Composable, Identifier, Literal
 
-from failover_agent.adapters.postgres.access import scram, session
+from failover_agent import session_options
+from failover_agent.adapters.postgres.access import scram
 from failover_agent.rotation.secret import Version
 from failover_agent.rotation.settings import Endpoint, Role, RotationFailed, Settings
 
@@ -19,7 +20,6 @@ NAME = "failover-rotation"
 COMMENT = "Primacy rotates this login of the role "
 CONNECT_TIMEOUT_S = 10
 POLL_S = 0.1
-OLDEST_VERSION = 13  # its options suit every version, so the settings survive a major upgrade
 FLAGS = ("SUPERUSER", "CREATEDB", "CREATEROLE", "REPLICATION", "BYPASSRLS")
 ATTRIBUTES = """
 SELECT rolsuper, rolcreatedb, rolcreaterole, rolreplication, rolbypassrls, rolconnlimit,
@@ -53,7 +53,7 @@ def connect(settings: Settings) -> psycopg.Connection[Any]:
         user="postgres",
         dbname="postgres",
         application_name=NAME,
-        options=session.unprivileged(OLDEST_VERSION, more),
+        options=session_options.options(more),
         connect_timeout=CONNECT_TIMEOUT_S,
         autocommit=True,
     )

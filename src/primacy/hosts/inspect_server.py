@@ -3,7 +3,7 @@
 Usage: inspect_server.py JSON, with path, version, bin_dir, settings_of_ours, extension_packages,
 writable_paths, begun and stop. Prints JSON: data (the data directory at path, or null), servers (postmasters
 outside our unit), settings (the server's configuration), problems (each with a remedy), and agent (true if an
-agent was installed here before).
+agent was installed here before). The role sets PGOPTIONS.
 """
 
 from __future__ import annotations
@@ -25,10 +25,13 @@ NOT_CARRIED = re.compile(
     r"^(archive_|recovery_|restore_|primary_|synchronous_|ssl|log_|logging_|syslog_|event_|external_pid_file"
     r"|cluster_name|stats_temp_directory|data_sync_retry|lc_messages|dynamic_shared_memory_type|unix_socket_)"
 )
+# For a setting that the session's own options override, it has the value in the files.
 ASK = """
 select json_build_object(
- 'settings', (select coalesce(json_object_agg(name, setting), '{}') from pg_settings
-              where source = 'configuration file' and not pending_restart),
+ 'settings', (select coalesce(json_object_agg(name, coalesce(filed, setting)), '{}') from pg_settings
+              left join (select lower(name), setting from pg_file_settings where applied) f (key, filed)
+              on source = 'client' and key = lower(name)
+              where source = 'configuration file' and not pending_restart or filed is not null),
  'superuser', (select count(*) from pg_roles where rolname = 'postgres' and rolsuper and rolcanlogin),
  'in_recovery', pg_is_in_recovery(),
  'logical_slots', (select coalesce(json_agg(slot_name), '[]') from pg_replication_slots
@@ -105,10 +108,9 @@ def ask(server: dict[str, Any], owner: str, bin_dir: str) -> dict[str, Any]:
     """Query the running server for its settings and roles; empty if it does not respond."""
     way = ("-h", server["socket"], "-p", server["port"], "-d", "postgres", "-U", "postgres")
     psql = (f"{bin_dir}/psql", *way, "-XAtqc", ASK)
-    env = {**os.environ, "PGOPTIONS": "-c role=none -c statement_timeout=0 -c DateStyle=ISO"}
     try:
         done = subprocess.run(
-            ("runuser", "-u", owner, "--", *psql), capture_output=True, text=True, timeout=20, env=env
+            ("runuser", "-u", owner, "--", *psql), capture_output=True, text=True, timeout=20
         )
     except subprocess.TimeoutExpired:
         return {}

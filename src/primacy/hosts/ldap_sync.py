@@ -32,11 +32,9 @@ TIMEOUT_S = 20  # for each request
 SEARCH_S = 180  # for all requests to one server
 ACCOUNT_DISABLED = 0x2  # in userAccountControl
 MEMBERS = ("member", "uniquemember")
-# Overrides what the session would inherit from postgresql.conf, the role or the database.
+# In addition to the options that the role puts in the settings.
 OPTIONS = (
-    "-c role=none -c search_path=pg_catalog -c default_transaction_read_only=off -c statement_timeout=60s"
-    r" -c default_transaction_isolation=read\ committed -c lock_timeout=10s"
-    " -c idle_in_transaction_session_timeout=60s"
+    " -c statement_timeout=60s -c lock_timeout=10s -c idle_in_transaction_session_timeout=60s"
     " -c synchronous_commit=local"  # the next primary repeats what it did not receive
 )
 ROLES = """
@@ -241,7 +239,7 @@ def plan(connection: Any, wanted: Wanted, declared: list[str]) -> tuple[list[Com
 def connect(settings: Settings) -> psycopg.Connection[Any]:
     way = {"host": settings["socket"], "port": settings["port"], "user": "postgres", "dbname": "postgres"}
     named: dict[str, Any] = {"application_name": "primacy-ldap-sync", "client_encoding": "UTF8"}
-    return psycopg.connect(**way, **named, options=OPTIONS, connect_timeout=10)
+    return psycopg.connect(**way, **named, options=settings["options"] + OPTIONS, connect_timeout=10)
 
 
 def sync(settings: Settings) -> list[str]:

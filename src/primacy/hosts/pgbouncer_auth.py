@@ -1,7 +1,7 @@
 """Create or repair the role and the function for PgBouncer's auth_query, if this server is the primary.
 
-Reads {socket, port, password, dry} from standard input. Prints {is_primary, changed, userlist}, where
-`userlist` has the secrets that the function would return, for a PgBouncer that cannot call it.
+Reads {socket, port, options, password, dry} from standard input. Prints {is_primary, changed, userlist},
+where `userlist` has the secrets that the function would return, for a PgBouncer that cannot call it.
 """
 
 from __future__ import annotations
@@ -14,13 +14,8 @@ import sys
 from typing import Any
 
 ROLE = "primacy_pgbouncer"
-# Overrides what the session would inherit from postgresql.conf, the role or the database.
-OPTIONS = (
-    "-c role=none -c search_path=pg_catalog -c default_transaction_read_only=off -c statement_timeout=60s"
-    " -c lock_timeout=0 -c idle_in_transaction_session_timeout=0"
-    " -c synchronous_commit=local"  # a new cluster's standbys may still be cloning
-    r" -c default_transaction_isolation=read\ committed"  # a standby refuses serializable
-)
+# In addition to the role's options. A new cluster's standbys may still be cloning.
+OPTIONS = " -c statement_timeout=60s -c synchronous_commit=local"
 # Never a null secret: PgBouncer would take a placeholder for the password.
 SECRETS = f"""
 SELECT rolname::text, rolpassword FROM pg_catalog.pg_authid
@@ -87,7 +82,7 @@ def prepare(wish: dict[str, Any]) -> dict[str, object]:
         return nothing
     try:
         way = {"host": wish["socket"], "port": wish["port"], "user": "postgres", "dbname": "postgres"}
-        connection = psycopg.connect(**way, options=OPTIONS, connect_timeout=10)
+        connection = psycopg.connect(**way, options=wish["options"] + OPTIONS, connect_timeout=10)
     except psycopg.OperationalError:
         return nothing
     with connection:

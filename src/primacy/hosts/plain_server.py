@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -260,11 +261,12 @@ def plain_unit(text: str) -> str:
     return text if "[Install]" in text else text.rstrip("\n") + "\n\n[Install]\nWantedBy=multi-user.target\n"
 
 
-def backup_program(stanza: str, port: int, **_: str) -> str:
+def backup_program(stanza: str, port: int, options: str, **_: str) -> str:
     """Return the backup script. A full backup's label is its start time, which gives its age."""
     return f"""\
 #!/bin/sh
 {NOBODYS}# Backs this server up where it is primary: all of it once a week, else what has changed.
+export PGOPTIONS={shlex.quote(options)}
 recovers=$(psql -h /run/postgresql -p {port} -d postgres -XAtqc 'select pg_is_in_recovery()') || exit 1
 [ "$recovers" = f ] || exit 0
 full=$(pgbackrest --filter='^[0-9]{{8}}-[0-9]{{6}}F$' --sort=desc repo-ls backup/{stanza} | head -n 1)

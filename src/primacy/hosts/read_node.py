@@ -1,6 +1,7 @@
 """Print, as JSON, the settings with which this node's data was set up, or null if it has none.
 
 Usage: read_node.py ROOT [ENCODING…]. Each encoding is resolved to the name that PostgreSQL has for it.
+The role sets PGOPTIONS.
 """
 
 from __future__ import annotations
@@ -68,7 +69,6 @@ def _databases(data_dir: Path, encodings: list[str]) -> dict[str, Any]:
         done = subprocess.run(
             ("runuser", "-u", data_dir.owner(), "--", *psql, "-v", f"encodings={','.join(encodings)}"),
             input=QUERY,
-            env={**os.environ, "PGOPTIONS": r"-c default_transaction_isolation=read\ committed"},
             capture_output=True,
             text=True,
             timeout=QUERY_TIMEOUT_S,

@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable, Collection
 from typing import Any
 
+from failover_agent import session_options
 from primacy.hosts.update_packages import Stop, must, run
 
 POSTGRES = "primacy-postgresql.service"
@@ -42,10 +43,7 @@ SELECT datname, datallowconn, CASE WHEN datcollate !~ '^(C|POSIX)([.]|$)' THEN '
 _USED_COLLATIONS = """
 SELECT collname, pg_collation_actual_version(oid) AS version FROM pg_collation WHERE collprovider <> 'd'
    AND oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass)"""
-_OPTIONS = (
-    r"-c default_transaction_isolation=read\ committed -c role=none -c search_path=pg_catalog"
-    " -c statement_timeout=0 -c synchronous_commit=local -c client_encoding=UTF8"
-)
+_OPTIONS = session_options.options({"synchronous_commit": "local"})
 HANDOVER = "primacy_handover"  # the channel on which the pool watches listen
 # The session stays while the watches check who sent it, and the poolers' open transactions end. A stalled
 # logical consumer would block the shutdown checkpoint.

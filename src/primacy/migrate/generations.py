@@ -16,6 +16,7 @@ import secrets
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from failover_agent import session_options
 from primacy.cli.choose import choose
 from primacy.cli.connection import Cluster, Host
 from primacy.cli.errors import Failure
@@ -239,8 +240,8 @@ def _on_primary(cluster: Cluster, script: str) -> None:
         "-p",
         str(choice.node.postgres_port),
     ]
-    prelude = "SET default_transaction_read_only = off; SET log_statement = none;\n"
-    done = cluster.run(choice.node, ["runuser", "-u", "postgres", "--", *psql], stdin=prelude + script)
+    env = ["env", f"PGOPTIONS={session_options.options({'log_statement': 'none'})}"]
+    done = cluster.run(choice.node, ["runuser", "-u", "postgres", "--", *env, *psql], stdin=script)
     if not done.ok:
         raise Failure(
             f"{choice.node.name}: {done.stderr.strip()}", hint="Correct this, then repeat the command."

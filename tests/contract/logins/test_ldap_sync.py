@@ -15,6 +15,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from failover_agent import session_options
 from primacy.inventory import directory, hba
 from rehearsal.waiting import wait_for
 from tests.contract.databases.test_settings_rendered import as_postgres, free_port
@@ -97,6 +98,7 @@ class World:
         groups = [{"dn": f"cn=staff,{BASE}", "member_of": ["analysts"]}]
         files = {f"{key}_file": str(self.place / key) for key in ("password", "problem")}
         paths = {"socket": str(self.place), "port": self.port, "ca_file": str(self.place / "ca.crt"), **files}
+        paths["options"] = session_options.options()
         settings = directory.sync_settings(given | {"groups": groups}, [{"name": "app"}]) | paths | changes
         (self.place / "json").write_text(json.dumps(settings))
         with self.serving(entries, more):

@@ -19,16 +19,19 @@ from pathlib import Path
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from failover_agent import killpoints
+from failover_agent import killpoints, session_options
 from failover_agent.adapters.linux import programs
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres import PostgresPlan
-from failover_agent.adapters.postgres.upgrade import PGOPTIONS, LocalUpgrade
+from failover_agent.adapters.postgres.upgrade import LocalUpgrade
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace
 from failover_agent.ports import Prepared
 from tests.support.postgres_plan import PLAN
 from tests.support.postgres_versions import bin_dir, has_column_versions
 
+# The tests' sessions stand for clients, so they keep a database's path and styles.
+_KEPT = ("search_path", "client_encoding", "DateStyle", "IntervalStyle", "TimeZone", "bytea_output")
+PGOPTIONS = session_options.options(dict.fromkeys(_KEPT) | {"session_preload_libraries": ""})
 # Like the role's, it names things that only work with the agent and the standbys.
 CONFIG = """\
 hba_file = '{place}/pg_hba.conf'

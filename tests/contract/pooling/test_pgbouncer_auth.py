@@ -7,6 +7,7 @@ from typing import Any
 import psycopg
 import pytest
 
+from failover_agent import session_options
 from primacy.hosts import pgbouncer_auth
 from tests.contract.databases.test_declared_objects import server
 
@@ -18,7 +19,7 @@ ASK = "SELECT name FROM primacy_pgbouncer.scram_secret(%s)"
 
 def prepare(server: Server, **said: object) -> dict[str, object]:
     wish = {"socket": server.info.host, "port": server.info.port, "password": "first", "dry": False}
-    return pgbouncer_auth.prepare(wish | said)
+    return pgbouncer_auth.prepare(wish | {"options": session_options.options()} | said)
 
 
 def ask(server: Server, name: str, user: str = pgbouncer_auth.ROLE) -> list[tuple[str]]:

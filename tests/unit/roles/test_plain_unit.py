@@ -113,7 +113,7 @@ def test_the_primary_alone_is_backed_up(
     for name, text in answers.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
         (tmp_path / name).chmod(0o755)
-    program = plain.backup_program(stanza="blue", port=5432, window="")
+    program = plain.backup_program(stanza="blue", port=5432, options="-c work_mem=1MB", window="")
 
     done = subprocess.run(
         ("sh", "-c", program), env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}, text=True

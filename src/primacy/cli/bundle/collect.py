@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from importlib.metadata import version
 from typing import Any
 
+from failover_agent import session_options
 from primacy.cli.bundle import secrets as secret
 from primacy.cli.bundle import server_log, settings
 from primacy.cli.bundle.secrets import REMOVED, Secrets
@@ -33,13 +34,16 @@ VERSIONS = (
     " 'postgresql-[0-9]*' pgbackrest pgbouncer pgpool2 pacemaker corosync systemd 'prometheus*' 2>/dev/null"
     " | awk 'NF > 1'"
 )
+# For a setting that the session's own options override, it has the value in the files.
 IN_EFFECT = (
-    "SELECT format('%s = ''%s''', name, translate(replace(replace(current_setting(name), chr(92),"
-    " repeat(chr(92), 2)), '''', ''''''), chr(10) || chr(13), '  ')) FROM pg_settings"
-    " WHERE source NOT IN ('default', 'client') ORDER BY name"
+    "SELECT format('%s = ''%s''', name, translate(replace(replace(coalesce(filed, current_setting(name)),"
+    " chr(92), repeat(chr(92), 2)), '''', ''''''), chr(10) || chr(13), '  ')) FROM pg_settings"
+    " LEFT JOIN (SELECT lower(name), setting FROM pg_file_settings WHERE applied) f (key, filed)"
+    " ON source = 'client' AND key = lower(name)"
+    " WHERE source NOT IN ('default', 'client') OR filed IS NOT NULL ORDER BY name"
 )
 PSQL = (
-    'runuser -u postgres -- psql -XAtw -d postgres -c "$1" -p'
+    'PGOPTIONS="$3" runuser -u postgres -- psql -XAtw -d postgres -c "$1" -p'
     ' "$(sed -n "s/^port *= *\'\\?\\([0-9]*\\).*/\\1/p" "$2" | tail -n 1)"'
 )
 # Prints the newest files that match the patterns, as JSON by name.
@@ -111,7 +115,15 @@ def items(host: Host, limits: Limits) -> Iterator[Item]:
         yield read(
             "settings", "settings", *(f"{CONFIG}/{name}.conf" for name in ("postgresql", "agent", "pg_hba"))
         )
-        in_effect = ("sh", "-c", PSQL, "psql", IN_EFFECT, f"{CONFIG}/postgresql.conf")
+        in_effect = (
+            "sh",
+            "-c",
+            PSQL,
+            "psql",
+            IN_EFFECT,
+            f"{CONFIG}/postgresql.conf",
+            session_options.options(),
+        )
         yield Item("settings/in-effect.conf", "setting lines", in_effect)
 
 

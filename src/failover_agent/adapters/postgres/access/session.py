@@ -1,8 +1,4 @@
-"""Opens the agent's sessions with every setting that they depend on.
-
-Connection options override what users set in postgresql.conf, for a role or for a database. For example, with
-`default_transaction_isolation = serializable` a hot standby would reject every query of its agent.
-"""
+"""Opens the agent's sessions, with the settings of `session_options`."""
 
 from __future__ import annotations
 
@@ -17,27 +13,9 @@ from psycopg.adapt import Loader
 from psycopg.conninfo import make_conninfo
 from psycopg.types.json import set_json_loads
 
+from failover_agent import session_options
 from failover_agent.adapters.postgres.plan import REPLICATOR, SUPERUSER, PostgresPlan
 
-_ALWAYS = {
-    "default_transaction_isolation": "read committed",
-    "default_transaction_read_only": "off",
-    "default_transaction_deferrable": "off",
-    "role": "none",
-    "row_security": "on",
-    "search_path": "pg_catalog",
-    "client_encoding": "UTF8",
-    "DateStyle": "ISO",
-    "IntervalStyle": "postgres",
-    "TimeZone": "UTC",
-    "bytea_output": "hex",
-    "standard_conforming_strings": "on",
-    "local_preload_libraries": "",
-    "statement_timeout": "0",
-    "lock_timeout": "0",
-    "idle_in_transaction_session_timeout": "0",
-}
-_SINCE = {14: {"idle_session_timeout": "0"}, 17: {"transaction_timeout": "0"}}
 # For local superuser sessions: only they may set the first, and our commits must not wait for a standby.
 _SUPERUSERS = {"session_preload_libraries": "", "synchronous_commit": "local"}
 
@@ -60,12 +38,12 @@ def _any_json(data: str | bytes) -> Any:
 
 def local(plan: PostgresPlan, more: Mapping[str, object] | None = None) -> str:
     """Return PGOPTIONS for a local session. Settings in `more` take precedence."""
-    return _options(_SUPERUSERS | _settings(plan.version, more))
+    return session_options.options({**_SUPERUSERS, **(more or {})}, plan.version)
 
 
 def unprivileged(version: int, more: Mapping[str, object] | None = None) -> str:
     """Return PGOPTIONS for a role that is not a superuser."""
-    return _options(_settings(version, more))
+    return session_options.options(more, version)
 
 
 def connect(
@@ -103,7 +81,7 @@ def conninfo(
 def elsewhere(plan: PostgresPlan, upstream: str, user: str, name: str, database: str = "") -> str:
     """Return the connection string for a session of `user` on another member. Raises PostgresFailed."""
     where = plan.conninfo(upstream, user=user, application_name=name, database=database)
-    return f"{where} options='{_quoted(_options(_settings(plan.version)))}'"
+    return f"{where} options='{_quoted(unprivileged(plan.version))}'"
 
 
 def receiver(plan: PostgresPlan, upstream: str) -> str:
@@ -114,7 +92,7 @@ def receiver(plan: PostgresPlan, upstream: str) -> str:
     database = "postgres" if plan.brings_logical_slots else ""
     where = plan.conninfo(upstream, user=REPLICATOR, application_name=plan.node, database=database)
     idle = {"idle_session_timeout": "0"} if plan.version >= 14 else {}  # it idles between queries
-    return f"{where} options='{_quoted(_options(_RECEIVERS | idle))}'"
+    return f"{where} options='{_quoted(session_options.as_options(_RECEIVERS | idle))}'"
 
 
 def single_user(
@@ -127,21 +105,9 @@ def single_user(
     """Return the command line of a single-user server, which has no socket and reads standard input."""
     said = {"config_file": str(config_file)} if config_file else {}
     said["wal_keep_size"] = "100TB"  # its checkpoints must not recycle WAL that pg_rewind has yet to read
-    said |= _SUPERUSERS | _settings(plan.version, more)
+    said |= _SUPERUSERS | session_options.settings(more, plan.version)
     words = (word for name, value in said.items() for word in ("-c", f"{name}={value}"))
     return (plan.program("postgres"), "--single", "-D", str(data_dir), *words, database)
-
-
-def _settings(version: int, more: Mapping[str, object] | None = None) -> dict[str, str]:
-    younger = {
-        name: value for since, known in _SINCE.items() if version >= since for name, value in known.items()
-    }
-    return _ALWAYS | younger | {name: str(value) for name, value in (more or {}).items()}
-
-
-def _options(said: Mapping[str, str]) -> str:
-    escaped = {name: value.replace("\\", "\\\\").replace(" ", "\\ ") for name, value in said.items()}
-    return " ".join(f"-c {name}={value}" for name, value in escaped.items())
 
 
 def _quoted(value: str) -> str:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import psycopg
 
+from failover_agent import session_options
 from failover_agent.adapters.linux import files, programs
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
@@ -51,12 +52,8 @@ _SERVER = {
     "log_min_duration_statement": "-1",
 }
 _SERVER_SINCE_17 = {"event_triggers": "off", "synchronized_standby_slots": "", "transaction_timeout": "0"}
-# These override ALTER ROLE and ALTER DATABASE, which pg_upgrade restores before the schema.
-PGOPTIONS = (
-    r"-c default_transaction_read_only=off -c default_transaction_isolation=read\ committed -c role=none"
-    " -c statement_timeout=0 -c lock_timeout=0 -c idle_in_transaction_session_timeout=0"
-    " -c session_preload_libraries= -c local_preload_libraries="
-)
+# pg_upgrade restores ALTER ROLE and ALTER DATABASE before the schema. A dump has its database's encoding.
+PGOPTIONS = session_options.options({"session_preload_libraries": "", "client_encoding": None})
 _TEMPLATE = """
 SELECT to_jsonb(d), pg_encoding_to_char(encoding), pg_get_userbyid(10), bytes_per_wal_segment,
        data_page_checksum_version

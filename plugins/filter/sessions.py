@@ -1,0 +1,14 @@
+"""Filter that gives a privileged PostgreSQL session its options. Its input is the settings that differ."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from ansible_collections.primacy.primacy.src.failover_agent.session_options import options
+
+
+class FilterModule:
+    """Ansible's entry point for these filters."""
+
+    def filters(self) -> dict[str, Callable[..., object]]:
+        return {"session_options": options}

@@ -1,0 +1,50 @@
+"""The options of every privileged PostgreSQL session, whether Python, a script or Ansible opens it.
+
+Connection options override postgresql.conf and the settings of roles and databases. A database's owner may
+change those, and create functions and operators that our statements would find on any other `search_path`.
+
+Roles get the options from the filter `session_options`. It imports this module as a part of the collection,
+and update.yml sends it to hosts, so it needs only the standard library.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+OLDEST_VERSION = 13  # its options suit every version
+_ALWAYS = {
+    "default_transaction_isolation": "read committed",  # a hot standby refuses serializable
+    "default_transaction_read_only": "off",
+    "default_transaction_deferrable": "off",
+    "role": "none",
+    "row_security": "on",
+    "search_path": "pg_catalog",
+    "client_encoding": "UTF8",
+    "DateStyle": "ISO",
+    "IntervalStyle": "postgres",
+    "TimeZone": "UTC",
+    "bytea_output": "hex",
+    "standard_conforming_strings": "on",
+    "local_preload_libraries": "",
+    "statement_timeout": "0",
+    "lock_timeout": "0",
+    "idle_in_transaction_session_timeout": "0",
+}
+_SINCE = {14: {"idle_session_timeout": "0"}, 17: {"transaction_timeout": "0"}}
+
+
+def settings(more: Mapping[str, object] | None = None, version: int = OLDEST_VERSION) -> dict[str, str]:
+    """Return a session's settings. Those in `more` take precedence, and None leaves one to the server."""
+    newer = {name: value for since, new in _SINCE.items() if version >= since for name, value in new.items()}
+    merged = {**_ALWAYS, **newer, **(more or {})}
+    return {name: str(value) for name, value in merged.items() if value is not None}
+
+
+def options(more: Mapping[str, object] | None = None, version: int = OLDEST_VERSION) -> str:
+    """Return `settings` as a value for PGOPTIONS, or for libpq's `options`."""
+    return as_options(settings(more, version))
+
+
+def as_options(values: Mapping[str, str]) -> str:
+    escaped = {name: value.replace("\\", "\\\\").replace(" ", "\\ ") for name, value in values.items()}
+    return " ".join(f"-c {name}={value}" for name, value in escaped.items())
