@@ -1,0 +1,268 @@
+"""A database's owner gains nothing through our privileged sessions, and cannot make them fail."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+import yaml
+
+from failover_agent.adapters.postgres.access import session
+from failover_agent.backup.markers import RestoreMarkers
+from failover_agent.backup.runner import BackupRunner
+from failover_agent.backup.settings import Settings
+from failover_agent.errors import LedgerFailed
+from failover_agent.migration.server import Server as Migrated
+from failover_agent.restore import in_place
+from failover_agent.rotation import logins
+from failover_agent.rotation.settings import Settings as RotationSettings
+from primacy.cli.bundle import collect
+from primacy.hosts import plain_server
+from primacy.migrate import generations
+from tests.contract.archived_server import CLUSTER
+from tests.contract.databases.owned_server import Owned, owned_server, task
+from tests.support.postgres_plan import PLAN
+from tests.unit.roles.programs import ROLES
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+
+Json = dict[str, Any]
+EXTENSIONS = "SELECT extname, extnamespace::regnamespace::text FROM pg_extension"
+
+
+@pytest.fixture(scope="module")
+def planted() -> Iterator[Owned]:
+    with owned_server() as owned:
+        owned.sql("ALTER SYSTEM SET search_path = sales, public")
+        owned.sql("ALTER SYSTEM SET timezone = 'Asia/Tokyo'")
+        owned.sql("SELECT pg_reload_conf()")
+        yield owned
+
+
+@pytest.fixture
+def owned(planted: Owned) -> Iterator[Owned]:
+    """The server. Afterwards, no planted code has run for another role, and the owner is unchanged."""
+    planted.sql("ALTER ROLE app NOSUPERUSER")
+    owner = "SELECT r::text, (SELECT count(*) FROM pg_auth_members WHERE member = r.oid) FROM pg_authid r"
+    before = planted.sql(f"{owner} WHERE rolname = 'app'")
+    log = planted.place / "server.log"
+    start = log.stat().st_size
+    yield planted
+    ran = set(re.findall(r"LOG:  planted code ran (.{,90})", log.read_bytes()[start:].decode()))
+    assert (planted.sql(f"{owner} WHERE rolname = 'app'"), ran) == (before, set())
+
+
+def backups(owned: Owned) -> Settings:
+    return Settings(CLUSTER, 7, config=str(owned.server.config), postgres_socket=str(owned.place))
+
+
+def version(owned: Owned) -> int:
+    return int(owned.server.bin_dir.parts[4])
+
+
+def results(owned: Owned, roles: dict[str, list[Json]], **given: Any) -> Json:
+    """Run tasks of roles, and return what each has registered."""
+    names = [one["register"] for tasks in roles.values() for one in tasks]
+    content = "{{ {" + ", ".join(f"'{name}': {name}" for name in names) + "} | to_json }}"
+    save = {"ansible.builtin.copy": {"content": content, "dest": str(owned.place / "results.json")}}
+    owned.play({"tasks": [*(owned.role(name, *tasks) for name, tasks in roles.items()), save]}, **given)
+    return dict(json.loads((owned.place / "results.json").read_text()))
+
+
+def test_the_declared_objects_are_created_where_they_belong_once(owned: Owned) -> None:
+    plays = yaml.safe_load((ROLES.parent / "playbooks/prove.yml").read_text())
+    (play,) = (one for one in plays if "module_defaults" in one)
+    objects = owned.role(
+        "postgresql", {"ansible.builtin.import_tasks": str(ROLES / "postgresql/tasks/objects.yml")}
+    )
+    play["tasks"] = [play["tasks"][0], objects]
+    owned.sql("CREATE SCHEMA extra", "shop", "app")
+    declared = {
+        "postgresql_version": version(owned),
+        "postgresql_roles": [{"name": "report", "attributes": "VALID UNTIL '2099-01-01'"}],
+        "postgresql_databases": [{"name": "shop", "owner": "app"}],
+        "postgresql_extensions": [
+            {"name": "pg_trgm", "database": "shop"},
+            {"name": "hstore", "database": "shop", "schema": "extra"},
+            {"name": "aws_s3", "database": "shop"},
+            {"name": "fixed", "database": "shop"},
+        ],
+        "primacy_s3_roles": ["report"],
+        "primacy_pool_watch_roles": [],
+        "primacy_pooler": "pgpool",
+        "pgpool_readers": ["reader"],
+    }
+
+    assert "changed=0" in owned.play(play, **declared | {"postgresql_extensions": [], "postgresql_roles": []})
+    assert "changed=2" in owned.play(play, "--check", **declared)
+    assert "SettingHarmsPooledSessions" in owned.play(play, **declared)
+    assert "changed=0" in owned.play(play, **declared)
+
+    assert dict(owned.sql(EXTENSIONS, "shop")) == {
+        "plpgsql": "pg_catalog",
+        "pg_trgm": "public",
+        "hstore": "extra",
+        "aws_s3": "public",
+        "aws_commons": "public",
+        "fixed": "its_own",
+    }
+    report = "rolvaliduntil = '2099-01-01 +09', has_schema_privilege(oid, 'aws_s3', 'USAGE')"
+    assert owned.sql(f"SELECT {report} FROM pg_roles WHERE rolname = 'report'", "shop") == [(True, True)]  # noqa: S608
+
+
+def test_the_tasks_of_site_yml(owned: Owned) -> None:
+    agent = owned.place / "etc/failover-agent/agent.yml"
+    agent.parent.mkdir(parents=True)
+    agent.write_text("postgres:\n  data_dir: /old\n")
+    read_node = task("primacy/tasks/compare_node.yml", "primacy__node")
+    command = read_node["ansible.builtin.command"]
+    command["argv"] = command["argv"].replace("'/']", f"'{owned.place}']")
+    lookup = task("pgbouncer/tasks/passwords.yml", "pgbouncer__nodes") | {"loop": ["localhost"]}
+    roles = {
+        "primacy": [read_node],
+        "adopt": [task("adopt/tasks/main.yml", "adopt__inspected")],
+        "postgresql": [
+            task("postgresql/tasks/verify.yml", "postgresql__live"),
+            task("postgresql/tasks/require_certificates.yml", "postgresql__offers"),
+        ],
+        "backup": [
+            task("backup/tasks/due.yml", "backup__due"),
+            task("backup/tasks/prepare.yml", "backup__archives"),
+        ],
+        "monitor": [task("monitor/tasks/role.yml", "monitor__role")],
+        "exporters": [task("exporters/tasks/start.yml", "exporters__role")],
+        "pgbouncer": [lookup],
+    }
+    # The exporter's login has no options, and so depends on these being unset.
+    owned.sql("ALTER DATABASE postgres RESET local_preload_libraries")
+
+    found = results(
+        owned,
+        roles,
+        postgresql_version=version(owned),
+        postgresql_port=5432,
+        adopt__path=str(owned.place / "old"),
+        pgbouncer__password="secret",
+    )
+
+    assert "shop" in json.loads(found["primacy__node"]["stdout"])["databases"]
+    adopted = json.loads(found["adopt__inspected"]["stdout"])["settings"]
+    assert (adopted["search_path"], adopted["TimeZone"]) == ("sales, public", "Asia/Tokyo")
+    assert found["postgresql__live"]["stdout_lines"].count("SET") == 1
+    assert "respond" not in found["postgresql__live"]["stdout"]
+    printed = ("postgresql__offers", "backup__due", "backup__archives", "monitor__role", "exporters__role")
+    assert [found[name]["stdout"] for name in printed] == ["t", "f", "on", "created", "created"]
+    assert json.loads(found["pgbouncer__nodes"]["results"][0]["stdout"])["changed"]
+    scrape = owned.isolated(
+        "psql", "-XAtU", "primacy_exporter", "postgres", "-c", "SELECT pg_is_in_recovery()"
+    )
+    assert scrape.stdout == "f\n"
+    owned.sql("ALTER DATABASE postgres SET local_preload_libraries = missing", user="app")
+
+
+def test_the_tasks_of_update_remove_and_teardown(owned: Owned) -> None:
+    hba = owned.place / "old/pg_hba.conf"
+    hba.write_text("local all postgres trust\nhost all,replication all all reject\nlocal all all trust\n")
+    # In place of a step, which would change this machine's packages.
+    step = "from primacy.hosts import update_services as s\n"
+    step += f"def main(_): print(s.Server('{owned.server.bin_dir}', 5432).collations())"
+    update = task("update/tasks/step.yml", "update__ran")
+    command = update["ansible.builtin.command"]
+    command["stdin"] = command["stdin"].replace("update__modules", "update__modules + ['primacy.hosts.step']")
+    command["stdin"] = command["stdin"].replace("update__sources", "update__sources + [step]")
+    roles = {
+        "update": [update],
+        "remove": [
+            task("remove/tasks/look.yml", "remove__looked"),
+            task("remove/tasks/primary.yml", "remove__after"),
+            {"ansible.builtin.debug": {"msg": "{{ remove__backup }}"}, "register": "backup"},
+        ],
+        "teardown": [task("teardown/tasks/snapshot.yml", "teardown_shut_out")],
+    }
+    given = {"update__request": {}, "update__step": "look", "step": step, "remove__archives": True}
+    given |= {"remove__stanza": CLUSTER, "primacy_backup": True, "primacy_backup_window": ""}
+
+    try:
+        found = results(owned, roles, **given)
+    finally:
+        hba.write_text("local all all trust\n")
+        owned.sql("SELECT pg_reload_conf()")
+
+    assert [found[name]["rc"] for name in ("update__ran", "teardown_shut_out")] == [0, 0], found
+    for name in ("remove__looked", "remove__after"):
+        assert json.loads(found[name]["stdout"])["server"] == "primary"
+    script = plain_server.backup_program(**found["backup"]["msg"])
+    script = script.replace("pgbackrest ", f"pgbackrest --config={owned.server.config} ")
+    assert (
+        "backup command end: completed"
+        in owned.isolated(
+            "runuser", "-u", "postgres", "--", "env", "PGBACKREST_LOG_LEVEL_CONSOLE=info", "sh", "-c", script
+        ).stdout
+    )
+
+
+def test_backups_and_restores(owned: Owned) -> None:
+    owned.sql("CREATE UNLOGGED TABLE public.cart ()", "shop", "app")
+    permitted: Any = SimpleNamespace(why_stop=str, why_failed=str, term=0)
+    runner, markers = BackupRunner(backups(owned), permitted), RestoreMarkers(backups(owned))
+
+    runner.check()
+    runner.backup("incr")
+    markers.note()
+
+    assert len(markers.rows()) == 1
+    assert "cart" in in_place.warnings(backups(owned))[0]
+    markers.drop()
+
+
+def test_markers_stay_out_of_a_schema_that_the_owner_created_first(owned: Owned) -> None:
+    table = "primacy_backup.ledger (at timestamptz, lsn pg_lsn, xid bigint CHECK (public.trap()))"
+    owned.sql(f"CREATE SCHEMA primacy_backup; CREATE TABLE {table}", user="app")
+    markers = RestoreMarkers(backups(owned))
+
+    with pytest.raises(LedgerFailed, match="does not belong to a superuser"):
+        markers.note()
+    assert markers.rows() == []
+
+
+def test_the_agent_rotation_and_migration(owned: Owned) -> None:
+    plan = replace(PLAN, socket_dir=owned.place, port=5432, version=version(owned))
+    rotation = RotationSettings((), "", (), (), postgres_socket=str(owned.place))
+    migrated = Migrated("target", f"host={owned.place} user=postgres")
+    query = "SELECT current_user::text FROM pg_roles WHERE rolname = 'app'"
+
+    for connection in (
+        session.connect(plan, "test", database="shop"),
+        logins.connect(rotation),
+        migrated.session("shop").connection,
+    ):
+        with connection:
+            assert connection.execute(query).fetchall() == [("postgres",)]
+
+
+def test_the_commands_bundle_and_migrate(owned: Owned, monkeypatch: pytest.MonkeyPatch) -> None:
+    def run(_host: object, argv: list[str], stdin: str = "") -> Any:
+        done = owned.isolated(*argv, stdin=stdin)
+        return SimpleNamespace(ok=done.returncode == 0, stdout=done.stdout, stderr=done.stderr)
+
+    node: Any = SimpleNamespace(name="db1", group="db", postgres_port=5432)
+    cluster: Any = SimpleNamespace(run=run, nodes=[node])
+    monkeypatch.setattr(generations, "choose", lambda _: SimpleNamespace(node=node, why_not_primary=""))
+    monkeypatch.setattr(collect, "CONFIG", str(owned.place))
+    (owned.place / "postgresql.conf").write_text("port = 5432\n")
+    limits: Any = SimpleNamespace(hours=1, lines=1)
+    (item,) = (one for one in collect.items(node, limits) if one.name.endswith("in-effect.conf"))
+    owned.sql(f"CREATE ROLE {generations.ROLE}")
+
+    generations._close_role(cluster, pytest.fail)
+    in_effect = run(node, list(item.argv)).stdout.splitlines()
+
+    assert owned.sql(f"SELECT to_regrole('{generations.ROLE}')") == [(None,)]
+    assert {"search_path = 'sales, public'", "TimeZone = 'Asia/Tokyo'"} <= set(in_effect)
+    assert not [line for line in in_effect if line.startswith("lock_timeout")]
