@@ -1,0 +1,59 @@
+"""Each criterion of an election outranks all later ones, and each reason to be unfit excludes a node (S9)."""
+
+from dataclasses import replace
+
+import pytest
+
+from failover_agent.core.failover.election import Candidate, elect
+from failover_agent.core.model import Holder, LeaseItem, Server, ServerState, Unknown
+
+ITEM = LeaseItem("c", "s1", Holder("db1", "i-1", "n"), 7, "t", 6, 1, 500)
+LAG_LIMIT = 100
+# In the order of their weight: the better value, and the worse.
+CRITERIA = {
+    "stands_back": (False, True),
+    "received_lsn": (500, 450),
+    "full": (False, True),
+    "reaches_ec2": (True, False),
+    "replayed_lsn": (440, 430),
+    "az": ("preferred", "other"),
+    "priority": (2, 1),
+    "name": ("a", "b"),
+}
+BEST = {name: better for name, (better, _) in CRITERIA.items()}
+STANDBY = Server(ServerState.STANDBY, "s1", 1, 500, 440)
+
+
+def candidate(received_lsn, replayed_lsn, **fields):
+    return Candidate(server=replace(STANDBY, received_lsn=received_lsn, replayed_lsn=replayed_lsn), **fields)
+
+
+@pytest.mark.parametrize("criterion", CRITERIA)
+def test_the_first_criterion_that_differs_decides_whatever_the_later_ones_say(criterion):
+    later = list(CRITERIA)[list(CRITERIA).index(criterion) + 1 :]
+    winner = candidate(**BEST | {name: CRITERIA[name][1] for name in later})
+    loser = candidate(**BEST | {criterion: CRITERIA[criterion][1]})
+
+    for candidates in ([winner, loser], [loser, winner]):
+        assert elect(candidates, ITEM, LAG_LIMIT, "preferred").winner == winner.name
+
+
+@pytest.mark.parametrize(
+    ("change", "is_elected"),
+    [
+        ({}, True),
+        ({"stands_back": True, "full": True}, True),
+        ({"server": replace(STANDBY, received_lsn=400)}, True),
+        ({"server": replace(STANDBY, received_lsn=399)}, False),
+        ({"server": replace(STANDBY, system_identifier="s2")}, False),
+        ({"server": replace(STANDBY, state=ServerState.STOPPED)}, False),
+        ({"server": Unknown("no answer")}, False),
+        ({"nofailover": True}, False),
+        ({"hung": True}, False),
+        ({"reads_store": False}, False),
+    ],
+)
+def test_the_only_candidate_is_elected_unless_it_is_unfit(change, is_elected):
+    only = replace(candidate(**BEST), **change)
+
+    assert elect([only], ITEM, LAG_LIMIT).winner == (only.name if is_elected else "")
