@@ -69,6 +69,7 @@ LEFT_OUT = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("left_out", LEFT_OUT, ids=lambda case: case.rule)
 def test_each_rule_left_out_loses_a_commit(left_out: LeftOut) -> None:
     found = find_loss(left_out.rules, left_out.bounds)

@@ -14,10 +14,13 @@ backup/test_named.py
 ec2_lab/test_api_*.py
 ec2_lab/test_s3.py
 errors/test_each_permission.py
+errors/test_error_cloud.py
 growth/test_autoscaler.py
 growth/test_reader_*.py
+growth/test_replica_decision.py
 growth/test_replica_members.py
 monitor/test_cloudwatch*.py
+monitor/test_saved_decisions.py
 partner/test_pairing.py
 partner/test_partner_resources.py
 rehearsal/test_frozen*.py
@@ -26,6 +29,7 @@ roles/test_typed_inventories.py
 runner/test_resume.py
 runner/test_second_try.py
 runtime/commands/test_turn.py
+runtime/pacemaker/test_pacemaker_requests.py
 runtime/test_restoring*.py
 runtime/test_upgrading.py
 secrets/test_applications.py
@@ -43,7 +47,6 @@ failover/test_state_files.py
 fencing/test_fence.py
 pooling/test_pool_watch.py
 replication/test_synchronous.py
-replication/test_timelines.py
 restore/test_wal_records.py
 """
 

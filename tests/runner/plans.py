@@ -82,7 +82,9 @@ def ci() -> list[Job]:
         "hosts", (*pytest([fixed.BUILD]), *pytest(fixed.below("tests/lab", fixed.ON_THE_CLUSTER)))
     )
     guards = contracts(fixed.below("tests/contract", fixed.CONTRACTS), *IN_BUDGET, workers=1)
-    return [on_the_cluster, guards, *quick()]
+    unit_tests, *others = quick()
+    # At a lower priority, their one process would still be running when the other core is idle.
+    return [on_the_cluster, guards, replace(unit_tests, computes=False), *others]
 
 
 def lab() -> list[Job]:

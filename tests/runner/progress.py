@@ -17,16 +17,16 @@ TYPICAL_S = {
     "lint": (40, 40),
     "molecule": (0, 75),
     "tests/contract": (25, 35),
-    "tests/lab": (50, 330),
+    "tests/lab": (40, 330),
     "tests/lab/major_upgrade": (0, 900),
     "tests/lab/migrate": (0, 1100),
-    "tests/lab/provisioning/test_build.py": (480, 480),
+    "tests/lab/provisioning/test_build.py": (540, 540),
     "tests/lab/region": (0, 800),
     "tests/long": (0, 3000),
     "tests/model": (15, 40),
     "tests/sim": (15, 60),
-    "tests/unit": (3, 4),
-    "tests/unit/roles": (3, 35),
+    "tests/unit": (2, 4),
+    "tests/unit/roles": (2, 35),
 }
 
 

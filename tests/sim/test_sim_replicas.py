@@ -31,6 +31,7 @@ def failover_s(seed: int, with_replicas: bool) -> float:
     return world.scheduler.now - began
 
 
+@pytest.mark.slow
 def test_replicas_that_come_and_go_show_no_anomaly() -> None:
     found = {r.seed: r.anomalies for r in run_all(SEEDS) if r.anomalies}
     assert found == {}, f"again: ./run sim --seeds 1 --seed {min(found)}"
