@@ -14,14 +14,19 @@ MOLECULE = ("molecule", "--base-config", ".config/molecule/config.yml")
 # The markers that pytest selects when a part is given arguments.
 SELECTIONS = {"quick": "not lab and not long", "lab": "lab", "long": "long", "": "not long"}
 IN_BUDGET = ("-m", "not slow and not playbook")
+# Without instances there is no dynamic inventory; the controller alone is enough to lint playbooks.
+ANSIBLE_LINT = (
+    "env ANSIBLE_INVENTORY=inventory/lab/controller.yml ANSIBLE_INVENTORY_ENABLED=yaml ansible-lint --offline"
+)
+LINT_SCENARIOS = "lint/molecule"  # runs with the scenarios, because it starts Ansible for each of their files
 LINTERS = {
     "lint/ruff": "ruff check .",
     "lint/ruff-format": "ruff format --check .",
     "lint/mypy": "mypy",
     "lint/imports": "lint-imports",
     "lint/yamllint": "yamllint --strict .",
-    # Without instances there is no dynamic inventory; the controller alone is enough to lint playbooks.
-    "lint/ansible-lint": "env ANSIBLE_INVENTORY=inventory/lab/controller.yml ansible-lint --offline",
+    "lint/ansible-lint": f"{ANSIBLE_LINT} --exclude=molecule",
+    LINT_SCENARIOS: f"{ANSIBLE_LINT} molecule",
 }
 SIMULATION = ("tests/sim", "tests/model")
 
@@ -33,7 +38,7 @@ def pytest(tests: Sequence[str], *words: str, workers: int = 1, second_try: bool
     return (Step((*PYTEST, *parallel, *tests, *words), files, workers, second_try),) if tests else ()
 
 
-def lint(names: Iterable[str] = LINTERS) -> Job:
+def lint(names: Iterable[str]) -> Job:
     return Job("lint", tuple(Step(tuple(LINTERS[name].split()), (name,)) for name in names), computes=True)
 
 
@@ -73,8 +78,9 @@ def quick() -> list[Job]:
         path for one in fixed.below("tests/unit", fixed.UNITS_LEFT_OUT) for path in ROOT.glob(one)
     )
     files = [file for file in tests_in(["tests/unit"]) if file not in left_out]
+    linters = [name for name in LINTERS if name != LINT_SCENARIOS]
     # One worker, because each collects all tests, and the other two jobs keep the second core busy.
-    return [units(files, *IN_BUDGET, workers=1), lint(), simulation(tests_in(SIMULATION), *IN_BUDGET)]
+    return [units(files, *IN_BUDGET, workers=1), lint(linters), simulation(tests_in(SIMULATION), *IN_BUDGET)]
 
 
 def ci() -> list[Job]:
@@ -97,13 +103,14 @@ def lab() -> list[Job]:
 
 
 def files_of(features: Iterable[Feature]) -> list[str]:
-    """Return the features' tests, and the build of the cluster if some of them run on hosts."""
-    files = list(dict.fromkeys(file for feature in features for file in feature.tests()))
-    return list(dict.fromkeys([fixed.BUILD, *files])) if _below(files, "tests/lab") else files
+    """Return the features' tests, with the cluster's build and the scenarios' linter if they have a use."""
+    files = [file for feature in features for file in feature.tests()]
+    needed = {fixed.BUILD: _below(files, "tests/lab"), LINT_SCENARIOS: _below(files, "molecule")}
+    return list(dict.fromkeys([*filter(needed.get, needed), *files]))
 
 
 def everything() -> list[str]:
-    return [*LINTERS, *files_of(FEATURES.values())]
+    return list(dict.fromkeys([*LINTERS, *files_of(FEATURES.values())]))
 
 
 def of_files(files: Sequence[str], **when: bool) -> list[Job]:

@@ -14,7 +14,9 @@ from .times import Record
 # Seconds on two busy cores for a file that has never run on this machine: for the tests that `./run test`
 # selects, and for all. The longest matching prefix counts.
 TYPICAL_S = {
-    "lint": (40, 40),
+    "lint": (20, 20),
+    "lint/ansible-lint": (300, 300),
+    "lint/molecule": (0, 150),
     "molecule": (0, 75),
     "tests/contract": (25, 35),
     "tests/lab": (40, 330),
