@@ -186,14 +186,15 @@ TOUCHES_DATA = (a.Init, a.Rewind, a.Clone, a.StartStandby, a.TakeOver)
 
 
 def every_snapshot() -> Iterator[Snapshot]:
-    for server, lease, mine, heard, rest in itertools.product(SERVERS, LEASES, HOLDS, HEARD, REST):
-        lease_known = LeaseSeen(mine.item, NOW, NOW) if mine and mine.valid_until > NOW else lease
-        yield following.but(**{"server": server, "lease": lease_known, "mine": mine, "heard": heard, **rest})
+    for mine in HOLDS:
+        leases = (LeaseSeen(mine.item, NOW, NOW),) if mine and mine.valid_until > NOW else LEASES
+        for server, lease, heard, rest in itertools.product(SERVERS, leases, HEARD, REST):
+            yield following.but(**{"server": server, "lease": lease, "mine": mine, "heard": heard, **rest})
 
 
 @pytest.fixture(scope="module")
 def decided() -> Iterator[list[tuple[Snapshot, Decision]]]:
-    """Every snapshot with what is decided on it: made once, as it takes a third of a minute."""
+    """Every snapshot with what is decided on it: made once, as it takes several seconds."""
     gc.disable()  # it would look through all of them again and again
     yield [(seen, decide(seen)) for seen in every_snapshot()]
     gc.enable()
