@@ -15,7 +15,7 @@ from typing import NoReturn
 from . import checkout, fixed, owners, plans, times
 from .features import FEATURES, ROOT, SCENARIOS
 from .jobs import PYTEST, Job
-from .results import Results
+from .results import WHOLE, Results
 from .resume import Keeper, Options, resume
 from .run import Run, new_logs
 
@@ -41,9 +41,9 @@ def main(words: list[str]) -> int:
     if words or part == "long":
         only_pytest(["-m", plans.SELECTIONS[part], *words])
     if part == "lab":
-        return run(plans.lab(), whole=False)
+        return run(plans.lab(), part)
     jobs, budget_s = (plans.quick(), fixed.QUICK_BUDGET_S) if part else (plans.ci(), fixed.BUDGET_S)
-    return run(jobs, whole=False, budget_s=budget_s)
+    return run(jobs, part or "ci", budget_s)
 
 
 def of_feature(name: str, words: list[str]) -> int:
@@ -52,12 +52,12 @@ def of_feature(name: str, words: list[str]) -> int:
     return run(plans.of_files(plans.files_of([FEATURES[name]])))
 
 
-def run(jobs: list[Job], whole: bool = True, budget_s: float = 0) -> int:
+def run(jobs: list[Job], part: str = WHOLE, budget_s: float = 0) -> int:
     """Run the jobs. In a Git clone, their outcomes also count for `full` and `changed`."""
     results, keep = Results(), lambda _: None
     with contextlib.suppress(checkout.GitFailed):
         keep = Keeper(results)
-    return int(not Run(jobs, results, keep, whole).to_the_end(budget_s=budget_s))
+    return int(not Run(jobs, results, keep, part).to_the_end(budget_s=budget_s))
 
 
 def resumable(part: str, words: list[str]) -> int:

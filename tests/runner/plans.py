@@ -63,7 +63,7 @@ def hosts(files: Sequence[str], **when: bool) -> Job:
     """
     build = pytest([file for file in files if file == fixed.BUILD])
     tests = pytest([file for file in files if file != fixed.BUILD], workers=2)
-    return Job("hosts", (*build, *(replace(step, **when) for step in tests)))
+    return Job("hosts", tuple(replace(step, **when) for step in (*build, *tests)))
 
 
 def molecule(directories: Sequence[str]) -> Job:
@@ -73,14 +73,17 @@ def molecule(directories: Sequence[str]) -> Job:
     return Job("molecule", (Step((*MOLECULE, "destroy")), test) if names else ())
 
 
-def quick() -> list[Job]:
+def quick(workers: int = 2) -> list[Job]:
     left_out = tests_in(
         path for one in fixed.below("tests/unit", fixed.UNITS_LEFT_OUT) for path in ROOT.glob(one)
     )
     files = [file for file in tests_in(["tests/unit"]) if file not in left_out]
     linters = [name for name in LINTERS if name != LINT_SCENARIOS]
-    # One worker, because each collects all tests, and the other two jobs keep the second core busy.
-    return [units(files, *IN_BUDGET, workers=1), lint(linters), simulation(tests_in(SIMULATION), *IN_BUDGET)]
+    return [
+        units(files, *IN_BUDGET, workers=workers),
+        lint(linters),
+        simulation(tests_in(SIMULATION), *IN_BUDGET),
+    ]
 
 
 def ci() -> list[Job]:
@@ -88,7 +91,7 @@ def ci() -> list[Job]:
         "hosts", (*pytest([fixed.BUILD]), *pytest(fixed.below("tests/lab", fixed.ON_THE_CLUSTER)))
     )
     guards = contracts(fixed.below("tests/contract", fixed.CONTRACTS), *IN_BUDGET, workers=1)
-    unit_tests, *others = quick()
+    unit_tests, *others = quick(workers=1)  # each worker collects all tests
     # At a lower priority, their one process would still be running when the other core is idle.
     return [on_the_cluster, guards, replace(unit_tests, computes=False), *others]
 
@@ -114,7 +117,7 @@ def everything() -> list[str]:
 
 
 def of_files(files: Sequence[str], **when: bool) -> list[Job]:
-    """Return the jobs that run all tests of these files. `when` sets fields of the step on hosts."""
+    """Return the jobs that run all tests of these files. `when` sets fields of the steps on hosts."""
     jobs = (
         hosts(_below(files, "tests/long") + _below(files, "tests/lab"), **when),
         contracts(_below(files, "tests/contract")),

@@ -12,9 +12,10 @@ from pathlib import Path
 DIRECTORY = Path(os.environ.get("PRIMACY_TEST_RESULTS", "/var/cache/primacy-tests"))
 # A file's other outcomes are `failed`, and `unsafe` for two writers or a lost commit.
 PASSED = ("passed", "skipped")  # the second: some of its tests could not run on this machine
+WHOLE = "whole"  # instead of the name of a part, for a run of all tests of its files
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS outcomes (tree, file, outcome, at DEFAULT (unixepoch()), PRIMARY KEY (tree, file));
-CREATE TABLE IF NOT EXISTS durations (file, whole, wall_s, PRIMARY KEY (file, whole));
+CREATE TABLE IF NOT EXISTS durations (file, part, wall_s, PRIMARY KEY (file, part));
 DELETE FROM outcomes WHERE at < unixepoch('now', '-30 days');
 """
 
@@ -49,11 +50,11 @@ class Results:
             rows = [(tree, file) for file in files]
             self._database.executemany("DELETE FROM outcomes WHERE tree = ? AND file = ?", rows)
 
-    def durations(self, whole: bool) -> dict[str, float]:
-        """Return each file's last wall time: of all its tests, or of those that `./run test` selects."""
-        return dict(self._database.execute("SELECT file, wall_s FROM durations WHERE whole = ?", (whole,)))
+    def durations(self, part: str = WHOLE) -> dict[str, float]:
+        """Return each file's last wall time: of all its tests, or of those that a part selects."""
+        return dict(self._database.execute("SELECT file, wall_s FROM durations WHERE part = ?", (part,)))
 
-    def record_durations(self, whole: bool, wall_s: dict[str, float]) -> None:
+    def record_durations(self, part: str, wall_s: dict[str, float]) -> None:
         with self._database:
-            rows = [(file, whole, seconds) for file, seconds in wall_s.items()]
+            rows = [(file, part, seconds) for file, seconds in wall_s.items()]
             self._database.executemany("REPLACE INTO durations VALUES (?, ?, ?)", rows)

@@ -79,7 +79,7 @@ def resume(
         print(f"All {len(files)} files have passed on tree {keep.tree}. --again runs them again.")
         print(*report.not_passed(files, outcomes), sep="\n")  # those with skipped tests
         return 0
-    estimate = progress.Estimate(results.durations(whole=True), whole=True)
+    estimate = progress.Estimate(results.durations(), whole=True)
     needs = report.roughly(estimate.of_jobs(((job, 0) for job in plan(left)), {}))
     print(f"\nNot passed on tree {keep.tree}: {len(left)} of {len(files)} files, which take {needs}.")
     print(*report.not_passed(files, outcomes), sep="\n")

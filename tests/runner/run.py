@@ -16,7 +16,7 @@ from rehearsal.lab import Lab
 from . import progress, report, times
 from .features import LAB_PREFIX, LABS, LOGS, ROOT
 from .jobs import Job, Running
-from .results import PASSED, Results
+from .results import PASSED, WHOLE, Results
 
 PROGRESS_EVERY_S = 60
 MOLECULE_LAB = f"{LAB_PREFIX}-molecule"
@@ -40,7 +40,7 @@ def new_logs(logs: Path = LOGS) -> Path:
 class Run:
     """Runs jobs once, and gives `keep` each file's outcome as soon as it is known.
 
-    `whole` says that the jobs run all tests of their files. Otherwise a pass says nothing about the file.
+    The jobs of a `part` run only some tests of their files, so a pass says nothing about the file.
     """
 
     def __init__(
@@ -48,12 +48,13 @@ class Run:
         jobs: list[Job],
         results: Results,
         keep: Callable[[dict[str, str]], None],
-        whole: bool = True,
+        part: str = WHOLE,
         root: Path = ROOT,
     ) -> None:
         self._logs, self._results, self._keep = new_logs(root / LOGS.relative_to(ROOT)), results, keep
         self._running = [Running(job, self._logs, root) for job in jobs]
-        self._whole, self._estimate = whole, progress.Estimate(results.durations(whole), whole)
+        self._part = part
+        self._estimate = progress.Estimate(results.durations(part), whole=part in (WHOLE, "lab"))
         self._records: list[times.Record] = []
         self._kept: dict[str, str] = {}
         self._began = time.monotonic()
@@ -81,7 +82,7 @@ class Run:
             for one in self._running:
                 one.ended.wait()
             self._remove_labs()
-        self._results.record_durations(self._whole, self._durations())
+        self._results.record_durations(self._part, self._durations())
         self._sum_up(budget_s)
         return not any(one.status for one in self._running)
 
@@ -117,7 +118,7 @@ class Run:
             if record.outcome == "failed":
                 self._say(f"failed, try {record.attempt}: {record.test}")
         outcomes = self._outcomes().items() - self._kept.items()
-        if new := {file: outcome for file, outcome in outcomes if self._whole or outcome == "unsafe"}:
+        if new := {file: outcome for file, outcome in outcomes if self._part == WHOLE or outcome == "unsafe"}:
             self._keep(new)
             self._kept |= new
 
