@@ -61,41 +61,52 @@ def run(jobs: list[Job], part: str = WHOLE, budget_s: float = 0) -> int:
 
 
 def resumable(part: str, words: list[str]) -> int:
-    parser = argparse.ArgumentParser(f"./run test {part}", add_help=False, allow_abbrev=False)
-    parser.add_argument("--minutes", type=minutes, default=math.inf)
-    parser.add_argument("--again", action="store_true")
-    parser.add_argument("--dry-run", action="store_true")
+    parser = argparse.ArgumentParser(
+        f"./run test {part}{' [COMMIT]' * (part == 'changed')}",
+        allow_abbrev=False,
+        epilog="With any other arguments, only pytest runs, and nothing is skipped or recorded.",
+    )
+    parser.add_argument(
+        "--minutes", type=minutes, default=math.inf, help="stop after this time, such as 90 or 0.5"
+    )
+    parser.add_argument(
+        "--again", action="store_true", help="also run the files that have passed on this tree"
+    )
+    parser.add_argument("--dry-run", action="store_true", help="only list the files that are left")
     given, words = parser.parse_known_args(words)
     options = Options(**vars(given))
     has_commit = part == "changed" and words and not words[0].startswith("-")
     commit = words.pop(0) if has_commit else ""
     if words and options != Options():
-        refuse(
-            f"pytest's arguments ({' '.join(words)}) cannot go with --minutes, --again or --dry-run",
-            "leave out either",
-        )
+        parser.error(f"unknown: {' '.join(words)}. Arguments for pytest cannot go with these options")
     try:
         files = plans.everything() if part == "full" else changed_files(commit or checkout.last_pushed())
         if not files:
             return 0
         if words:
             only_pytest(with_files(files, words))
-        plan = functools.partial(plans.of_files, alone=True, needs_success=part == "changed")
+        plan = functools.partial(plans.of_files, needs_success=part == "changed")
         return resume(files, plan, options, Results())
     except checkout.GitFailed as error:
-        refuse(str(error), f"`./run test {part}` needs a Git clone; `git log --oneline` lists its commits")
+        refuse(str(error), f"`./run test {part}` needs a Git clone")
 
 
 def changed_files(commit: str) -> list[str]:
     """Print the features that differ from `commit`, and return their tests."""
-    changed, present = checkout.changed_since(commit), set(checkout.files())
+    present = set(checkout.files())
+    try:
+        changed = checkout.changed_since(commit)
+    except checkout.GitFailed:
+        refuse(
+            f"{commit} is not a commit", "see `git log --oneline`. For one feature, run `./run test FEATURE`"
+        )
     if orphans := [path for path in changed if path in present and not owners.features_of(path)]:
         refuse(
             f"no feature has {', '.join(orphans)}",
             "add a pattern to tests/runner/features.toml, or to .gitignore",
         )
     features = owners.by_feature(changed)
-    print(f"{len(features) or 'No'} features differ from {commit}{':' if features else '; nothing to test.'}")
+    print(f"Features that differ from {commit}:{'' if features else ' none, so there is nothing to test.'}")
     for name, paths in features.items():
         more = f" and {len(paths) - SHOWN_FILES} more" if len(paths) > SHOWN_FILES else ""
         print(f"  {name:<14}{', '.join(paths[:SHOWN_FILES])}{more}")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import subprocess
 from pathlib import Path
@@ -47,11 +48,11 @@ def change_times(root: Path = ROOT) -> dict[str, int]:
 
 
 def last_pushed(root: Path = ROOT) -> str:
-    """Return the newest commit that the upstream branch has too, or HEAD if there is no such branch."""
-    try:
-        return _git(root, "merge-base", "HEAD", "@{upstream}")[:12]
-    except GitFailed:
-        return "HEAD"
+    """Return the newest commit that the upstream branch has too, or else the main branch; or HEAD."""
+    for branch in ("@{upstream}", "origin/HEAD", "main"):
+        with contextlib.suppress(GitFailed):
+            return _git(root, "merge-base", "HEAD", branch)[:12]
+    return "HEAD"
 
 
 def changed_since(commit: str, root: Path = ROOT) -> list[str]:

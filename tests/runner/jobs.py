@@ -21,6 +21,7 @@ from . import times
 
 TESTS_FAILED = 1  # pytest's status
 NICE = 5  # for CPU-bound jobs
+ENDS_WITH_US = ("setpriv", "--pdeathsig", "INT")  # also if the runner is killed
 PYTEST = (sys.executable, "-m", "pytest")
 
 
@@ -30,8 +31,6 @@ class Step:
     files: tuple[str, ...] = ()  # the test files, scenarios or linters that have passed if it succeeds
     workers: int = 1
     second_try: bool = False  # only for pytest
-    alone: bool = False  # begins when all other jobs have ended; for one job of a run at most
-    needs_success: bool = False  # with `alone`: is left out if one of them failed
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +38,8 @@ class Job:
     name: str
     steps: tuple[Step, ...]
     computes: bool = False  # such jobs leave the processors to those that build hosts or have timeouts
+    stage: int = 0  # it begins when the jobs of all earlier stages have ended
+    needs_success: bool = False  # it is left out if one of those failed
 
 
 class Running:
@@ -54,12 +55,12 @@ class Running:
         self._step_began: float | None = None
         self.log.write_text("")
         self.ended = threading.Event()
-        self._others: list[Running] = []
+        self._earlier: list[Running] = []
 
     @staticmethod
     def start(jobs: list[Running]) -> None:
         for job in jobs:
-            job._others = [other for other in jobs if other is not job]
+            job._earlier = [other for other in jobs if other.job.stage < job.job.stage]
         for job in jobs:
             threading.Thread(target=job._run).start()
 
@@ -73,7 +74,7 @@ class Running:
     @property
     def verdict(self) -> str:
         if not self.ended.is_set():
-            return "running"
+            return "running" if all(other.ended.is_set() for other in self._earlier) else "waiting"
         if self.status:
             return "stopped" if self.interrupted else "FAILED"
         return "left out its tests, because another job failed" if self.rest()[0].steps else "passed"
@@ -86,15 +87,16 @@ class Running:
 
     def _run(self) -> None:
         try:
-            self.status = next((status for step in self.job.steps if (status := self._step(step))), 0)
+            for other in self._earlier:
+                other.ended.wait()
+            if self.job.needs_success and any(other.status for other in self._earlier):
+                self.status = int(self.interrupted)
+            else:
+                self.status = next((status for step in self.job.steps if (status := self._step(step))), 0)
         finally:
             self.ended.set()
 
     def _step(self, step: Step) -> int:
-        for other in self._others if step.alone else ():
-            other.ended.wait()
-        if step.needs_success and any(other.status for other in self._others):
-            return int(self.interrupted)
         began = self._step_began = time.monotonic()
         status = self._try(step)
         self._step_began = None
@@ -119,7 +121,7 @@ class Running:
         with self.log.open("a") as log:
             print("$", *command, file=log, flush=True)
             self._process = subprocess.Popen(
-                ("nice", "-n", nice, *command),
+                (*ENDS_WITH_US, "nice", "-n", nice, *command),
                 cwd=self._cwd,
                 env=os.environ | recorded,
                 stdin=subprocess.DEVNULL,

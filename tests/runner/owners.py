@@ -33,7 +33,10 @@ NAMED = {
 def features_of(path: str) -> list[str]:
     """Return the names of the features that a change of this file can affect."""
     is_helper = path.startswith(("tests/", "tools/"))
-    return [name for name in FEATURES if NAMED[name].match(path) or (is_helper and path in _modules_of(name))]
+    found = [
+        name for name in FEATURES if NAMED[name].match(path) or (is_helper and path in _modules_of(name))
+    ]
+    return found or ([] if "/" in path else ["project"])  # such as somebody's notes
 
 
 def by_feature(paths: Iterable[str]) -> dict[str, list[str]]:

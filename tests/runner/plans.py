@@ -55,7 +55,7 @@ def contracts(files: Sequence[str], *words: str, workers: int = 2) -> Job:
     return Job("contracts", pytest(files, *words, workers=workers))
 
 
-def hosts(files: Sequence[str], **when: bool) -> Job:
+def hosts(files: Sequence[str]) -> Job:
     """Return the job for files of tests on hosts. It first builds the cluster, and stops if that fails.
 
     A cluster with writing clients uses up to half a core. More than two at once, or Molecule alongside for
@@ -63,14 +63,14 @@ def hosts(files: Sequence[str], **when: bool) -> Job:
     """
     build = pytest([file for file in files if file == fixed.BUILD])
     tests = pytest([file for file in files if file != fixed.BUILD], workers=2)
-    return Job("hosts", tuple(replace(step, **when) for step in (*build, *tests)))
+    return Job("hosts", (*build, *tests), stage=2)
 
 
 def molecule(directories: Sequence[str]) -> Job:
     names = [name for name in SCENARIOS if f"molecule/{name}" in directories]
     test = Step((*MOLECULE, "test", *(f"--scenario-name={name}" for name in names)), tuple(directories))
     # A run that was killed leaves its lab behind, and Molecule would reuse it.
-    return Job("molecule", (Step((*MOLECULE, "destroy")), test) if names else ())
+    return Job("molecule", (Step((*MOLECULE, "destroy")), test) if names else (), stage=1)
 
 
 def quick(workers: int = 2) -> list[Job]:
@@ -99,7 +99,7 @@ def ci() -> list[Job]:
 def lab() -> list[Job]:
     on_hosts, scenarios = tests_in(["tests/lab"]), [f"molecule/{name}" for name in SCENARIOS]
     return [
-        hosts(on_hosts, alone=True),
+        hosts(on_hosts),
         contracts(tests_in(["tests/contract"]), "-m", "lab"),
         molecule(scenarios),
     ]
@@ -116,17 +116,17 @@ def everything() -> list[str]:
     return list(dict.fromkeys([*LINTERS, *files_of(FEATURES.values())]))
 
 
-def of_files(files: Sequence[str], **when: bool) -> list[Job]:
-    """Return the jobs that run all tests of these files. `when` sets fields of the steps on hosts."""
+def of_files(files: Sequence[str], needs_success: bool = False) -> list[Job]:
+    """Return the jobs that run all tests of these files. Those with hosts come last."""
     jobs = (
-        hosts(_below(files, "tests/long") + _below(files, "tests/lab"), **when),
+        hosts(_below(files, "tests/long") + _below(files, "tests/lab")),
         contracts(_below(files, "tests/contract")),
         units(_below(files, "tests/unit")),
         lint(_below(files, "lint")),
         simulation(_below(files, *SIMULATION)),
         molecule(_below(files, "molecule")),
     )
-    return [job for job in jobs if job.steps]
+    return [replace(job, needs_success=needs_success) for job in jobs if job.steps]
 
 
 def _below(files: Sequence[str], *directories: str) -> list[str]:

@@ -81,11 +81,11 @@ class Estimate:
 
     def of_jobs(self, jobs: Iterable[tuple[Job, float]], states: Mapping[str, FileState]) -> float:
         """Return the seconds for these jobs, each with the time for which its first step has been running."""
-        together_s, computing_s, alone_s = 0.0, 0.0, 0.0
+        longest_s: dict[int, float] = defaultdict(float)  # by stage
+        computing_s = 0.0
         for job, running_s in jobs:
-            steps = [(s, self.of_step(s, states, 0 if n else running_s)) for n, s in enumerate(job.steps)]
-            job_s = sum(left_s for step, left_s in steps if not step.alone)
-            alone_s += sum(left_s for step, left_s in steps if step.alone)
+            job_s = sum(self.of_step(step, states, 0 if n else running_s) for n, step in enumerate(job.steps))
             computing_s += job_s if job.computes else 0
-            together_s = max(together_s, job_s)
-        return max(together_s, computing_s / (os.cpu_count() or 1)) + alone_s
+            longest_s[job.stage] = max(longest_s[job.stage], job_s)
+        longest_s[0] = max(longest_s[0], computing_s / (os.cpu_count() or 1))
+        return sum(longest_s.values())

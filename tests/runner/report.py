@@ -71,7 +71,7 @@ def not_passed(files: list[str], outcomes: Mapping[str, str]) -> Iterator[str]:
         directories[file.rpartition("/")[0]].append(file)
     for directory, members in directories.items():
         if names := [file.rpartition("/")[2] for file in members if file not in outcomes]:
-            listed = f"all {len(names)}" if len(names) == len(members) > 3 else " ".join(names)
+            listed = f"{len(names)} files" if len(names) == len(members) > 3 else " ".join(names)
             yield f"  not run  {directory}: {listed}"
     for outcome in ("skipped", "failed", "unsafe"):
         yield from (f"  {outcome:<8} {file}" for file in sorted(files) if outcomes.get(file) == outcome)

@@ -81,10 +81,12 @@ def resume(
         return 0
     estimate = progress.Estimate(results.durations(), whole=True)
     needs = report.roughly(estimate.of_jobs(((job, 0) for job in plan(left)), {}))
-    print(f"\nNot passed on tree {keep.tree}: {len(left)} of {len(files)} files, which take {needs}.")
-    print(*report.not_passed(files, outcomes), sep="\n")
+    print("", *report.not_passed(files, outcomes), sep="\n")
+    print(f"Not passed on tree {keep.tree}: {len(left)} of {len(files)} files, which take {needs}.")
     if any(outcomes.get(file) == "unsafe" for file in left):
         print("HINT: `unsafe` means two writers or a lost commit. Such a file is not run again on this tree.")
+    elif not options.dry_run:
+        print("HINT: run the same command to continue. An interrupted file starts from its beginning.")
     if options.dry_run:
         return 0
     return FAILED if has_failed or any(file in outcomes for file in left) else UNFINISHED

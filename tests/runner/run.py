@@ -19,6 +19,7 @@ from .jobs import Job, Running
 from .results import PASSED, WHOLE, Results
 
 PROGRESS_EVERY_S = 60
+SIGNAL_EVERY_S = 30  # a process that is still starting may miss a signal
 MOLECULE_LAB = f"{LAB_PREFIX}-molecule"
 
 
@@ -57,7 +58,7 @@ class Run:
         self._estimate = progress.Estimate(results.durations(part), whole=part in (WHOLE, "lab"))
         self._records: list[times.Record] = []
         self._kept: dict[str, str] = {}
-        self._began = time.monotonic()
+        self._began, self._stop_at_s = time.monotonic(), math.inf
 
     @property
     def has_failed(self) -> bool:
@@ -72,11 +73,12 @@ class Run:
         )
         os.environ["EC2_LAB_OF_MOLECULE"] = MOLECULE_LAB
         LABS.unlink(missing_ok=True)
+        self._stop_at_s = limit_s
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):  # first: jobs inherit what is ignored
-            signal.signal(number, lambda *_: self._interrupt())
+            signal.signal(number, lambda *_: self._stop_now())
         Running.start(self._running)
         try:
-            self._follow(limit_s)
+            self._follow()
         finally:  # also if the terminal is gone
             self._interrupt()
             for one in self._running:
@@ -86,31 +88,33 @@ class Run:
         self._sum_up(budget_s)
         return not any(one.status for one in self._running)
 
+    def _stop_now(self) -> None:
+        self._stop_at_s = 0
+
     def _interrupt(self) -> None:
         for one in self._running:
             one.interrupt()
 
-    def _follow(self, limit_s: float) -> None:
+    def _follow(self) -> None:
         """Print each job's end, each failed test, and the progress once a minute."""
         left, shown_at_s = list(self._running), 0.0
         while left:
-            left[0].ended.wait(2)
+            min(left, key=lambda one: one.job.stage).ended.wait(1)
             ended = [one for one in left if one.ended.is_set()]  # first, so that their records are complete
             self._read_records()
             for one in ended:
                 left.remove(one)
                 self._say(f"{one.job.name} {one.verdict}")
-            if left and self._elapsed_s() >= limit_s:
-                limit_s = math.inf
-                self._say("the time is up; stopping the tests and removing their labs")
+            if left and self._elapsed_s() >= self._stop_at_s:
+                self._stop_at_s = self._elapsed_s() + SIGNAL_EVERY_S
+                self._say("stopping the tests and removing their labs")
                 self._interrupt()
             if left and self._elapsed_s() - shown_at_s >= PROGRESS_EVERY_S:
                 shown_at_s = self._elapsed_s()
                 files = [file for one in self._running for step in one.job.steps for file in step.files]
                 done = f"{len(self._records)} tests, {len(self._outcomes())} of {len(files)} files done"
-                self._say(
-                    f"{done}; {self._time_left(left)} left; running: {', '.join(o.job.name for o in left)}"
-                )
+                names = ", ".join(one.job.name for one in left if one.verdict == "running")
+                self._say(f"{done}; {self._time_left(left)} left; running: {names}")
 
     def _read_records(self) -> None:
         for record in times.read(self._logs / times.TIMES, skip=len(self._records)):
@@ -166,7 +170,8 @@ class Run:
                 print(f"--- {one.job.name} {one.verdict}\n{report.failures(log)}")
         failed = ", ".join(one.job.name for one in self._running if one.verdict == "FAILED") or "none"
         budget = f", with a budget of {report.minutes(budget_s)} on two cores" if budget_s else ""
-        print(f"\nTook {report.minutes(self._elapsed_s())}{budget}. Failed jobs: {failed}")
+        took = "Stopped after" if any(one.verdict == "stopped" for one in self._running) else "Took"
+        print(f"\n{took} {report.minutes(self._elapsed_s())}{budget}. Failed jobs: {failed}")
         print(*report.summary(self._records, times.read(self._results.second_tries)), sep="\n")
         for record in report.second_tries(self._records):
             record.append_to(self._results.second_tries)

@@ -55,8 +55,12 @@ def test_every_clone_of_a_commit_is_the_same_tree(clone):
     assert checkout.tree(clone) == checkout.tree(clone.with_name("origin"))
 
 
-def test_without_an_upstream_branch_changes_count_from_the_last_commit(clone):
-    assert checkout.last_pushed(clone.with_name("origin")) == "HEAD"
+def test_the_commits_of_a_branch_without_an_upstream_count_as_changes(clone):
+    git(clone, "checkout", "-b", "topic")
+    (clone / "old").write_text("other")
+    commit(clone)
+
+    assert checkout.changed_since(checkout.last_pushed(clone), clone) == ["old"]
 
 
 @pytest.mark.parametrize("name", ["no-such-branch", "old"])

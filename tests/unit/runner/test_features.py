@@ -44,6 +44,7 @@ def test_every_pattern_of_source_finds_a_file():
         ("tools/rehearsal/blue_green.py", ["migrate", "ec2_lab", "operator"]),
         ("tests/conftest.py", list(FEATURES)),
         ("docs/index.md", ["project"]),
+        ("notes.txt", ["project"]),
     ],
 )
 def test_a_file_belongs_to_the_features_that_name_it_or_whose_tests_import_it(path, features):

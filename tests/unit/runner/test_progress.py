@@ -45,9 +45,9 @@ def test_two_workers_share_the_files_that_are_left(files, done, running_s, left_
     assert ESTIMATE.of_step(Step((), files, workers=2), states, running_s) == pytest.approx(left_s)
 
 
-@pytest.mark.parametrize(("alone", "left_s"), [(False, 1000), (True, 1200)])
-def test_jobs_overlap_except_for_a_step_that_runs_alone(alone, left_s):
-    hosts = Job("hosts", (Step((), ("build",)), Step((), ("a",), alone=alone)))
+@pytest.mark.parametrize(("stage", "left_s"), [(0, 1000), (1, 1500)])
+def test_only_the_jobs_of_one_stage_overlap(stage, left_s):
+    hosts = Job("hosts", (Step((), ("build",)), Step((), ("a",))), stage=stage)
     contracts = Job("contracts", (Step((), ("long",)),))
 
     assert ESTIMATE.of_jobs([(hosts, 0), (contracts, 0)], {}) == left_s

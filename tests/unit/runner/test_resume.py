@@ -142,8 +142,8 @@ def test_a_dry_run_runs_and_forgets_nothing(project):
 def test_changed_leaves_out_the_tests_on_hosts_after_a_failure_and_full_does_not(
     project, needs_success, outcomes
 ):
-    last = replace(Step(("true",), ("test_b.py",)), alone=True, needs_success=needs_success)
-    jobs = [Job("lint", (Step(("false",), ("test_a.py",)),)), Job("hosts", (last,))]
+    last = Job("hosts", (Step(("true",), ("test_b.py",)),), stage=1, needs_success=needs_success)
+    jobs = [Job("lint", (Step(("false",), ("test_a.py",)),)), last]
 
     status, _ = project.full(plan=lambda _: jobs)
 
