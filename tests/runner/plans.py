@@ -108,8 +108,9 @@ def lab() -> list[Job]:
 def files_of(features: Iterable[Feature]) -> list[str]:
     """Return the features' tests, with the cluster's build and the scenarios' linter if they have a use."""
     files = [file for feature in features for file in feature.tests()]
-    needed = {fixed.BUILD: _below(files, "tests/lab"), LINT_SCENARIOS: _below(files, "molecule")}
-    return list(dict.fromkeys([*filter(needed.get, needed), *files]))
+    build = [fixed.BUILD] if _below(files, "tests/lab") else []
+    linter = [LINT_SCENARIOS] if _below(files, "molecule") else []
+    return list(dict.fromkeys([*build, *linter, *files]))
 
 
 def everything() -> list[str]:

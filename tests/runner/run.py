@@ -162,9 +162,8 @@ class Run:
         LABS.unlink(missing_ok=True)
 
     def _sum_up(self, budget_s: float) -> None:
-        for one in sorted(
-            self._running, key=lambda one: bool(one.status)
-        ):  # failures last, where they are seen
+        # Failures come last, where they are seen.
+        for one in sorted(self._running, key=lambda one: bool(one.status)):
             log = one.log.read_text(errors="replace")
             if one.verdict == "FAILED" or "--last-failed" in log:
                 print(f"--- {one.job.name} {one.verdict}\n{report.failures(log)}")

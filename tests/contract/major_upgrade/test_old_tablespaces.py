@@ -82,14 +82,19 @@ def fail_over_and_rewind(old: Node, new: Node, monkeypatch: pytest.MonkeyPatch) 
     old.follow(new)
 
 
+def upgrade_holding_back(primary, held) -> None:
+    """Clone `held` from the primary, stop both, and upgrade only the primary."""
+    folder(location(held))
+    copy(held, primary)
+    stop_both(primary, held)
+    primary.port.upgrade(quiet)
+    primary.port.switch()
+
+
 def test_a_linked_node_is_rewound_from_one_that_was_held_back(monkeypatch: pytest.MonkeyPatch) -> None:
     """Both versions lie side by side in each location, as they do until PostgreSQL is next started."""
     with with_tablespace() as primary, node(17, 18) as held:
-        folder(location(held))
-        copy(held, primary)
-        stop_both(primary, held)
-        primary.port.upgrade(quiet)
-        primary.port.switch()
+        upgrade_holding_back(primary, held)
         primary.upgraded.start_primary()
         copy(held.upgraded, primary.upgraded)
         assert names(primary) == names(held) == ["PG_17", "PG_18"]
@@ -181,11 +186,7 @@ def go_back_with_crashes(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_what_going_back_keeps_outlasts_another_upgrade_and_a_clone(monkeypatch: pytest.MonkeyPatch) -> None:
     with with_tablespace() as primary, node(17, 18) as held:
-        folder(location(held))
-        copy(held, primary)
-        stop_both(primary, held)
-        primary.port.upgrade(quiet)
-        primary.port.switch()
+        upgrade_holding_back(primary, held)
         host = Host(primary)
         host.switch()
         primary.upgraded.start_primary()

@@ -6,7 +6,6 @@ import json
 import os
 import shutil
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -14,8 +13,13 @@ import pytest
 from failover_agent import killpoints
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.errors import PostgresFailed, RewindNotBegun
-from tests.contract.postgres_nodes import all_received, empty_nodes
-from tests.contract.replication.test_tablespaces import Pair, contents, fill, folder, pair_with_spaces
+from tests.contract.postgres_nodes import all_received
+from tests.contract.replication.test_tablespaces import (
+    Pair,
+    contents,
+    folder,
+    primary_with_tablespace,
+)
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
@@ -40,11 +44,7 @@ def others(pair: Pair) -> dict[Path, bytes]:
 
 @pytest.fixture(scope="module")
 def pair() -> Iterator[Pair]:
-    with empty_nodes() as (db1, db2), ThreadPoolExecutor(1) as thread:
-        made = pair_with_spaces(db1, db2, thread)
-        db1.postgres.init(lambda _line: None)
-        db1.postgres.start_primary()
-        fill(made)
+    with primary_with_tablespace() as made:
         plant(made.spaces / "fast", "db1")
         plant(made.of_db2 / "fast", "db2")
         made.copy()

@@ -11,6 +11,7 @@ import shutil
 import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
@@ -94,13 +95,20 @@ def fill(pair: Pair) -> None:
     pair.db1.sql("CREATE TABLE far TABLESPACE fast AS SELECT generate_series(1, 1000) n")
 
 
-@pytest.fixture(scope="module")
-def pair() -> Iterator[Pair]:
+@contextmanager
+def primary_with_tablespace() -> Iterator[Pair]:
+    """db1 runs, with a table in a tablespace; db2 has no data yet."""
     with empty_nodes() as (db1, db2), ThreadPoolExecutor(1) as thread:
         made = pair_with_spaces(db1, db2, thread)
         db1.postgres.init(lambda _line: None)
         db1.postgres.start_primary()
         fill(made)
+        yield made
+
+
+@pytest.fixture(scope="module")
+def pair() -> Iterator[Pair]:
+    with primary_with_tablespace() as made:
         yield made
 
 
