@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
+import shlex
 import sys
 from dataclasses import fields
 from pathlib import Path
 
 import click
 
-from ec2_lab.image.recipe import DEBIAN_OF
+from ec2_lab.image.recipe import DEBIAN_OF, PGDG
 from ec2_lab.model import REGIONS
 from failover_agent.core.model import Timings
 from rehearsal.errors import NoCluster, RehearsalError
@@ -113,16 +114,25 @@ def demo(json_file: Path | None, svg_file: Path | None, verbose: bool) -> None:
     type=click.Choice([str(version) for version in sorted(DEBIAN_OF)]),
     help="PostgreSQL major version, which also selects the Debian release. Default: that of the playbooks.",
 )
+@click.option("--upgradable", is_flag=True, help=f"Let the hosts install each of PostgreSQL {PGDG}.")
 @click.option("--fresh", is_flag=True, help="Build from scratch; do not use or save a frozen copy.")
 @with_every_task
 def cluster(
-    nodes: int, stack: str, mode: str | None, profile: str, postgres: str | None, fresh: bool, verbose: bool
+    nodes: int,
+    stack: str,
+    mode: str | None,
+    profile: str,
+    postgres: str | None,
+    upgradable: bool,
+    fresh: bool,
+    verbose: bool,
 ) -> None:
     """Start a cluster with an application host, from a frozen copy if possible, and leave it running."""
     from rehearsal.cluster import Cluster, ClusterSpec
     from rehearsal.demos.demo import provide
 
-    spec = ClusterSpec(nodes, stack, mode or "", profile, postgres=int(postgres or 0))
+    newest = max(PGDG) if upgradable else 0
+    spec = ClusterSpec(nodes, stack, mode or "", profile, postgres=int(postgres or 0), upgradable_to=newest)
     provide(Cluster(Lab(CLUSTER_LAB)), spec, fresh, verbose)
     click.echo(
         "./run ctl status                          show the cluster's state\n"
@@ -132,6 +142,9 @@ def cluster(
         "./run clean                               remove everything\n"
         "./run primacy page                        watch the cluster in your browser"
     )
+    if upgradable:
+        given = shlex.join([*spec.extra_vars(), "-e", f"postgresql_version={newest}"])
+        click.echo(f"./run play upgrade_postgresql.yml {given} -e upgrade_without_backup=true")
 
 
 @main.command(context_settings={"ignore_unknown_options": True, "help_option_names": []})

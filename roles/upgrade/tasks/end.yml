@@ -15,6 +15,9 @@
   vars:
     upgrade__outcome: "{{ hostvars[upgrade__plan.primary].upgrade__ordered.stdout | default('{}') | from_json }}"
     upgrade__is_held: "{{ upgrade__plan.held and upgrade__plan.step not in ['join', 'go_back'] }}"
+    upgrade__slots: >-
+      {{ ansible_play_hosts | map('extract', hostvars, ['upgrade__dropped', 'stdout']) | map('from_json') | flatten | unique | sort
+      if upgrade__plan.step == 'go_back' else [] }}
     upgrade__lines:
       - "The cluster runs PostgreSQL {{ upgrade__version }}."
       - "{{ 'Writes stopped for %.1f s.' % upgrade__outcome.downtime_s if upgrade__outcome.downtime_s | default(none) else '' }}"
@@ -25,6 +28,12 @@
       - >-
         {{ 'The upgraded data is kept on the other nodes in directories named *.abandoned-upgrade-TIME, and its tablespaces in'
         ~ ' primacy-kept-upgrade-TIME; delete them when you no longer need it.' if upgrade__plan.step == 'go_back' else '' }}
+      - >-
+        {{ 'These logical slots are gone: ' ~ upgrade__slots | join(', ') ~ '. Set up their consumers again, with a new copy of the data.'
+        if upgrade__slots else '' }}
+      - >-
+        {{ 'If this cluster has subscriptions, they lack what they applied since the upgrade. Create them again, with a new copy of the data.'
+        if upgrade__plan.step == 'go_back' else '' }}
       - >-
         {{ 'The old data directories keep the space of tables that you drop or rewrite. To delete them and the old packages, run this'
         ~ ' playbook with -e upgrade_remove_old=true.'

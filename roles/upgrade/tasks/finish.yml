@@ -64,7 +64,7 @@
   failed_when: false
 
 # Status 3: the unit is still at work. A primary without a plan has finished in an earlier run.
-- name: Wait for statistics, extensions and the full backup # noqa: command-instead-of-module
+- name: Wait for statistics, extensions, indexes and the full backup # noqa: command-instead-of-module
   ansible.builtin.shell: |
     state=$(systemctl show -P SubState failover-upgrade-finish)
     {{ upgrade__agent_program | join(' ') }} finish --check --json && exit 0
@@ -86,6 +86,13 @@
       {{ upgrade__finished.stderr }} HINT: it is retried; see `journalctl -u failover-upgrade-finish` on {{ inventory_hostname }}. Then run
       this playbook again.
   when: upgrade__finished is not skipped
+
+- name: Report the stored values that the new version may compute differently
+  ansible.builtin.debug:
+    msg: "{{ item.message }} HINT: {{ item.hint }}"
+  loop: "{{ (upgrade__finished.stdout | default('{}', true) | from_json).findings | default([]) }}"
+  loop_control:
+    label: "{{ item.check }}"
 
 - name: Verify the installation, and restart the monitor if the switch has not
   ansible.builtin.include_role:

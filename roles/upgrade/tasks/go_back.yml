@@ -12,6 +12,13 @@
   vars:
     upgrade__has_gone_back: "{{ upgrade__plan.primary == upgrade__plan.held }}" # in an interrupted run
 
+- name: Drop the logical slots, whose consumers would skip commits
+  ansible.builtin.command:
+    argv: "{{ upgrade__program + ['drop-slots'] }}"
+    expand_argument_vars: false
+  register: upgrade__dropped
+  changed_when: upgrade__dropped.stdout != '[]'
+
 - name: Hand the lease to the standby that was held back
   ansible.builtin.command: /opt/failover-agent/current/venv/bin/python -m failover_agent.upgrade.go_back
   changed_when: true

@@ -6,6 +6,7 @@ import random
 from collections.abc import Callable, Sequence
 from math import ceil, floor
 
+from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.markers import Row
 from failover_agent.backup.wal_gaps import Restorable
 from failover_agent.errors import ProofRefused
@@ -33,6 +34,18 @@ def refuse_what_cannot_be_compared(found: Restorable, rows: Sequence[Row], momen
     begins, ends = span(found, rows)
     if not begins <= moment <= ends:
         raise _refused(f"{show(moment)} cannot be tested", f"{show(begins)} to {show(ends)}")
+
+
+def refuse_an_earlier_version(catalog: Catalog, moment: float) -> None:
+    """Raise ProofRefused if the target time precedes the first backup since a major upgrade."""
+    if catalog.earlier and all(moment < backup.ended for backup in catalog.backups):
+        raise ProofRefused.about(
+            "restore test",
+            value=f"{show(moment)} is before the first backup of PostgreSQL {catalog.major_version}",
+            expected="a later time: only the running version can be tested",
+            hint="Choose a later time, or omit prove_backup_to. To try a backup of PostgreSQL"
+            f" {catalog.earlier[0].major_version}, restore it into a new cluster with restore.yml.",
+        )
 
 
 def choose(

@@ -37,6 +37,7 @@ def begin(known: Settings, typed: str) -> Mapping[str, str]:
 
     if typed:
         at = _seconds(typed)
+        restore_check.refuse_an_earlier_version(catalog, at)
         restore_check.refuse_what_cannot_be_compared(found, rows, at)
     else:
         at = restore_check.choose(found, rows, random.SystemRandom(), is_planned)

@@ -24,7 +24,7 @@ Report = dict[str, Any]  # has "ok", which decides the exit status
 
 
 def check(plan: PostgresPlan, _: argparse.Namespace) -> Report:
-    """Try on this node all that can be tried without downtime. Changes nothing."""
+    """Try on this node all that can be tried without downtime. Changes no data or setting."""
     if plan.partners:
         raise UpgradeFailed.about(
             f"major upgrade of {plan.cluster}",

@@ -14,7 +14,7 @@ from failover_agent.adapters.postgres.upgrade import tools
 from failover_agent.adapters.postgres.upgrade.workspace import Step, Workspace, locations
 from failover_agent.backup import settings as backup_settings
 from failover_agent.errors import AgentError, UpgradeFailed
-from failover_agent.upgrade import afterwards, catalogs, databases, indexes, libraries, settings
+from failover_agent.upgrade import afterwards, catalogs, databases, indexes, libraries, settings, suspects
 from failover_agent.upgrade.findings import Finding, refusal, warning
 from failover_agent.upgrade.rehearsal import Rehearsal
 from failover_agent.upgrade.scratch import Scratch
@@ -42,6 +42,7 @@ class Check:
         self._plan, self._target = plan, target
         self._findings: list[Finding] = []
         self._measured: dict[str, float] = {}
+        self._dependents: dict[str, list[suspects.Dependent]] = {}
 
     def run(self) -> dict[str, object]:
         """Return the report. Raises AgentError if the server is not running, or another check is."""
@@ -58,7 +59,7 @@ class Check:
         self._add(self._installation(), self._disk())
         if not self._refused() & {"installation", "disk"}:  # the scratch server must not fill the volume
             with Workspace(plan).locked("check the upgrade"):
-                self._add(self._on_scratch_server(primary))
+                self._add(self._old_behaviour(), self._on_scratch_server(primary))
         return {
             "ok": not self._refused(),
             "node": plan.node,
@@ -83,6 +84,11 @@ class Check:
     def _refused(self) -> set[str]:
         return {one.check for one in self._findings if one.severity == "error"}
 
+    def _old_behaviour(self) -> Iterator[Finding]:
+        self._dependents = suspects.remember(self._plan)
+        if databases.is_primary(self._plan):
+            yield from indexes.outdated_already(self._plan)
+
     def _on_scratch_server(self, primary: bool) -> Iterator[Finding]:
         old, scratch = self._plan, Scratch(self._plan, self._target)
         with scratch.directory():
@@ -99,18 +105,19 @@ class Check:
                 self._add(settings.of_sessions(old, scratch.plan, files))
                 self._add(afterwards.text_search_files(old, scratch.plan))
                 if primary:
-                    self._add(
-                        indexes.check(old, scratch.plan, self._target), libraries.jit(old, scratch.plan)
-                    )
+                    self._add(libraries.jit(old, scratch.plan))
             if primary:
                 rehearsal = Rehearsal(old, scratch, self._measured)
                 self._add(rehearsal.pg_upgrade_check(usable, self._refused()))
                 if "locks" not in self._refused():
                     with scratch.running(usable, "-b"):  # binary upgrade mode
                         yield from rehearsal.schemas(tuple(self._findings))
-                if "restore_s" in self._measured and "schema" not in self._refused():
+                if "restore_s" in self._measured:
                     with scratch.running(usable):
-                        yield from afterwards.extension_updates(scratch.plan, self._target.pinned_extensions)
+                        self._add(suspects.check(old, scratch.plan, self._target, self._dependents))
+                        if "schema" not in self._refused():
+                            pinned = self._target.pinned_extensions
+                            yield from afterwards.extension_updates(scratch.plan, pinned)
 
     def _backups(self, scratch: Scratch) -> Iterator[Finding]:
         """A pgBackRest that is older than the new version would fail only after the point of no return."""

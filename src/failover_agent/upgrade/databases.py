@@ -18,11 +18,18 @@ APPLICATION = "primacy-upgrade"
 CONNECT_S = 10
 INVALID = -2  # datconnlimit after an interrupted DROP DATABASE
 UNDECODABLE = "\N{REPLACEMENT CHARACTER}"
+EVENT_TRIGGERS_SINCE = 17  # the setting that disables them
+
+
+def without_event_triggers(version: int) -> dict[str, str]:
+    """Return the setting for our sessions. Users' triggers expect their own search_path, and fail on ours."""
+    return {"event_triggers": "off"} if version >= EVENT_TRIGGERS_SINCE else {}
 
 
 @contextlib.contextmanager
 def connect(plan: PostgresPlan, database: str = "postgres", **settings: object) -> Iterator[Connection]:
     """Open a session in autocommit mode. Raises PostgresFailed, also for a statement that fails."""
+    settings = {**without_event_triggers(plan.version), **settings}
     try:
         with session.connect(
             plan, APPLICATION, database=database, connect_timeout_s=CONNECT_S, more=settings, autocommit=True
@@ -35,6 +42,16 @@ def connect(plan: PostgresPlan, database: str = "postgres", **settings: object) 
             expected="an answer",
             hint=PostgresFailed.remedy,
         ) from error
+
+
+def connect_for_ddl(
+    plan: PostgresPlan, database: str, **settings: object
+) -> contextlib.AbstractContextManager[Connection]:
+    """Like `connect`, but before PostgreSQL 17, too, no ordinary event trigger fires."""
+    enabled = "SELECT FROM pg_event_trigger WHERE evtenabled = 'O'"
+    if plan.version < EVENT_TRIGGERS_SINCE and rows(plan, enabled, database):
+        settings["session_replication_role"] = "replica"  # only if needed: it disables tables' triggers too
+    return connect(plan, database, **settings)
 
 
 def rows(plan: PostgresPlan, query: str, database: str = "postgres") -> list[Any]:

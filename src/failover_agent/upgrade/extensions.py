@@ -60,7 +60,7 @@ def _update(plan: PostgresPlan, extension: Outdated) -> str:
     error = ""
     for _ in range(ATTEMPTS):
         # A new session each time: some extensions can only be updated by a session's first statement.
-        with databases.connect(plan, extension.database, lock_timeout=LOCK_TIMEOUT) as connection:
+        with databases.connect_for_ddl(plan, extension.database, lock_timeout=LOCK_TIMEOUT) as connection:
             try:
                 connection.execute(statement)
             except psycopg.errors.LockNotAvailable as locked:

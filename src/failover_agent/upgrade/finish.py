@@ -21,7 +21,7 @@ from psycopg import sql
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import AgentError, BackupElsewhere, PostgresFailed
-from failover_agent.upgrade import databases, extensions, indexes
+from failover_agent.upgrade import databases, extensions, indexes, suspects
 from failover_agent.upgrade.findings import listed
 from failover_agent.upgrade.target import KEEPS_STATISTICS, Target
 
@@ -29,7 +29,7 @@ LOOK_S = 0.5
 PERMISSION_S = 300.0
 FOREIGN_TIMEOUT = "10min"  # for each table: its server may never answer
 BACKUP, DONE = "backup", "done"
-_INDEX_FILES = "index_files"
+_SUSPICION = "suspicion"
 _PREFIX = "primacy.upgrade_"
 # Partitions are analyzed with their parent, which vacuumdb and autovacuum leave out.
 _TABLES = """
@@ -62,7 +62,10 @@ class Finish:
         }
 
     def report(self) -> dict[str, object]:
-        """Return which steps are done, and why others last failed. Raises PostgresFailed."""
+        """Return which steps are done, and why others last failed. Raises PostgresFailed.
+
+        Once all are done, "findings" names the stored values that are left to their owners.
+        """
         progress = self._progress()
         steps = {step: progress.get(step, "") for step in (*self._steps, BACKUP)}
         pending = [step for step, state in steps.items() if state != DONE]
@@ -71,7 +74,12 @@ class Finish:
             "done": [step for step in steps if step not in pending],
             "pending": pending,
             "error": "; ".join(f"{step}: {steps[step]}" for step in pending if steps[step]),
+            "findings": [] if pending else self._stored_values(progress.get(_SUSPICION)),
         }
+
+    def _stored_values(self, recorded: str | None) -> list[dict[str, str]]:
+        objects = indexes.Suspicion.parse(recorded).objects(self._plan) if recorded else ()
+        return [one.fields() for found in objects for one in suspects.stored_values(*found, self._target)]
 
     def run(self) -> dict[str, object]:
         """Wait until this node is the primary or all is done, then try each pending step once.
@@ -89,7 +97,7 @@ class Finish:
         for step, state in self._progress().items():
             if state == DONE:
                 done.add(step)
-            elif step != _INDEX_FILES:
+            elif step != _SUSPICION:
                 self._record(step, "")  # a failure that is being retried is no longer reported
         # Nothing after the upgrade can be restored until the backup ends, so it waits for no other step.
         # It runs in the main thread, the only one that can pass signals on to pgBackRest.
@@ -175,10 +183,10 @@ class Finish:
             )
 
     def _rebuild_indexes(self) -> None:
-        files = self._progress().get(_INDEX_FILES)
-        if files is None:
-            files = " ".join(indexes.outdated_files(self._plan, self._target))
-            self._record(_INDEX_FILES, files)
-        if failed := indexes.rebuild(self._plan, set(files.split())):
-            raise PostgresFailed("; ".join(failed), hint="Remove the cause; REINDEX is tried again.")
-        indexes.refresh_versions(self._plan, self._target)
+        if not (recorded := self._progress().get(_SUSPICION)):
+            recorded = indexes.suspect(self._plan, self._target).text()
+            self._record(_SUSPICION, recorded)
+        suspicion = indexes.Suspicion.parse(recorded)
+        indexes.rebuild(self._plan, suspicion)
+        indexes.verify(self._plan, suspicion)
+        indexes.refresh_versions(self._plan)

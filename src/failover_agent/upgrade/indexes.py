@@ -1,46 +1,41 @@
-"""Finds and rebuilds the indexes whose contents the new version computes differently.
+"""Rebuilds the indexes that the new version may compute differently, and verifies them with amcheck.
 
-pg_upgrade keeps index files as they are. Two things outdate them: another ICU library, and PostgreSQL 18's
-change to how text search, pg_trgm and ltree fold case in databases whose locale provider is not libc. The C
-library is the same for both versions.
+The suspicion is recorded before the first rebuild, and the collation versions are refreshed after the last
+verification. So a crash or a failover in between loses neither.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
-from dataclasses import dataclass
+import json
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass
 
 import psycopg
-from psycopg import sql
+from psycopg import errors, sql
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from failover_agent.upgrade import databases
+from failover_agent.errors import PostgresFailed
+from failover_agent.upgrade import databases, suspects
 from failover_agent.upgrade.catalogs import quoted
-from failover_agent.upgrade.findings import Finding, listed, refusal, warning
+from failover_agent.upgrade.findings import Finding, warning
 from failover_agent.upgrade.target import Target
 
-FOLDS_CASE_BY_PROVIDER = 18
 DATABASES_HAVE_VERSIONS = 15
+# A function that is wrongly declared immutable must give what it gives the clients.
+_AS_CLIENTS = dict.fromkeys(("TimeZone", "DateStyle", "IntervalStyle", "bytea_output"))
+_DUPLICATES = (
+    "The new version considers some rows equal, and the index cannot be relied on. `journalctl -u"
+    " primacy-postgresql` shows one key. Find its rows after SET enable_indexscan = off; SET"
+    " enable_bitmapscan = off, and change or delete all but one."
+)
 
+# REINDEX CONCURRENTLY gives an index another OID. The plain one, for an exclusion constraint, another file.
 _INDEXES = """
-WITH db AS (SELECT oid, coalesce(to_jsonb(d) ->> 'datlocprovider', 'c') AS provider
-              FROM pg_database d WHERE datname = current_database()),
-     icu AS (SELECT c.oid FROM pg_collation c, db
-              WHERE collprovider = 'i' OR (collprovider = 'd' AND provider = 'i'))
-SELECT indexrelid::regclass::text, db.oid || ':' || c.relfilenode, indisexclusion,
-       EXISTS (SELECT FROM icu WHERE icu.oid = ANY (indcollation))
-       OR EXISTS (SELECT FROM pg_depend JOIN icu ON icu.oid = refobjid
-                   WHERE (classid, objid, refclassid)
-                         = ('pg_class'::regclass, indexrelid, 'pg_collation'::regclass)),
-       provider <> 'c' AND EXISTS (SELECT FROM pg_opclass o WHERE o.oid = ANY (indclass)
-                                      AND opcname ~ 'trgm|tsvector|ltree')
-  FROM db, pg_index JOIN pg_class c ON c.oid = indexrelid
- WHERE c.oid >= 16384 AND relkind = 'i' AND relpersistence <> 't' AND indisvalid ORDER BY 1
-"""
-# The root collator's version follows Unicode's, a tailored one's also that of the locale data.
-_ICU = """
-SELECT string_agg(pg_collation_actual_version(oid), '/' ORDER BY collname) FROM pg_collation
- WHERE collname IN ('und-x-icu', 'sv-x-icu') AND collnamespace = 'pg_catalog'::regnamespace
+SELECT c.oid, c.oid::regclass::text,
+       CASE WHEN indisexclusion THEN 'file' || relfilenode ELSE c.oid::text END, indisexclusion, amname
+  FROM pg_index JOIN pg_class c ON c.oid = indexrelid JOIN pg_am am ON am.oid = relam
+ WHERE c.oid >= 16384 AND relkind = 'i' AND relpersistence <> 't' AND indisvalid
+ ORDER BY NOT indisunique, 2
 """
 _MISMATCHED_DATABASES = """
 SELECT datname, datlocprovider = 'i', datcollversion, pg_database_collation_actual_version(oid)
@@ -56,47 +51,61 @@ SELECT indexrelid::regclass::text FROM pg_index JOIN pg_class c ON c.oid = index
  WHERE NOT indisvalid AND relname ~ '_cc(new|old)[0-9]*$'
    AND indrelid NOT IN (SELECT relid FROM pg_stat_progress_create_index WHERE relid IS NOT NULL)
 """
+# It ends with the session, so the database gets no extension.
+_AMCHECK = """
+CREATE FUNCTION pg_temp.bt_index_check(regclass, heapallindexed boolean) RETURNS void
+    LANGUAGE c STRICT AS '$libdir/amcheck', 'bt_index_check'
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Index:
+    oid: int
     name: str  # qualified and quoted
-    file: str  # unique in the cluster, and changed by a rebuild
+    build: str  # changed by a rebuild, and the same in a copy of the database
     is_exclusion: bool  # cannot be rebuilt concurrently
-    uses_icu: bool
-    folds_case: bool
+    method: str
+
+
+@dataclass(frozen=True, slots=True)
+class Suspicion:
+    changed: dict[str, list[str]]  # the behaviours, by the database's OID
+    builds: list[str]
+
+    def text(self) -> str:
+        return json.dumps(asdict(self))
+
+    @staticmethod
+    def parse(text: str) -> Suspicion:
+        return Suspicion(**json.loads(text))
+
+    def objects(self, plan: PostgresPlan) -> Iterator[tuple[str, list[suspects.Dependent]]]:
+        """Yield each database with its affected objects. A newer one may be a copy of any other."""
+        anywhere = {one for behaviours in self.changed.values() for one in behaviours}
+        for database in databases.names(plan):
+            if changed := self.changed.get(_oid(plan, database), anywhere):
+                yield database, suspects.affected(suspects.dependents(plan, database), changed)
+
+
+def _oid(plan: PostgresPlan, database: str) -> str:
+    query = "SELECT oid FROM pg_database WHERE datname = current_database()"
+    return str(databases.rows(plan, query, database)[0][0])
 
 
 def _indexes(plan: PostgresPlan, database: str) -> list[Index]:
     return [Index(*row) for row in databases.rows(plan, _INDEXES, database)]
 
 
-def _folds_differently(target: Target) -> bool:
-    return target.from_version < FOLDS_CASE_BY_PROVIDER <= target.to_version
+def _among(plan: PostgresPlan, database: str, found: list[suspects.Dependent]) -> list[Index]:
+    oids = {one.oid for one in found}
+    return [index for index in _indexes(plan, database) if index.oid in oids]
 
 
-def check(old: PostgresPlan, new: PostgresPlan, target: Target) -> Iterator[Finding]:
-    """Compare the running server with a scratch server of the new version."""
-    before, after = (databases.rows(plan, _ICU)[0][0] for plan in (old, new))
-    for database in databases.names(old):
-        found, object = _indexes(old, database), f"indexes in database {quoted(database)}"
-        if before != after and (names := [index.name for index in found if index.uses_icu]):
-            value = f"sorted by ICU collation version {before}, the new version has {after}: {listed(names)}"
-            risk = "Until they are rebuilt, queries can miss rows and unique indexes can admit duplicates."
-            if target.allow_reindex:
-                yield warning("collations", object, value, f"They are rebuilt after the upgrade. {risk}")
-            else:
-                hint = "Install builds of both versions that use the same ICU, or set"
-                hint += f" upgrade_allow_reindex=true to have them rebuilt after the upgrade. {risk}"
-                yield refusal("collations", object, value, hint)
-        if _folds_differently(target) and (names := [index.name for index in found if index.folds_case]):
-            yield warning(
-                "text_search",
-                object,
-                f"PostgreSQL {target.to_version} can fold case differently: {listed(names)}",
-                "They are rebuilt after the upgrade; until then, searches for non-ASCII text can miss rows."
-                " Recompute stored tsvector columns yourself.",
-            )
+def _mismatched_databases(plan: PostgresPlan) -> list[tuple[str, bool, str, str]]:
+    return databases.rows(plan, _MISMATCHED_DATABASES) if plan.version >= DATABASES_HAVE_VERSIONS else []
+
+
+def outdated_already(old: PostgresPlan) -> Iterator[Finding]:
     for database, _, recorded, actual in _mismatched_databases(old):
         yield warning(
             "collations",
@@ -106,37 +115,35 @@ def check(old: PostgresPlan, new: PostgresPlan, target: Target) -> Iterator[Find
         )
 
 
-def _mismatched_databases(plan: PostgresPlan) -> list[tuple[str, bool, str, str]]:
-    return databases.rows(plan, _MISMATCHED_DATABASES) if plan.version >= DATABASES_HAVE_VERSIONS else []
+def suspect(plan: PostgresPlan, target: Target) -> Suspicion:
+    """Compare the upgraded server with the old version's answers. Raises PostgresFailed."""
+    found = {database: suspects.dependents(plan, database) for database in databases.names(plan)}
+    changed, builds = {}, set()
+    for database, affected in suspects.compare(plan, target, found):
+        changed[_oid(plan, database)] = sorted(suspects.behaviours(affected))
+        builds |= {index.build for index in _among(plan, database, affected)}
+    return Suspicion(changed, sorted(builds))
 
 
-def outdated_files(plan: PostgresPlan, target: Target) -> list[str]:
-    """Return the files of the indexes to rebuild. Raises PostgresFailed.
-
-    The upgraded catalogs do not tell whether ICU changed: initdb gave its collations the new version.
-    """
-    return [
-        index.file
-        for database in databases.names(plan)
-        for index in _indexes(plan, database)
-        if (index.uses_icu and target.allow_reindex) or (index.folds_case and _folds_differently(target))
-    ]
-
-
-def rebuild(plan: PostgresPlan, files: Collection[str]) -> list[str]:
-    """Rebuild the indexes that still have one of these files; return the failures. Raises PostgresFailed."""
-    failures: list[str] = []
-    for database in databases.names(plan) if files else ():
-        due = [index for index in _indexes(plan, database) if index.file in files]
-        with databases.connect(plan, database) as connection:
+def rebuild(plan: PostgresPlan, suspicion: Suspicion) -> None:
+    """Rebuild those that are left. One that fails does not stop the others. Raises PostgresFailed."""
+    failures, hint, builds = [], "Remove the cause.", set(suspicion.builds)
+    for database in databases.names(plan) if builds else ():
+        due = [index for index in _indexes(plan, database) if index.build in builds]
+        with databases.connect_for_ddl(plan, database, **_AS_CLIENTS) as connection:
             _drop_leftovers(connection)
             for index in due:
                 try:
                     _reindex(connection, index)
                 except psycopg.Error as error:
-                    failures.append(f"{index.name} in {quoted(database)}: {databases.reason(error)}")
+                    reason = databases.reason(error)
+                    if isinstance(error, errors.UniqueViolation | errors.ExclusionViolation):
+                        # Without the key, because every role can read the progress.
+                        reason, hint = "it has duplicate keys", _DUPLICATES
+                    failures.append(f"{index.name} in {quoted(database)}: {reason}")
                     _drop_leftovers(connection)
-    return failures
+    if failures:
+        raise PostgresFailed("; ".join(failures), hint=f"{hint} REINDEX is tried again.")
 
 
 def _reindex(connection: databases.Connection, index: Index) -> None:
@@ -153,13 +160,37 @@ def _drop_leftovers(connection: databases.Connection) -> None:
         connection.execute(sql.SQL("DROP INDEX CONCURRENTLY {}").format(sql.SQL(name)))
 
 
-def refresh_versions(plan: PostgresPlan, target: Target) -> None:
-    """Record ICU's version wherever no index from before depends on it. Raises PostgresFailed."""
+def _exists(connection: databases.Connection, index: Index) -> bool:
+    return bool(connection.execute("SELECT FROM pg_class WHERE oid = %s", (index.oid,)).rowcount)
+
+
+def verify(plan: PostgresPlan, suspicion: Suspicion) -> None:
+    """Compare each suspected B-tree with its table; amcheck can for no other kind. Raises PostgresFailed."""
+    failures = []
+    for database, found in suspicion.objects(plan):
+        if not (trees := [index for index in _among(plan, database, found) if index.method == "btree"]):
+            continue
+        with databases.connect_for_ddl(plan, database, **_AS_CLIENTS) as connection:
+            connection.execute(_AMCHECK)
+            for index in trees:
+                try:
+                    connection.execute("SELECT pg_temp.bt_index_check(%s::oid, true)", (index.oid,))
+                except psycopg.Error as error:
+                    if _exists(connection, index):
+                        failures.append(f"{index.name} in {quoted(database)}: {databases.reason(error)}")
+    if failures:
+        raise PostgresFailed(
+            f"amcheck rejects {'; '.join(failures)}",
+            hint="Make sure that its functions are immutable, and run REINDEX INDEX CONCURRENTLY. amcheck is"
+            " tried again.",
+        )
+
+
+def refresh_versions(plan: PostgresPlan) -> None:
+    """Record ICU's version, once no index from before depends on it. Raises PostgresFailed."""
     mismatched = {name for name, is_icu, _, _ in _mismatched_databases(plan) if is_icu}
     for database in databases.names(plan):
-        if not target.allow_reindex and any(index.uses_icu for index in _indexes(plan, database)):
-            continue
-        with databases.connect(plan, database) as connection:
+        with databases.connect_for_ddl(plan, database) as connection:
             for (name,) in connection.execute(_MISMATCHED_COLLATIONS).fetchall():
                 connection.execute(sql.SQL("ALTER COLLATION {} REFRESH VERSION").format(sql.SQL(name)))
             if database in mismatched:

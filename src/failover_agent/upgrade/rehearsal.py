@@ -18,6 +18,7 @@ from psycopg.conninfo import make_conninfo
 from failover_agent.adapters.linux.programs import Finished
 from failover_agent.adapters.postgres.plan import SUPERUSER, PostgresPlan
 from failover_agent.adapters.postgres.upgrade.tools import JOBS, PGOPTIONS
+from failover_agent.session_options import as_options
 from failover_agent.upgrade import databases
 from failover_agent.upgrade.catalogs import quoted
 from failover_agent.upgrade.findings import Finding, listed, one_line, refusal, warning
@@ -56,14 +57,14 @@ class Rehearsal:
             *(f"--new-bindir={new.bin_dir}", f"--new-datadir={new.data_dir}", f"--new-port={new.port}"),
             f"--new-options={shlex.join(self._scratch.options(settings))}",
             f"--old-options={NEVER_STARTS}",
+            "--retain",  # or it removes the reports of its warnings
         )
         self._measured["check_s"] = time.monotonic() - began
         parts = re.split(r"^(?=Checking )", done.out + done.err, flags=re.MULTILINE)
         for part in parts:
             if re.match(r".*\bwarning$", part, re.MULTILINE):
-                yield warning(
-                    "pg_upgrade", "pg_upgrade --check", self._told(part), "Do so after the upgrade."
-                )
+                hint = "Affected indexes are rebuilt after the upgrade. Check the other objects yourself."
+                yield warning("pg_upgrade", "pg_upgrade --check", self._told(part), hint)
         title = parts[-1].partition("\n")[0]
         if not done.ok and not any(words in title and by in refused for words, by in _TOLD_BY.items()):
             hint = "Correct that and check again: pg_upgrade stops at its first complaint."
@@ -136,7 +137,9 @@ class Rehearsal:
             )
 
     def _run(self, program: str, *words: object) -> Finished:
-        return self._scratch.run(program, *words, env={"PGOPTIONS": PGOPTIONS})
+        # The real upgrade starts the old server without event triggers, such as one on login.
+        triggers = as_options(databases.without_event_triggers(self._old.version))
+        return self._scratch.run(program, *words, env={"PGOPTIONS": f"{PGOPTIONS} {triggers}"})
 
 
 def _remedy(said: str, version: int) -> str:

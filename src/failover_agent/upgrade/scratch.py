@@ -18,12 +18,13 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server.settings import give_to_postgres
 from failover_agent.adapters.postgres.upgrade.tools import EXPENDABLE, PORT
 from failover_agent.errors import PostgresFailed
+from failover_agent.upgrade import databases
 from failover_agent.upgrade.findings import one_line
 from failover_agent.upgrade.target import Target
 
 START_S = 300.0
 PROGRAM_S = 6 * 3600.0
-EVENT_TRIGGERS_SINCE = 17  # the setting that disables them
+EVENT_TRIGGERS_SINCE = databases.EVENT_TRIGGERS_SINCE
 # Whatever its files say, the server stays small, and away from the real one's files, archive and publishers.
 ASIDE = {
     "listen_addresses": "",
@@ -84,7 +85,7 @@ class Scratch:
         """Return the settings with which pg_upgrade's server differs from the cluster's."""
         hba = self.root / "trust.hba"
         self.write(hba, "local all all trust\n")  # only root and PostgreSQL's user can enter the directory
-        triggers = {"event_triggers": "off"} if self.plan.version >= EVENT_TRIGGERS_SINCE else {}
+        triggers = databases.without_event_triggers(self.plan.version)
         return {"hba_file": hba, "ssl": "off", "autovacuum": "off", "max_slot_wal_keep_size": -1, **triggers}
 
     def run(self, program: str, *words: object, env: Mapping[str, str] | None = None) -> programs.Finished:

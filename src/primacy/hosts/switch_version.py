@@ -9,6 +9,8 @@ The files in /var/lib/failover-agent/upgrade, in the order in which they appear:
   prepared.json  the same, once files/ is complete and checked; it permits the agent to upgrade
   switching      exists while the live files are a mixture, so that a boot completes the switch
   switched       lets failover-upgrade-finish.service run
+  answers.json   how the old version treats text, as the checks found; the new one is compared with it
+  slots.json     the logical slots that going back has cost
   old.json       the data directories of earlier versions; the only file that outlasts the upgrade
 """
 
@@ -31,6 +33,7 @@ AGENT_CONFIG = "etc/failover-agent/agent.yml"
 DATA_NOTES = ("promotion", "incarnation", "upgrading")  # the agent's state files that describe the data
 ABANDONED = ".abandoned-upgrade-"
 KEPT, OLD = "primacy-kept-", "pgsql_tmp.primacy-"  # in a tablespace's location, as the agent names them
+SLOT_DATABASE = slice(80, 84)  # in a slot's file, after the header and the name; zero for a physical slot
 Run = Callable[..., "subprocess.CompletedProcess[str]"]
 
 
@@ -81,6 +84,8 @@ class Node:
         for path in self._files():
             if not (self._root / path).is_file():
                 raise Refused(f"/{path} is missing. Run site.yml with the cluster's version first")
+        if not plan.get("goes_back"):
+            self._remove("slots.json")
         _write(self._folder / "plan.json", json.dumps(plan).encode())
         return plan
 
@@ -105,6 +110,29 @@ class Node:
         self._systemctl("stop", FINISH, AGENT)
         self._systemctl("stop", SERVER)
 
+    def drop_slots(self) -> list[str]:
+        """Return this node's logical slots, and drop them if the cluster goes back to its data.
+
+        Their consumers have read the newer version's WAL. They would ask for that position, and silently miss
+        every commit before it. The other nodes clone this one. Slots that are created later stay.
+        """
+        record = self._read("slots.json")
+        if not record.get("done"):
+            slots = self._at(_postgres(self._root)["data_dir"]) / "pg_replslot"
+            states = (state for state in slots.glob("*/state") if state.parent.suffix != ".tmp")
+            logical = [state.parent for state in states if any(state.read_bytes()[SLOT_DATABASE])]
+            record = {"names": sorted({*record.get("names", ()), *(slot.name for slot in logical)})}
+            _write(self._folder / "slots.json", json.dumps(record).encode())
+            if self._read("plan.json").get("is_fallback"):
+                if logical:
+                    self.stop()
+                for slot in logical:  # as PostgreSQL drops one; it deletes the rest at its next start
+                    shutil.rmtree(slot.with_suffix(".tmp"), ignore_errors=True)
+                    slot.rename(slot.with_suffix(".tmp"))
+                _sync(slots)
+            _write(self._folder / "slots.json", json.dumps(record | {"done": True}).encode())
+        return list(record["names"])
+
     def go_back(self) -> None:
         """Set both data directories of a stopped node aside, and put the earlier version's files in place.
 
@@ -127,10 +155,10 @@ class Node:
         self._systemctl("start", AGENT)
 
     def end(self) -> None:
-        """Discard the files of a completed upgrade, its plan last."""
+        """Discard the files of a completed upgrade, its plan after all that it needs."""
         self._remove("prepared.json", "switched")
         shutil.rmtree(self._staged, ignore_errors=True)
-        self._remove("plan.json")
+        self._remove("answers.json", "plan.json", "slots.json")  # with a plan, slots would be dropped again
 
     def remove_old(self) -> dict[str, Any]:
         """Delete the data directories of earlier versions, and their parts of the tablespaces."""

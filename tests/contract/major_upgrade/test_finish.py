@@ -203,3 +203,34 @@ def test_the_commands_answer_with_json_and_an_exit_status() -> None:
         assert command(new, "finish")[0] == 0
         assert command(new, "finish", "--check")[0] == 0
         assert command(new, "extensions", "--check") == (0, {"ok": True, "extensions": []})
+
+
+AUDIT = """
+CREATE TABLE history (command text);
+CREATE FUNCTION note() RETURNS event_trigger LANGUAGE plpgsql
+    AS 'BEGIN INSERT INTO history VALUES (tg_tag); END';
+CREATE EVENT TRIGGER noted ON ddl_command_end EXECUTE FUNCTION note();
+"""
+
+
+def test_event_triggers_that_need_the_clients_search_path_fail_no_step() -> None:
+    with node(17, 18) as old:
+        create(old)
+        old.sql("CREATE DATABASE audited")
+        old.sql(f"{OLD_HSTORE}; CREATE TABLE t (s text); {AUDIT}", "audited")
+        old.sql("CREATE INDEX ON t (to_tsvector('english', s))", "audited")
+        old.sql("CREATE EVENT TRIGGER seen ON login EXECUTE FUNCTION note()", "audited")
+
+        report, new = check(old), upgrade(old)
+        finished = Finish(new.plan, target_of(old), lambda: None).run()
+
+        assert (refusals(report), value(report, "extension_updates"), finished["error"]) == ([], "", "")
+        assert new.sql(HSTORE, "audited") != "1.4"
+
+
+def test_an_event_trigger_fails_no_extension_update_before_17() -> None:
+    with node(15, 17) as primary:
+        create(primary)
+        primary.sql(f"{OLD_HSTORE}; {AUDIT}")
+
+        assert [one.error for one in extensions.update(primary.plan)] == [""]

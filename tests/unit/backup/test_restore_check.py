@@ -6,9 +6,16 @@ import random
 
 import pytest
 
+from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.checks import Check
 from failover_agent.backup.markers import Row, parse
-from failover_agent.backup.restore_check import choose, differences, refuse_what_cannot_be_compared, span
+from failover_agent.backup.restore_check import (
+    choose,
+    differences,
+    refuse_an_earlier_version,
+    refuse_what_cannot_be_compared,
+    span,
+)
 from failover_agent.backup.runner import faults_in
 from failover_agent.backup.schedule import is_to_be_read
 from failover_agent.backup.wal_gaps import Backup, Restorable, UnrecoverablePeriod, WalGap, name_of
@@ -42,6 +49,17 @@ def test_a_cluster_that_has_only_begun_is_asked_for_patience() -> None:
 def test_a_moment_that_cannot_be_compared_is_refused_with_those_that_can(at: float) -> None:
     with pytest.raises(ProofRefused, match="1970-01-01T00:03:01Z to 1970-01-01T00:14:00Z"):
         refuse_what_cannot_be_compared(seen(), ROWS, at)
+
+
+def test_a_moment_before_a_major_upgrade_is_not_asked_for_patience() -> None:
+    earlier = (Catalog(True, major_version="17"),)
+    upgraded = Catalog(True, (BACKUP,), major_version="18", earlier=earlier)
+
+    refuse_an_earlier_version(upgraded, BACKUP.ended)
+    refuse_an_earlier_version(Catalog(True, (BACKUP,)), 50)
+    with pytest.raises(ProofRefused) as refused:
+        refuse_an_earlier_version(upgraded, 50)
+    assert "restore.yml" in refused.value.hint
 
 
 def test_the_random_moment_lies_in_no_gap_and_the_planner_accepts_it() -> None:

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from primacy.hosts.switch_version import AGENT, AGENT_CONFIG, Node, Refused
+from failover_agent.adapters.postgres.data_dir import tablespaces
+from primacy.hosts.switch_version import AGENT, AGENT_CONFIG, KEPT, OLD, Node, Refused
 
 FOLDER = "var/lib/failover-agent/upgrade"
 FILES = (AGENT_CONFIG, "etc/pgbackrest.conf", "etc/systemd/system/primacy-postgresql.service")
@@ -145,6 +146,11 @@ def test_only_the_old_directory_and_its_part_of_a_tablespace_are_removed(host: H
         "srv/18/ballast",
         "srv/18/main",
     ]
+
+
+def test_the_directories_in_a_tablespaces_location_have_the_agents_names() -> None:
+    assert (KEPT, OLD) == (tablespaces._KEPT, tablespaces._OLD)
+    assert all(name.startswith("primacy-") for name in (tablespaces._CLONE, tablespaces._REWIND))
 
 
 def test_going_back_keeps_the_upgraded_data_and_never_moves_the_new_clone(host: Host) -> None:

@@ -1,0 +1,53 @@
+"""Going back drops the logical slots of the standby that was held back, on a real data directory."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import json
+import os
+
+import pytest
+
+from tests.contract.major_upgrade.linked_nodes import create, node
+from tests.contract.major_upgrade.test_old_tablespaces import Host
+from tests.contract.replication.test_tablespaces import Died, die
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+
+SLOTS = "SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots"
+LOGICAL = "SELECT pg_create_logical_replication_slot('{}', 'pgoutput');"
+
+
+@pytest.mark.parametrize("version", [15, 17])
+def test_the_slots_are_dropped_and_named_despite_crashes_and_later_ones_stay(
+    version: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with node(version, 18) as held:
+        create(held)
+        held.sql(LOGICAL.format("parcels") + LOGICAL.format("orders"))
+        held.sql("SELECT pg_create_physical_replication_slot('primacy_db1')")
+        held.ctl("stop")
+        if version != 17:
+            (held.place / "17").symlink_to(str(version))  # where `Host` looks
+        host = Host(held)
+        host.stage(17)
+        assert host.node.drop_slots() == ["orders", "parcels"], "another node only names its own"
+        assert (held.plan.data_dir / "pg_replslot/orders").exists()
+        host.stage(17)
+        fallback = json.dumps({"goes_back": True, "is_fallback": True})
+
+        for survived in itertools.count():
+            host.node.plan(fallback)
+            calls = itertools.count()
+            with monkeypatch.context() as disk, contextlib.suppress(Died):
+                disk.setattr(os, "fsync", lambda _, calls=calls, last=survived: next(calls) < last or die())
+                host.node.drop_slots()
+                break
+        held.start_primary()
+        assert held.sql(SLOTS) == "primacy_db1"
+        held.sql(LOGICAL.format("parcels"))
+        host.node.plan(fallback)
+
+        assert host.node.drop_slots() == ["orders", "parcels"]
+        assert (held.plan.data_dir / "pg_replslot/parcels").exists()
