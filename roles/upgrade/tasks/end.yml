@@ -32,7 +32,7 @@
         {{ 'These logical slots are gone: ' ~ upgrade__slots | join(', ') ~ '. Set up their consumers again, with a new copy of the data.'
         if upgrade__slots else '' }}
       - >-
-        {{ 'If this cluster has subscriptions, they lack what they applied since the upgrade. Create them again, with a new copy of the data.'
+        {{ 'If this cluster has subscriptions, they lack what they applied since the upgrade. Create them again, and copy the data.'
         if upgrade__plan.step == 'go_back' else '' }}
       - >-
         {{ 'The old data directories keep the space of tables that you drop or rewrite. To delete them and the old packages, run this'

@@ -120,7 +120,7 @@ def start(lab: Lab, spec: ClusterSpec, story: ProgressReport) -> None:
     story.begin(stage, stages.words(stage, spec.nodes, ZONES))
     with TemporaryFile("w+") as words:
         try:
-            lab.up(sys.stderr if story.verbose else words, spec.postgres)
+            lab.up(sys.stderr if story.verbose else words, spec.postgres, spec.pgdg)
         except BuildFailed:
             words.seek(0)
             story.say(words.read().strip())
@@ -207,7 +207,7 @@ def _first(spec: ClusterSpec) -> str:
 
 
 def _image(spec: ClusterSpec) -> Path:
-    return LabPaths(LAB).images / recipe.content_hash(spec.postgres or recipe.POSTGRES)
+    return LabPaths(LAB).images / recipe.content_hash(spec.postgres or recipe.POSTGRES, spec.pgdg)
 
 
 def _kind(spec: ClusterSpec) -> str:
