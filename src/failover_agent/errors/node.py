@@ -83,6 +83,17 @@ class RewindPostponed(RewindNotBegun):
     remedy = "The agent retries. If this persists, `failoverctl doctor` checks the logins on the source."
 
 
+class NoRoomForClone(PostgresFailed):
+    """This node must be cloned, and the copy would not fit. The agent waits, and starts it once it does."""
+
+    remedy = (
+        "Enlarge the volume; storage autoscaling does that for the data volume. Or remove `*.kept-*` and"
+        " `diverged/*` next to the data directory. The old data directory is kept beside the copy: delete it"
+        " only if the primary has all that you need."
+    )
+    needs_bytes = 0  # of free space on the data volume; 0: only another volume is too small
+
+
 class ReplayHeld(AgentError):
     """This standby receives WAL, but replay is paused because a setting is lower than on the primary.
 

@@ -45,11 +45,32 @@ class NoWritePermission(AgentError):
 
 
 class PartnerDetached(AgentError):
-    """The partner has ended the pair, so this standby cluster no longer receives WAL."""
+    """The partner has ended the pair, so this cluster no longer receives WAL, and cannot be cloned again."""
 
     remedy = (
-        "Remove it with teardown.yml. Or keep the partner's clients from it, and run `failoverctl region"
-        " detach`: it then accepts writes beside the partner, as a cluster of its own."
+        "Remove it with teardown.yml. Or, if it has a running standby, keep the partner's clients from it and"
+        " run `failoverctl region detach --independent-copy`: it then accepts writes beside the partner."
+    )
+
+
+class DetachIncomplete(AgentError):
+    """`failoverctl region detach --partner-is-gone` has begun in this cluster, and has not promoted it.
+
+    The partner stops writing when it learns of that, so neither cluster writes until the command completes.
+    """
+
+    remedy = "Unless the command is still running, run `failoverctl region detach --partner-is-gone` again."
+
+
+class SlotGivenUp(AgentError):
+    """In a pair, a replication slot no longer retains the WAL that its consumer needs.
+
+    It retained more than `max_slot_wal_keep_size`, or more than is still free on this node's volume.
+    """
+
+    remedy = (
+        "A cluster or node that returns reads the WAL archive if there is one, and is cloned otherwise. Until"
+        " it has caught up, a takeover there loses all later commits. Grow the volumes to retain more."
     )
 
 
