@@ -13,6 +13,7 @@ from failover_agent import killpoints
 from failover_agent.runtime.regions.answers import partner_status
 from failover_agent.runtime.regions.steps import Step
 from tests.sim.health import primary_of
+from tests.sim.history import ModeOrdered
 from tests.sim.hunt import run_all
 from tests.sim.regions import run
 from tests.sim.regions.checkers import a_region_switchover_rewinds_nothing, judge_pair
@@ -23,6 +24,7 @@ from tests.sim.regions.pair import Pair
 from tests.sim.run import threaded_modules
 from tests.sim.sched import threading_of
 from tests.support.generations import IN_A_PAIR
+from tests.support.requests import give
 
 SEEDS = 40
 ONCE_WRONG = (3000123, 3000154, 3001849, 3003912, 3004409, 3006456)  # each showed a bug of the agent
@@ -162,6 +164,79 @@ def test_the_last_term_is_later_than_a_takeover_that_was_never_seen(healthy) -> 
     returns()
     healthy.run(30)
     assert (gone.item().follows, primary_of(gone), primary_of(left) is None) == (True, None, False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", ["region_lost", "peering_cut"])
+def test_a_standby_cluster_detaches_from_an_unseen_writer_only_as_an_independent_copy(healthy, fault) -> None:
+    (writer, standby), faults = healthy.clusters, RegionFaults(healthy, healthy.dice_for("test"))
+    returns = getattr(faults, fault)(writer)
+
+    assert answer(standby, "detach")["error"] == "RegionRefused"
+    assert standby.item().follows
+
+    assert answer(standby, "detach", independent_copy=True)["promoted"]
+    returns()
+    assert run.heals(healthy)
+    assert all(map(primary_of, healthy.clusters))
+
+
+@pytest.mark.slow
+def test_a_writer_that_was_replaced_is_not_promoted_by_a_plain_detach(healthy) -> None:
+    (old, new), faults = healthy.clusters, RegionFaults(healthy, healthy.dice_for("test"))
+    reconnects = faults.peering_cut(old)
+    assert answer(new, "detach", partner_is_gone=True)["promoted"]
+    reconnects()
+    healthy.run(30)
+
+    assert "--independent-copy" in answer(old, "detach")["hint"]
+    assert primary_of(old) is None
+
+
+@pytest.mark.slow
+def test_a_standby_cluster_stops_detaching_when_the_writer_has_done_so_meanwhile(healthy) -> None:
+    (writer, standby), faults = healthy.clusters, RegionFaults(healthy, healthy.dice_for("test"))
+    faults.peering_cut(writer)
+    witness_returns = faults.witness_away_here(standby)
+    given = order(standby, healthy.dice_for("test"), "detach", partner_is_gone=True)
+    assert answer(writer, "detach")["changed"]
+    healthy.run(10)
+    witness_returns()
+
+    assert healthy.scheduler.run(healthy.scheduler.now + 60, lambda: given.answer is not None)
+    assert (given.answer["ok"], primary_of(standby), primary_of(writer) is None) == (False, None, False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("when", ["before", "handed"])
+def test_a_switchover_to_a_cluster_that_cannot_serve_names_the_way_on(healthy, when: str) -> None:
+    """X7. The standbys of a strict cluster fail before the order, or as the term passes."""
+    (writer, standby), faults = healthy.clusters, RegionFaults(healthy, healthy.dice_for("test"))
+    leader = standby.hosts[standby.item().last_holder]
+    standby.history.modes_ordered.append(ModeOrdered(healthy.scheduler.now, leader.name, "strict"))
+    leader.life.spawn("mode", lambda: give(leader.life.agent, "mode", mode="strict"))
+    healthy.run(3)
+
+    def fail(_: object = None) -> None:
+        for host in standby.in_service():
+            if host is not leader:
+                faults.local[standby.name].power_loss(host, 0.0)
+
+    if when == "handed":
+        faults.local[writer.name].trigger_at("standby", fail)
+    else:
+        fail()
+        healthy.run(standby.slowest.suspect_after_s + 2)
+    began = healthy.scheduler.now
+    told = answer(writer, "switchover")
+
+    assert "--mode quorum" in told["hint"]
+    if when == "handed":
+        assert "takeover --accept-loss" in told["hint"]
+        assert answer(writer, "takeover", accept_loss=True)["changed"]
+    else:
+        assert all(window.end < began for window in writer.history.windows), "the gate has not closed"
+    assert primary_of(writer) is not None
 
 
 def test_the_deadline_without_a_write_permission_closes_the_gate(healthy) -> None:

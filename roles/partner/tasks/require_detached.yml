@@ -9,10 +9,10 @@
 
 - name: Check that the pair is not attached
   ansible.builtin.assert:
-    # A standby cluster that its partner has left need not be detached, which would make it a second writer (X6).
+    # A cluster that its partner has left need not be detached: that would make it a second writer (X6), and is impossible without data.
     that: >-
       partner__pair.state | default('detached') in ['unattached', 'detached']
-      or partner__pair.state == 'standby' and partner__pair.ended | default(false)
+      or partner__pair.ended | default(false)
     quiet: true
     fail_msg: >-
       StillAttached: {{ primacy_cluster }} is attached to {{ partner__status.partner.cluster | default('') }}, as

@@ -55,7 +55,7 @@ def attach(path: Path, as_json: bool) -> None:
 def switchover(path: Path, target: str, reason: str, yes: bool, as_json: bool) -> None:
     """Make the standby cluster the writer, without losing a commit. Run it in either cluster.
 
-    Sessions end, and clients must connect to the other region. Refused unless that is streaming.
+    Sessions end, and clients must connect to the other region. Refused unless that streams and could serve.
     """
     if not yes:
         confirm(
@@ -109,23 +109,30 @@ def takeover(path: Path, accept_loss: bool, reason: str, yes: bool, as_json: boo
     help="Make this cluster the only writer, even if the witness is lost too. Confirms that the partner's"
     " instances are stopped or cut off from the witness, and stay so until this cluster has written it.",
 )
+@click.option(
+    "--independent-copy",
+    is_flag=True,
+    help="Promote this standby cluster although its writer is down, unreachable or no longer followed."
+    " That still accepts writes too, whenever it runs.",
+)
 @reason_option
 @yes_option
 @json_option
 @click.pass_obj
 @report_errors
-def detach(path: Path, partner_is_gone: bool, reason: str, yes: bool, as_json: bool) -> None:
+def detach(
+    path: Path, partner_is_gone: bool, independent_copy: bool, reason: str, yes: bool, as_json: bool
+) -> None:
     """End the pair for good. A standby cluster is promoted, with its subscriptions disabled.
 
-    Both clusters then accept writes, independently, even one that is down now. With --partner-is-gone only
-    this one does, and a standby cluster loses the commits that have not arrived.
+    Both clusters then accept writes, independently, so a standby cluster refuses unless it sees its writer
+    serve. With --partner-is-gone only this one does, and loses the commits that have not arrived.
     """
     if not yes:
         question = GONE if partner_is_gone else "End the pair, and let both clusters accept writes?"
         confirm(f"{question} Only a new full copy can pair the clusters again.", "detaching")
-    outcome = control_client(path).order(
-        "region", step="detach", partner_is_gone=partner_is_gone, by=operator(), reason=reason
-    )
+    flags = {"partner_is_gone": partner_is_gone, "independent_copy": independent_copy}
+    outcome = control_client(path).order("region", step="detach", **flags, by=operator(), reason=reason)
     told = "detached; remove primacy_partner from both inventories, and run playbooks/site.yml with each"
     if partner_is_gone:
         told = AFTER_GONE[outcome.get("witnessed")]

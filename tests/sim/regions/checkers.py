@@ -41,9 +41,10 @@ def _as_one(h: PairHistory) -> History:
     until, spans = h.parted_at, {name: _unkept(h, name) for name in h.clusters}
     for o in h.orders:
         first, last = spans[o.cluster]
-        if not h.has_witness and (o.step == "takeover" or o.says_gone):
+        takes_over = o.step == "takeover" and o.words["accept_loss"]
+        if not h.has_witness and (takes_over or o.says_gone):
             until = min(until, o.begin)  # it is the operator who makes sure that the writer has stopped
-        elif o.step == "takeover" and o.words["accept_loss"] and first <= o.end and o.begin <= last - LASTS_S:
+        elif takes_over and first <= o.end and o.begin <= last - LASTS_S:
             until = min(until, max(o.begin, first))  # the witness, which knew nothing, gave it a later term
     both = History(0, "", 0.0, 0, ())
     for name, own in h.clusters.items():
@@ -124,9 +125,16 @@ def one_loss_makes_no_gap(h: PairHistory) -> list[str]:
     ]
 
 
+def a_region_switchover_leaves_a_writer(h: PairHistory) -> list[str]:
+    """After a switchover to a weakened standby cluster, one of the two accepts writes."""
+    windows = [x for own in h.clusters.values() for x in own.windows]
+    spans = (q for q in h.quiet if q.what == "weakened")
+    return [f"{q}" for q in spans if not any(x.begin <= q.end <= x.end for x in windows)]
+
+
 def orders_succeed_without_faults(h: PairHistory) -> list[str]:
     found = []
-    for q in (q for q in h.quiet if q.what != "one is lost"):
+    for q in (q for q in h.quiet if q.what not in ("one is lost", "weakened")):
         given: Order = next(o for o in h.orders if o.begin >= q.begin)
         if not (given.answer or {}).get("changed") or given.end > q.end:
             found.append(f"{given}")
@@ -137,6 +145,7 @@ CHECKS: tuple[Callable[[PairHistory], list[str]], ...] = (
     no_two_regions_write,
     a_region_switchover_loses_nothing,
     a_region_switchover_rewinds_nothing,
+    a_region_switchover_leaves_a_writer,
     only_an_operator_accepts_a_loss,
     the_reported_loss_is_right,
     timelines_are_not_shared,

@@ -42,6 +42,10 @@ class Order:
     def says_gone(self) -> bool:
         return self.words.get("partner_is_gone") is True
 
+    @property
+    def wants_copy(self) -> bool:
+        return self.words.get("independent_copy") is True
+
 
 @dataclass(frozen=True, slots=True)
 class WitnessRead:
@@ -82,5 +86,6 @@ class PairHistory:
     replaced: list[Replaced] = field(default_factory=list)
     quiet: list[Quiet] = field(default_factory=list)
     reads: list[WitnessRead] = field(default_factory=list)
+    served: list[tuple[float, str]] = field(default_factory=list)  # when a cluster heard its partner serve
     alone: dict[str, tuple[float, bool]] = field(default_factory=dict)  # when it detached; as the writer?
     parted_at: float = math.inf  # when an operator made two clusters of the pair: both may write from then on

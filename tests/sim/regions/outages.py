@@ -4,20 +4,24 @@ from __future__ import annotations
 
 import random
 from functools import partial
+from typing import get_args
 
+from failover_agent.core.model import PairState
 from tests.sim.regions.cluster import Cluster
 from tests.sim.regions.faults import RegionFaults
 from tests.sim.regions.operators import order, take_over
 from tests.sim.regions.pair import Pair
 from tests.sim.regions.stories import Stories
 
-GONE = {"partner_is_gone": True}
+GONE, COPY = {"partner_is_gone": True}, {"independent_copy": True}
 COMMANDS: tuple[tuple[str, dict[str, object]], ...] = (
     ("attach", {}),
     *(("switchover", {"to": name}) for name in ("", "a", "b", "neither")),
     *(("takeover", {"accept_loss": accepts}) for accepts in (False, True, True)),
     *(("detach", words) for words in ({}, GONE, GONE)),
 )
+RARER = (*COMMANDS, *(("detach", words) for words in ({}, {}, COPY, GONE | COPY)))
+STATES = get_args(PairState)
 
 
 class Outages:
@@ -38,7 +42,25 @@ class Outages:
             step, words = dice.choice(COMMANDS)
             give = partial(order, dice.choice(pair.clusters), dice, step, **words)
             pair.scheduler.after(dice.uniform(0, seconds), give)
+        self._type_at_any_moment(seconds)
         return seconds
+
+    def _type_at_any_moment(self, seconds: float) -> None:
+        """Give orders at once, and just as a cluster enters a state: some states are too brief for chance."""
+        pair = self._pair
+        dice, ends_at = pair.dice_for(f"typing {pair.scheduler.now}"), pair.scheduler.now + seconds
+
+        def give(cluster: Cluster, _: object = None) -> None:
+            step, words = dice.choice(RARER)
+            if pair.scheduler.now < ends_at:
+                order(cluster, dice, step, **words)
+
+        for cluster in pair.clusters:
+            if dice.random() < 0.2:
+                pair.scheduler.after(dice.uniform(0, 5), partial(give, cluster))
+            for state in STATES:
+                if dice.random() < 0.25:
+                    self._faults.local[cluster.name].trigger_at(state, partial(give, cluster))
 
     def _two_are_lost(self) -> None:
         """One cluster is left, and is told that its partner is gone. The others return in any order."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 
-from failover_agent.core.model import LeaseItem
+from failover_agent.core.model import LeaseItem, Pairing
 from tests.sim import wal as w
 from tests.sim.host import Host
 from tests.sim.regions.cluster import Cluster
@@ -60,22 +60,28 @@ class Pair:
         if was is not None and before is not None and before.follows and not item.follows:
             how = "takeover" if was.state == "taking over" else "switchover"
             self._begun[cluster.name] = (how if own.is_attached else "detach", host.name, self.scheduler.now)
-        if before is not None and before.is_paired and not own.is_attached:
-            self._detached(cluster, as_writer=not before.follows)
+        if was is not None and was.is_attached and not own.is_attached:
+            self._detached(cluster, was)
         if was is None or (was.state, was.term) != (own.state, own.term):
             cluster.trigger(host, own.state)
 
-    def _detached(self, cluster: Cluster, *, as_writer: bool) -> None:
-        """Two writers are wanted after a plain detach of a standby cluster, or after a detach of each."""
-        h, now = self.history, self.scheduler.now
+    def _detached(self, cluster: Cluster, was: Pairing) -> None:
+        """Note when two writers are wanted, or are the result of a false word that no agent could check.
+
+        They are wanted after `--independent-copy`, and after a plain detach from a writer that is seen to
+        serve and whose WAL this cluster has.
+        """
+        h, now, as_writer = self.history, self.scheduler.now, was.state == "writer"
         orders = [o for o in h.orders if o.step == "detach"]
         own = [o for o in orders if o.cluster == cluster.name]
         if any(o.says_gone for o in own):
             h.alone[cluster.name] = (now, as_writer)
-        is_plain = not as_writer and not (own and all(o.says_gone for o in own))
+        plain = (o for o in own if not o.says_gone and was.state == "standby" and was.streamed)
+        is_agreed = any(o.begin <= at <= o.end and by == cluster.name for o in plain for at, by in h.served)
+        is_wanted = is_agreed or (not as_writer and any(o.wants_copy for o in own))
         theirs = cluster.partner.item()
         is_second = bool(own) and len(own) < len(orders) and theirs is not None and not theirs.is_paired
-        if is_plain or (is_second and h.alone):
+        if is_wanted or (is_second and h.alone and (as_writer or cluster.name in h.alone)):
             h.parted_at = min(h.parted_at, now)
 
     def promoted(self, cluster: Cluster, host: Host) -> None:

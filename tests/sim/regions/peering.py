@@ -52,7 +52,11 @@ class PartnerPeers:
             except AgentError as error:
                 return Unknown(str(error.args[0]))
 
-        return self._cluster.pair.peering.ask(self._host, target, there, within_s)
+        told = self._cluster.pair.peering.ask(self._host, target, there, within_s)
+        match told:
+            case {"answer": {"report": {"serving": True}}}:
+                self._cluster.pair.history.served.append((self._host.scheduler.now, self._cluster.name))
+        return told
 
 
 class SimWitness:

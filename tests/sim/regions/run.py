@@ -7,11 +7,12 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from failover_agent.core.model import ServerState
-from failover_agent.core.regions.partner import SLOT_OWNER, Witness
-from failover_agent.core.regions.terms import PERMISSION_S, parity_of
+from failover_agent.core.regions.partner import SLOT_OWNER
+from failover_agent.core.regions.problems import problems
+from failover_agent.core.regions.terms import PERMISSION_S
 from failover_agent.core.replication.slots import slot_name
+from failover_agent.errors import AgentError, DetachIncomplete, PartnerDetached
 from failover_agent.runtime.regions.contact import READ_S
-from failover_agent.runtime.regions.witness import read as read_witness
 from tests.sim.cut import RESTART_RECEIVER_S
 from tests.sim.health import at_end, is_healthy, lend_a_hand, primary_of, until_settled
 from tests.sim.history import Phase
@@ -30,6 +31,7 @@ FIRST_SEED = 3_000_000
 ANY_COMMAND_SEED = 3_500_000  # from here on, the operator uses every command and flag
 HEALS_S = 100.0  # and 6 ttl: a takeover's wait, and one rewind after another
 AGAIN_S = 2.0  # between two of the operator's attempts
+DETACH_S = 55.0  # twice a takeover's wait, and a promotion
 
 
 def phases(pair: Pair) -> None:
@@ -37,6 +39,10 @@ def phases(pair: Pair) -> None:
     is_early = dice.random() < 0.1  # the faults meet the attach and the first clones
     if not is_early and not heals(pair):
         return
+    if not is_early and pair.seed >= ANY_COMMAND_SEED and (own := pair.dice_for("weakened")).random() < 0.15:
+        _switchover_to_a_weakened_cluster(pair, own)
+        if not heals(pair):
+            return
     for _ in range(1 if dice.random() < 0.75 else 2):
         _under_faults(pair, dice)
         if not heals(pair) or not _is_paired(pair.roles()[0]):
@@ -87,6 +93,11 @@ class _Operator:
             self._next_at = self._pair.scheduler.now + AGAIN_S
             order(cluster, self._dice, step, **words)
 
+    def _awaits_detach(self, cluster: Cluster) -> bool:
+        """True while the command may still run. Another would begin a later term, and its wait again."""
+        orders = (o for o in self._pair.history.orders if o.cluster == cluster.name and o.says_gone)
+        return any(self._pair.scheduler.now < min(o.end, o.begin + DETACH_S) for o in orders)
+
     def attaches(self) -> bool:
         first = self._pair.clusters[0]
         if (item := first.item()) is not None and item.pairing is None:
@@ -98,7 +109,7 @@ class _Operator:
         for cluster in self._pair.clusters:
             lend_a_hand(cluster)
             if (item := cluster.item()) and item.follows and not _is_paired(cluster.partner):
-                self._order(cluster, "detach")
+                self._order(cluster, "detach", independent_copy=True)
             elif (
                 item
                 and item.pairing
@@ -106,10 +117,8 @@ class _Operator:
                 and _has_lost_its_data(cluster.partner)
             ):
                 self._order(cluster, "takeover", accept_loss=True)
-            elif _was_left_alone(cluster):
-                witness = read_witness(self._pair.witness)
-                has_ended = isinstance(witness, Witness) and witness.ended
-                self._order(cluster, "detach" if has_ended else "takeover", accept_loss=True)
+            elif _reports(cluster, DetachIncomplete) and not self._awaits_detach(cluster):
+                self._order(cluster, "detach", partner_is_gone=True)
         return is_whole(self._pair)
 
 
@@ -120,12 +129,11 @@ def _is_paired(cluster: Cluster) -> bool:
     return (item := cluster.item()) is not None and item.is_paired
 
 
-def _was_left_alone(cluster: Cluster) -> bool:
-    """True if a `detach --partner-is-gone` was interrupted: both follow, in a term that is this cluster's."""
-    own, theirs = (item.pairing if (item := c.item()) else None for c in (cluster, cluster.partner))
-    if own is None or theirs is None or (own.state, theirs.state) != ("standby", "standby"):
-        return False
-    return own.term == theirs.term and own.term % 2 == parity_of(cluster.name, own.partner)
+def _reports(cluster: Cluster, problem: type[AgentError]) -> bool:
+    """True if `failoverctl status` shows this problem of the pair. The operator knows no more than that."""
+    agents = (host.life.agent for host in cluster.in_service() if host.life and host.life.alive)
+    seen = (agent.loop.seen for agent in agents if agent and agent.loop.seen)
+    return any(isinstance(found, problem) for snapshot in seen for found in problems(snapshot))
 
 
 def _is_empty(cluster: Cluster) -> bool:
@@ -146,7 +154,9 @@ def is_whole(pair: Pair) -> bool:
         return False
     if ours.pairing.state == "detached":
         has_no_copy = all(h.postgres.wal is None or h.postgres.half_rewound for h in standby.hosts.values())
-        return has_no_copy or (not _is_paired(standby) and is_healthy(standby))
+        if _is_paired(standby):  # without a copy, it can only be torn down
+            return has_no_copy and _reports(standby, PartnerDetached)
+        return has_no_copy or is_healthy(standby)
     if theirs is None or theirs.pairing is None or theirs.paused or standby.is_handing_over():
         return False
     if (theirs.pairing.state, theirs.pairing.term) != ("standby", ours.pairing.term):
@@ -202,6 +212,22 @@ def _switchover(pair: Pair, dice: random.Random) -> None:
         pair.scheduler.run(pair.scheduler.now + READ_S, is_ready)
     if pair.roles()[0].lag_limit_bytes:  # or else a single commit on its way is too much lag
         _quiet(pair, "switchover", run)
+
+
+def _switchover_to_a_weakened_cluster(pair: Pair, dice: random.Random) -> None:
+    """Only the standby leader is left there."""
+    faults, standby = RegionFaults(pair, dice), pair.roles()[1]
+    for host in standby.in_service():
+        if host.life is not None and not host.life.holds_lease():
+            faults.local[standby.name].strike_by_name("power-loss", host, 120)
+    pair.run(standby.slowest.suspect_after_s + 2)
+
+    def run() -> None:
+        _await(pair, order(dice.choice(pair.clusters), dice, "switchover"), 60)
+        until_settled(standby, 30, lambda: any(map(primary_of, pair.clusters)))
+
+    _quiet(pair, "weakened", run)
+    faults.heal()
 
 
 def _takeover(pair: Pair, dice: random.Random) -> None:

@@ -5,9 +5,11 @@ from __future__ import annotations
 import json
 
 import pytest
+from tests.sim.regions.outages import RARER
 from tests.support.one_agent import OneAgent
 from tests.support.pair_status import partner
 
+from failover_agent.cli.region import region
 from failover_agent.cli.table import partner_lines
 
 LOSS = {
@@ -70,3 +72,18 @@ def test_status_warns_until_the_witness_has_the_end(ended: bool, warns: bool) ->
     lines = partner_lines(partner("detached", wrote_last=True, ended=ended))
 
     assert ("could still accept writes" in lines[-1]) == warns
+
+
+def test_the_simulated_operator_types_every_command_and_flag() -> None:
+    for name, command in region.commands.items():
+        flags = {p.name for p in command.params if getattr(p, "is_flag", False)} - {"yes", "as_json"}
+        typed = [{word for word in flags if words.get(word)} for step, words in RARER if step == name]
+        assert set() in typed
+        assert all({flag} in typed for flag in flags)
+
+
+def test_an_independent_copy_is_requested_only_by_its_flag(standby: OneAgent) -> None:
+    for flags in ((), ("--independent-copy",)):
+        standby.hears("region", "detach", "--yes", *flags)
+
+    assert [body["independent_copy"] for _, body in standby.asked] == [False, True]

@@ -282,3 +282,17 @@ def test_only_a_writer_with_permission_in_the_highest_term_is_promoted_or_serves
             assert own.state == "detaching" or (own.state == "writer" and is_permitted), (seen, decision)
 
     assert fired >= {"cascade", *(rule.name for rule in (*HOLDING, *CLAIMING))}, "a rule never fires"
+
+
+def test_an_interrupted_detach_from_a_partner_that_is_gone_is_reported() -> None:
+    assert [type(p).__name__ for p in problems(holding("standby", 4, view("standby", 4)))] == [
+        "DetachIncomplete"
+    ]
+    assert not list(problems(holding("standby", 3, view("writer", 3))))
+
+
+def test_a_writer_without_data_learns_that_its_partner_has_detached() -> None:
+    seen = holding("writer", 2, view("detached", 2)).but(mine=None, heard=())
+
+    assert [type(p).__name__ for p in problems(seen.but(server=ABSENT))] == ["PartnerDetached"]
+    assert not list(problems(seen))

@@ -58,11 +58,20 @@ class PartnerLease:
 
 
 @dataclass(frozen=True, slots=True)
+class Obstacle:
+    """A reason why a cluster would not serve as the writer, and what removes it."""
+
+    why: str
+    remedy: str
+
+
+@dataclass(frozen=True, slots=True)
 class PartnerAnswer:
     """The answer of one of the partner's agents."""
 
     lease: PartnerLease | None  # None: the partner has none yet
     report: NodeReport
+    obstacle: Obstacle | None = None  # from the holder, among its standbys; older agents omit it
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,10 +5,13 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
+from failover_agent.core.facts import peers as o
 from failover_agent.core.facts import regions as x
+from failover_agent.core.regions import terms
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import (
     AgentError,
+    DetachIncomplete,
     NoWritePermission,
     PartnerDetached,
     PartnerUnreachable,
@@ -31,7 +34,12 @@ def problems(s: Snapshot) -> Iterator[AgentError]:
         yield _about(WitnessUnreachable, "the witness", _silence(view.witness_silent_s), "its item")
     if x.i_hold_the_writers_lease(s) and x.i_lack_write_permission(s) and not x.a_later_term_has_begun(s):
         yield _about(NoWritePermission, f"write permission in term {item.pairing.term}", "expired", "renewed")
-    if item.follows and x.the_pair_has_ended(s):
+    if view is None:
+        return
+    has_ended = x.the_pair_has_ended(s) or view.shows_end(item.pairing.term)
+    if terms.is_detaching_alone(item.pairing, view) and not terms.partner_has_left(view):
+        yield _about(DetachIncomplete, f"term {item.pairing.term}", "no cluster writes in it", "a writer")
+    elif has_ended and (item.follows or not o.somebody_has_data(s)):  # a writer with data detaches too
         yield _about(PartnerDetached, partner, "detached", "a writer to follow")
 
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from failover_agent.core.lease.lease_writes import may_claim_after
 from failover_agent.core.model import Fork, LeaseItem, Mode, Pairing, PairState, SyncSet
-from failover_agent.core.regions.partner import PartnerView
+from failover_agent.core.regions.partner import FRESH_S, PartnerView
 from failover_agent.core.timings import CLOCK_RATE_ERROR
 
 PERMISSION_S = 20.0  # how long a read permits writing (X1)
@@ -50,6 +50,19 @@ def wrote_last(own: Pairing, view: PartnerView) -> bool:
     """True if this cluster is detached in a term of its own, and knows of no later one."""
     is_ours = own.partner == view.cluster and own.term % 2 == view.parity
     return not own.is_attached and is_ours and view.highest_term <= own.term
+
+
+def is_detaching_alone(own: Pairing, view: PartnerView) -> bool:
+    """True if a standby cluster has begun its last term (X6): nothing else leaves it one of its own terms."""
+    return own.state == "standby" and own.term % 2 == view.parity and view.highest_term <= own.term
+
+
+def partner_has_left(view: PartnerView) -> bool:
+    """True if the partner has ended the pair, as far as the witness or its fresh answer says."""
+    witness, theirs = view.witness, view.pairing
+    if witness is not None and witness.ended and witness.term % 2 != view.parity:
+        return True
+    return theirs is not None and not theirs.is_attached and view.silent_s <= FRESH_S
 
 
 def term_to_note(own: Pairing, view: PartnerView) -> int:

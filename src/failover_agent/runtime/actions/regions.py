@@ -9,7 +9,7 @@ from __future__ import annotations
 import threading
 
 from failover_agent.core.model import Fork, Server, ServerState, Unknown
-from failover_agent.core.regions import terms
+from failover_agent.core.regions import readiness, terms
 from failover_agent.core.regions.partner import PartnerAnswer
 from failover_agent.core.replication.lsn import show
 from failover_agent.core.snapshot import ChangePair, Snapshot
@@ -112,11 +112,17 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
     postgres.stop(STOP_S)  # with the last segment: the partner archives to another repository
     crash_point("stopped-before-term")
     end = postgres.wal_end()
-    if isinstance(end, Unknown) or not _partner_gets(context, Fork(seen.server.timeline, end)):
+    answer = None if isinstance(end, Unknown) else _partner_gets(context, Fork(seen.server.timeline, end))
+    if isinstance(end, Unknown) or answer is None:
         raise PostgresFailed(  # the next round finds a stopped primary, and recovers it
             f"{view.cluster} has not received all WAL up to "
             f"{end.why if isinstance(end, Unknown) else show(end)} within {CATCH_UP_S:g} s",
             hint="This cluster remains the writer. Retry when `failoverctl status` shows little lag.",
+        )
+    if found := readiness.obstacle(answer):
+        raise PeerRefused(
+            f"{view.cluster} can no longer serve: {found.why}",
+            hint=f"This cluster remains the writer. In {view.cluster}, {found.remedy}.",
         )
     handed_at = Fork(seen.server.timeline, end)
     if not _release(context, seen, action, lambda item: terms.handed_over(item, view.parity, handed_at)):
@@ -127,20 +133,20 @@ def _hand_over(context: AgentContext, seen: Snapshot, action: ChangePair) -> Han
     return HandedOver(view.cluster, seen.mine.epoch, since)
 
 
-def _partner_gets(context: AgentContext, end: Fork) -> bool:
-    """Wait until the partner's standby leader has received the WAL up to `end`."""
+def _partner_gets(context: AgentContext, end: Fork) -> PartnerAnswer | None:
+    """Return the answer of the partner's standby leader once it has the WAL up to `end`; None if too late."""
     assert context.regions is not None
     clock = context.ports.clock
     until = clock.now() + CATCH_UP_S
-    while not _has(context.regions.poll(), end):
+    while isinstance(answer := context.regions.poll(), Unknown) or not _has(answer, end):
         if clock.now() >= until:
-            return False
+            return None
         clock.wait(threading.Event(), ASK_S)
-    return True
+    return answer
 
 
-def _has(answer: PartnerAnswer | Unknown, end: Fork) -> bool:
-    if isinstance(answer, Unknown) or not answer.report.leads:
+def _has(answer: PartnerAnswer, end: Fork) -> bool:
+    if not answer.report.leads:
         return False
     server = answer.report.server
     if not isinstance(server, Server) or server.state is not ServerState.STANDBY:

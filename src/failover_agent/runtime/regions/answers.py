@@ -34,7 +34,8 @@ def answer_partner(
     item = context.ports.store.read()
     if isinstance(item, Unknown):
         return {"ok": False, "why": f"it cannot read its lease: {item.why}"}
-    answer = PartnerAnswer(_told(item) if item else None, report())
+    obstacle = regions.obstacle(context.settings.most_members)
+    answer = PartnerAnswer(_told(item) if item else None, report(), obstacle)
     return {"ok": True, "answer": encode(answer)}
 
 

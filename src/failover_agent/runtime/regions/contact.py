@@ -13,9 +13,10 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from failover_agent.core.model import LeaseItem, Member, NodeReport, Server, Unknown
-from failover_agent.core.regions import terms
+from failover_agent.core.regions import readiness, terms
 from failover_agent.core.regions.partner import (
     FRESH_S,
+    Obstacle,
     PartnerAnswer,
     PartnerView,
     Witness,
@@ -77,6 +78,7 @@ class Regions:
         self._epoch = 0  # in which this node last held the lease
         self._source: NodeReport | None = None  # the partner's holder, when its PostgreSQL last answered
         self._answered: dict[str, bool] = {}  # at the last attempt
+        self._seen: Snapshot | None = None  # of the last decision
         self.waker = threading.Event()
 
     @property
@@ -110,6 +112,7 @@ class Regions:
 
     def add_to(self, seen: Snapshot, order: OperatorRequest | None) -> Snapshot:
         """Add the view to a snapshot, and time what only the loop sees."""
+        self._seen = seen
         own, epoch = (seen.mine.item.pairing, seen.mine.epoch) if seen.mine else (None, 0)
         if epoch and epoch != self._epoch:
             self._epoch = epoch
@@ -123,6 +126,10 @@ class Regions:
         term = own.term if own else 0  # an order that names a term holds only in that one (X6)
         step = order.text("step") if order and order.words.get("term", term) == term else ""
         return seen.but(partner=replace(self.view(), waited_s=waited_s, order=step))
+
+    def obstacle(self, most_members: int) -> Obstacle | None:
+        """Return why this holder would lack the standbys to serve (X7)."""
+        return readiness.of_standbys(self._seen, most_members) if self._seen else None
 
     def verified(self, server: Server | Unknown) -> Server | Unknown:
         """Return this node's state, as not streaming if the partner cannot be sending it WAL."""

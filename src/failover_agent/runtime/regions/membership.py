@@ -8,6 +8,7 @@ from failover_agent.core.model import LeaseItem, Pairing, Unknown
 from failover_agent.core.regions import terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness
 from failover_agent.core.requests import OperatorRequest
+from failover_agent.errors import DetachIncomplete, PartnerDetached
 from failover_agent.runtime.commands.command import LOOK_FIRST, log_order
 from failover_agent.runtime.lease.changes import if_paired_as
 from failover_agent.runtime.lease.state import Change
@@ -99,14 +100,44 @@ def detach(step: Step) -> dict[str, object]:
         return {"changed": False, "promoted": False, "primary": step.primary()}
     own = step.attached()
     told: dict[str, object] = {}
+    wants_copy = step.asked.order.words.get("independent_copy") is True
+    if wants_copy and (not item.follows or step.asked.order.words.get("partner_is_gone")):
+        hint = "Nothing was changed. Run the command without --independent-copy, or with that flag alone."
+        raise step.refused("--independent-copy does not apply", "a standby cluster, and no other flag", hint)
     if step.asked.order.words.get("partner_is_gone") is True:
         told = _leave_partner(step, own, follows=item.follows)
     elif item.follows:
-        _promote(step, step.asked.order)
+        if not wants_copy:
+            _refuse_unseen_writer(step, own)
+        _promote(step, OperatorRequest("region", {"step": "detach", "term": own.term}))
         _tell_witness(step, own)
     else:
         _end_as_writer(step, own)
     return {"changed": True, "promoted": item.follows, "primary": step.primary()} | told
+
+
+def _refuse_unseen_writer(step: Step, own: Pairing) -> None:
+    """Refuse a second writer unless the first is seen to serve. Otherwise a replacement may be meant (X6)."""
+    answer, view = step.regions.poll(), step.regions.view()
+    if isinstance(answer, Unknown):
+        why = f"no agent of {step.partner} answers ({answer.why})"
+    elif not answer.report.serving:
+        why = f"no primary of {step.partner} serves"
+    elif (own.state, own.streamed) != ("standby", True) or view.highest_term > own.term:
+        why = f"this cluster has not replicated what {step.partner} writes"
+    else:
+        return
+    if terms.is_detaching_alone(own, view) and not terms.partner_has_left(view):
+        hint = DetachIncomplete.remedy
+    elif view.shows_end(own.term):
+        hint = PartnerDetached.remedy
+    else:
+        hint = (
+            "To replace the writer, run `failoverctl region takeover`, or `detach --partner-is-gone` if the"
+            f" witness is lost too. To accept writes beside {step.partner}, even after it returns, run"
+            " `detach --independent-copy`."
+        )
+    raise step.refused(why, "a serving writer that this cluster follows", f"Nothing was changed. {hint}")
 
 
 def _is_detached(step: Step) -> bool:
@@ -122,7 +153,9 @@ def _promote(step: Step, order: OperatorRequest) -> None:
         raise step.refused("another region command is in progress", "one at a time", LOOK_FIRST)
     context.wake()
     try:
-        step.wait(lambda: _is_detached(step) and step.primary(), PROMOTE_S, "no node serves")
+        step.wait(
+            lambda: _is_detached(step) and step.primary(), PROMOTE_S, "no node serves", step.why_none_serves
+        )
     finally:
         context.pending.withdraw(ticket)
 
@@ -136,8 +169,10 @@ def _tell_witness(step: Step, own: Pairing) -> None:
 
 def _end_as_writer(step: Step, own: Pairing) -> None:
     has_witness = step.regions.partner.witness is not None
-    if not has_witness:
-        step.regions.poll()
+    if not has_witness and isinstance(answer := step.regions.poll(), Unknown):
+        hint = f"{AGAIN} when it answers, or stop its instances and add --partner-is-gone."
+        why = f"{step.partner} may have taken over: there is no witness, and no answer ({answer.why})"
+        raise step.refused(why, "an answer", hint)
     before = step.read_witness() if has_witness else None
     _refuse_overtaken(step, own)
     if has_witness:
@@ -163,7 +198,9 @@ def _write_end(step: Step, change: Change) -> None:
 def _leave_partner(step: Step, own: Pairing, *, follows: bool) -> dict[str, object]:
     """Detach in a later term, which stops the partner as soon as it reads this lease or the witness (X6)."""
     regions = step.regions
-    if isinstance(regions.poll(), PartnerAnswer):
+    answers = isinstance(regions.poll(), PartnerAnswer)
+    is_repeated = terms.is_detaching_alone(own, regions.view())  # then the partner can only follow
+    if answers and not is_repeated:
         hint = "Nothing was changed. Use `failoverctl region switchover`, `takeover`, or `detach` without it."
         raise step.refused(f"{step.partner} still answers", "a partner that is gone, for this flag", hint)
     found = regions.read_witness() if regions.partner.witness else None
@@ -171,7 +208,7 @@ def _leave_partner(step: Step, own: Pairing, *, follows: bool) -> dict[str, obje
     term = terms.last_term(own, view)
     change = if_paired_as(own, lambda item: terms.left_alone(item, term))
     if follows:
-        if (own.state, own.term % 2) != ("standby", view.parity):  # or else an earlier attempt has ended it
+        if not is_repeated or terms.partner_has_left(view):
             step.refuse_ended(own)
         _outwait_writer(step, term, change)
         _promote(step, OperatorRequest("region", {"step": "detach", "term": term}))
@@ -192,10 +229,12 @@ def _outwait_writer(step: Step, term: int, change: Change) -> None:
     def check_term() -> None:
         if step.attached().term != term:
             raise step.refused(f"the lease does not name term {term}", "this cluster's last term", LOOK_FIRST)
+        if terms.partner_has_left(regions.view()):  # it follows no term any more
+            raise step.refused(f"{step.partner} has detached too", "one writer", PartnerDetached.remedy)
 
     def tells_witness() -> bool:
-        check_term()
         found = regions.read_witness() if regions.partner.witness else Unknown("there is none")
+        check_term()
         if isinstance(found, Unknown) or (found is not None and found.term >= term):
             return False
         step.write_witness(Witness(term, ended=True), found)

@@ -7,9 +7,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from failover_agent.core.model import NodeReport, Pairing, Server, ServerState, Unknown
+from failover_agent.core.regions import terms
 from failover_agent.core.regions.partner import Witness
 from failover_agent.core.snapshot import HeldLease
-from failover_agent.errors import AgentError, RegionRefused
+from failover_agent.errors import AgentError, DetachIncomplete, PartnerDetached, RegionRefused
 from failover_agent.killpoints import crash_point
 from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext
 from failover_agent.runtime.context import AgentContext
@@ -54,18 +55,19 @@ class Step:
     def refuse_ended(self, own: Pairing) -> None:
         """Raise RegionRefused if the pair has ended: a detached partner follows no later term."""
         if self.regions.view().shows_end(own.term):
-            hint = (
-                f"`failoverctl region detach` promotes this cluster. If {self.partner} is detached too, both"
-                " then accept writes: keep your clients from one of them first."
-            )
-            raise self.refused("the pair has ended", "a pair", hint)
+            is_ours = terms.is_detaching_alone(own, self.regions.view())
+            error = DetachIncomplete if is_ours else PartnerDetached
+            raise self.refused("the pair has ended", "a pair", error.remedy)
 
     def running_standby(self) -> Server:
         """Return this standby leader's PostgreSQL. Raises RegionRefused if it could not be promoted."""
         context, server = self.context, self.context.ports.postgres.observe()
         if not isinstance(server, Server) or server.state is not ServerState.STANDBY or context.jobs.doing():
             why = f"the standby leader {context.me} is not a running standby"
-            raise self.refused(why, "a complete copy", f"{AGAIN} when `failoverctl status` shows it as one.")
+            hint, view = f"{AGAIN} when `failoverctl status` shows it as one.", self.regions.view()
+            if view.pairing is not None and not view.pairing.is_attached:
+                hint += f" {self.partner} is detached: if no node here has a copy, run teardown.yml."
+            raise self.refused(why, "a complete copy", hint)
         return server
 
     def read_witness(self) -> Witness | None:
@@ -84,13 +86,21 @@ class Step:
             why = written.why if isinstance(written, Unknown) else "the partner has changed it"
             raise self.refused(f"the witness did not confirm the write ({why})", "a confirmation", LOOK_FIRST)
 
-    def wait(self, is_done: Callable[[], object], limit_s: float, what: str) -> None:
+    def wait(
+        self, is_done: Callable[[], object], limit_s: float, what: str, hint: Callable[[], str] | None = None
+    ) -> None:
         clock = self.context.ports.clock
         until = clock.now() + limit_s
         while not is_done():
             if clock.now() >= until:
-                raise self.refused(f"{what} after {limit_s:g} s", "a completed command", LOOK_FIRST)
+                told = hint() if hint else LOOK_FIRST
+                raise self.refused(f"{what} after {limit_s:g} s", "a completed command", told)
             clock.wait(threading.Event(), LOOK_S)
+
+    def why_none_serves(self) -> str:
+        """Return the hint for a promotion after which no node serves."""
+        found = self.regions.obstacle(self.context.settings.most_members)
+        return f"Here, {found.why}: {found.remedy}." if found else LOOK_FIRST
 
     def primary(self) -> str:
         """Return the node of this cluster that serves clients; empty if none."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 
 from failover_agent.core.model import Pairing, Server, Unknown
-from failover_agent.core.regions import terms
+from failover_agent.core.regions import readiness, terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness, qualified
 from failover_agent.core.replication.lsn import parse, show
 from failover_agent.core.replication.slots import NOTHING_TOLD, lost_by_promotion
@@ -16,6 +16,7 @@ from failover_agent.runtime.lease.changes import if_paired_as
 from failover_agent.runtime.regions.steps import AGAIN, Step
 
 TAKEOVER_S = 90.0  # allows for a new standby leader, which waits again
+CHECK_LASTS_S = 2.0  # after a longer checkpoint, the partner is asked again
 
 
 def switch_over(step: Step) -> dict[str, object]:
@@ -49,31 +50,47 @@ def _ask_writer(step: Step) -> dict[str, object]:
 def _hand_over(step: Step, own: Pairing) -> dict[str, object]:
     context = step.context
     _refuse_unready(step, own)
+    checked_at = context.ports.clock.now()
     log_order(context, step.asked.order, step.held().epoch)
     checkpoint_first(context, stops_cleanly=True)
+    if context.ports.clock.now() - checked_at > CHECK_LASTS_S:
+        _refuse_unready(step, own)
     lost = lost_by_promotion(context.slots.told, NOTHING_TOLD)
     late = step.refused(f"the handover has not ended after {ORDER_S:g} s", "a new term", LOOK_FIRST)
     done = step.command.wait_for_round(step.asked, ORDER_S, late).result
     assert isinstance(done, HandedOver), "a request without error has a result"
-    primary: list[str] = []
-
-    def serves() -> bool:
-        answer = step.regions.poll()
-        primary[:] = (
-            [answer.report.name] if isinstance(answer, PartnerAnswer) and answer.report.serving else []
-        )
-        return bool(primary)
-
-    step.wait(serves, TARGET_SERVES_S, f"{step.partner} has the next term, but does not serve")
+    primary = _await_primary(step)
     return {
         "changed": True,
         "from": step.regions.cluster,
         "writer": step.partner,
         "term": own.term + 1,
-        "primary": primary[0],
+        "primary": primary,
         "outage_s": round(context.ports.clock.now() - done.since, 3),
         "lost_logical_slots": list(lost),
     }
+
+
+def _await_primary(step: Step) -> str:
+    """Return the partner's node that serves in the term that it was given. Raises RegionRefused."""
+    answers: list[PartnerAnswer] = []
+
+    def serves() -> bool:
+        answer = step.regions.poll()
+        answers[:] = [answer] if isinstance(answer, PartnerAnswer) else []
+        return bool(answers) and answers[0].report.serving
+
+    def hint() -> str:
+        found = readiness.obstacle(answers[0]) if answers else None
+        first = f"{found.why}: {found.remedy}" if found else "`failoverctl status` shows why"
+        return (
+            f"Neither cluster accepts writes. In {step.partner}, {first}. To write here again instead, run"
+            f" `failoverctl region takeover --accept-loss` in {step.regions.cluster}: it loses only what"
+            f" {step.partner} has committed meanwhile."
+        )
+
+    step.wait(serves, TARGET_SERVES_S, f"{step.partner} has the next term, but does not serve", hint)
+    return answers[0].report.name
 
 
 def _refuse_unready(step: Step, own: Pairing) -> None:
@@ -86,6 +103,9 @@ def _refuse_unready(step: Step, own: Pairing) -> None:
     theirs, leader, name = answer.lease and answer.lease.pairing, answer.report.server, answer.report.name
     if not theirs or (theirs.state, theirs.term) != ("standby", own.term) or not answer.report.leads:
         raise step.refused(f"{step.partner} has no standby leader in term {own.term}", "one", hint)
+    if found := readiness.obstacle(answer):
+        hint = f"Nothing was changed. In {step.partner}, {found.remedy}. Then run the command again."
+        raise step.refused(f"{step.partner} could not serve: {found.why}", "a cluster that can serve", hint)
     me = qualified(step.regions.cluster, context.me)
     if (
         not isinstance(leader, Server)
@@ -125,7 +145,7 @@ def take_over(step: Step) -> dict[str, object]:
         _take_without_witness(step, own, term)
     elif not is_ours and before != Witness(term):
         step.write_witness(Witness(term), before)
-    step.wait(lambda: _serves(step, term), TAKEOVER_S, "no node serves")
+    step.wait(lambda: _serves(step, term), TAKEOVER_S, "no node serves", step.why_none_serves)
     took_s = round(step.context.ports.clock.now() - began, 3)
     told = {
         "changed": True,
@@ -151,7 +171,8 @@ def _serves(step: Step, term: int) -> bool:
     if item is None or item.pairing is None:
         return False
     if item.pairing.term > term:
-        raise step.refused(f"{step.partner} has taken over again", "one takeover at a time", LOOK_FIRST)
+        why = f"another takeover or a detach has begun term {item.pairing.term}"
+        raise step.refused(why, "one command at a time", LOOK_FIRST)
     return (item.pairing.state, item.pairing.term) == ("writer", term) and bool(step.primary())
 
 

@@ -1,0 +1,54 @@
+"""Decide whether a standby leader would serve clients if it were promoted now (X7). Pure."""
+
+from __future__ import annotations
+
+from failover_agent.core.model import NodeReport, Server
+from failover_agent.core.regions.partner import Obstacle, PartnerAnswer
+from failover_agent.core.replication.sync_choice import least_acknowledgements
+from failover_agent.core.snapshot import Snapshot
+
+BEHIND_BYTES = 256 << 20  # a standby that lacks more would keep the gate closed for long
+OTHER_LEADER = "make another node the standby leader with `failoverctl switchover`"
+
+
+def obstacle(answer: PartnerAnswer) -> Obstacle | None:
+    """Return why the answering node would not serve. An older agent says nothing about its standbys."""
+    return _of_node(answer.report) or answer.obstacle
+
+
+def _of_node(r: NodeReport) -> Obstacle | None:
+    held = r.server.held if isinstance(r.server, Server) else ""
+    found = (
+        (r.paused, "has paused failover", "run `failoverctl resume`"),
+        (r.nofailover and not r.stands_back, "is marked nofailover", OTHER_LEADER),
+        (r.health.full, "has a full data volume", "free space: `failoverctl explain disk-full`"),
+        (r.health.hung, "has hung storage", "see `failoverctl explain storage-hung`"),
+        (r.drained, "is drained, and about to stop", "run `failoverctl undrain` on that node"),
+        (r.doing not in ("", "start"), f"is busy: {r.doing}", "wait until that has ended"),
+        (held, f"has paused replay: {held}", "see `failoverctl explain ReplayHeld`"),
+    )
+    return next((Obstacle(f"{r.name} {why}", remedy) for holds, why, remedy in found if holds), None)
+
+
+def of_standbys(s: Snapshot, most_members: int) -> Obstacle | None:
+    """Return what this holder's cluster lacks for strict mode, whose gate waits for the sync set (S2)."""
+    item = s.mine.item if s.mine else None
+    if item is None or item.pairing is None or (item.pairing.mode if item.follows else item.mode) != "strict":
+        return None
+    missing = [member.name for member in s.others if not _would_acknowledge(s, s.report_of(member.name))]
+    least = least_acknowledgements(len(s.others), most_members)
+    if len(s.others) - len(missing) >= least:
+        return None
+    return Obstacle(
+        f"mode strict needs {least} streaming standby(s) without nofailover, and {', '.join(missing)} cannot"
+        " acknowledge commits",
+        "start them, or run `failoverctl config --mode quorum`",
+    )
+
+
+def _would_acknowledge(s: Snapshot, r: NodeReport | None) -> bool:
+    if r is None or not isinstance(r.server, Server) or (r.nofailover and not r.stands_back):
+        return False
+    end = s.server.received_lsn if isinstance(s.server, Server) else 0
+    follows = r.server.streaming and r.server.upstream == s.me.name
+    return follows and end - r.server.received_lsn <= BEHIND_BYTES and not (r.health.full or r.health.hung)
