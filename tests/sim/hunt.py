@@ -17,7 +17,7 @@ from tests.sim.values import unlock_values
 # Earlier seeds never meet these rules.
 FIRST_SEEDS = {"U1": upgrades.FIRST_SEED, "S11": replicas.FIRST_SEED}
 FIRST_SEEDS |= dict.fromkeys(("X1", "X2", "X3", "X4", "X5"), regions.FIRST_SEED)
-FIRST_SEEDS["X6"] = regions.ANY_COMMAND_SEED
+FIRST_SEEDS["X6"] = FIRST_SEEDS["X7"] = regions.ANY_COMMAND_SEED
 # These are met once in thousands of seeds, so their search begins near a known one.
 FIRST_SEEDS |= {"n5_leader_takes_no_turn": 3_002_660, "x4_timeline_not_reserved": 3_001_820}
 COLLECT_EVERY = 20  # seeds between two collections of what they left
