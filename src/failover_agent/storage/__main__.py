@@ -18,14 +18,14 @@ from failover_agent.adapters.aws import volumes
 from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.errors import AgentError
 from failover_agent.storage import filesystem, settings
-from failover_agent.storage.decision import GIB, HOUR_S, Sample, decide, primary_of
+from failover_agent.storage.decision import GIB, HOUR_S, Sample, clone_needs_bytes, decide, primary_of
 from failover_agent.storage.settings import Settings, State
 
 TIMEOUT_S = 10.0
 DEVICE_TIMEOUT_S = 20.0  # after which the next run grows the file system
 
 
-def run(known: Settings, ec2: Any, primary: str) -> State:
+def run(known: Settings, ec2: Any, primary: str, needs_bytes: int = 0) -> State:
     """Grow the volume if it is due, then the file system. `primary` is empty if it is unknown."""
     own, problems = known.volumes[known.node], {}
     size_gib, sizes = filesystem.device_bytes(known.device) // GIB, {}
@@ -36,7 +36,8 @@ def run(known: Settings, ec2: Any, primary: str) -> State:
     size_gib = max(size_gib, sizes.get(own, 0))
     now = _sample(known, size_gib, is_standby=primary != known.node)  # without an agent, a restore may run
     samples = [*(s for s in State.read(Path(known.state)).samples if now.at - s.at <= HOUR_S), now]
-    growth = decide(samples, size_gib, sizes.get(known.volumes.get(primary, ""), 0), known.max_gib)
+    primary_gib = sizes.get(known.volumes.get(primary, ""), 0)
+    growth = decide(samples, size_gib, primary_gib, known.max_gib, needs_bytes)
     if growth and not problems:
         try:
             volumes.grow(ec2, own, growth.size_gib)
@@ -64,10 +65,12 @@ def _sample(known: Settings, size_gib: int, *, is_standby: bool) -> Sample:
     return Sample(time.monotonic(), used, free + unclaimed, is_standby)
 
 
-def _primary(known: Settings) -> str:
+def _ask_agent(known: Settings) -> tuple[str, int]:
+    """Return the primary, and the free space that this node's clone waits for."""
     with contextlib.suppress(AgentError):
-        return primary_of(ControlClient(Path(known.agent)).cluster())
-    return ""
+        status = ControlClient(Path(known.agent)).cluster()
+        return primary_of(status), clone_needs_bytes(status, known.node)
+    return "", 0
 
 
 def main() -> None:
@@ -87,7 +90,7 @@ def main() -> None:
         )
         if asked.check:
             volumes.prove_may_grow(ec2, known.volumes[known.node])
-        elif problems := run(known, ec2, _primary(known)).problems:
+        elif problems := run(known, ec2, *_ask_agent(known)).problems:
             sys.exit("\n".join(problems.values()))
     except (AgentError, filesystem.CannotGrow, OSError) as error:
         sys.exit(str(error))

@@ -18,6 +18,7 @@ STANDBY_LOW_FOR_S = 390.0
 RECENT_S, FORECAST_S, HOUR_S = 300.0, 1800.0, 3600.0
 # With this much free, the forecast looks only RECENT_S ahead, because a large sort looks like a bulk load.
 AMPLE_FRACTION = 0.25
+USABLE_FRACTION = 0.9  # of a volume, at least: ext4 takes its metadata and reserved blocks
 STEP_GIB, STEP_FRACTION = 10, 0.1
 # EBS allows no further modification for about 6 h per TiB, and four a day.
 STEP_LASTS_H = 7
@@ -47,7 +48,14 @@ def primary_of(status: Mapping[str, Any]) -> str:
     return "" if may_copy else str(status.get("holder") or "")
 
 
-def decide(samples: Sequence[Sample], size_gib: int, primary_gib: int, max_gib: int) -> Growth | None:
+def clone_needs_bytes(status: Mapping[str, Any], node: str) -> int:
+    """Return the free space that the node's clone waits for, or 0."""
+    return next((int(m.get("needs_bytes", 0)) for m in status["members"] if m["name"] == node), 0)
+
+
+def decide(
+    samples: Sequence[Sample], size_gib: int, primary_gib: int, max_gib: int, needs_bytes: int = 0
+) -> Growth | None:
     """Return the new size, if there is one. `samples` ends with the current one; `primary_gib` may be 0."""
     now = samples[-1]
     low_for_s = STANDBY_LOW_FOR_S if now.is_standby else LOW_FOR_S
@@ -55,7 +63,13 @@ def decide(samples: Sequence[Sample], size_gib: int, primary_gib: int, max_gib: 
     step_gib = math.ceil(max(STEP_GIB, STEP_FRACTION * size_gib, _grown(samples, HOUR_S) * hours / GIB))
     is_ample = now.free_bytes >= AMPLE_FRACTION * (now.used_bytes + now.free_bytes)
     ahead_s = RECENT_S if is_ample else FORECAST_S
-    if primary_gib > size_gib:
+    if needs_bytes > now.free_bytes:
+        fitting_gib = size_gib + math.ceil((needs_bytes - now.free_bytes) / USABLE_FRACTION / GIB)
+        # With room to spare, so that the volume is not low as soon as the clone has ended.
+        spare_gib = math.ceil(fitting_gib * LOW_FRACTION / (USABLE_FRACTION - LOW_FRACTION))
+        wanted_gib = primary_gib if primary_gib >= fitting_gib else fitting_gib + spare_gib
+        why = "a clone waits for space"
+    elif primary_gib > size_gib:
         wanted_gib, why = primary_gib, "the primary's volume is larger"
     elif _low_for_s(samples) >= low_for_s:
         wanted_gib, why = size_gib + step_gib, f"less than {LOW_FRACTION:.0%} is free"

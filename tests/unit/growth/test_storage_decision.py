@@ -80,3 +80,14 @@ def test_nothing_grows_beyond_the_maximum_or_shrinks_to_it() -> None:
 )
 def test_a_standby_leader_forecasts_only_while_it_streams(member: dict, forecasts: str) -> None:
     assert primary_of({"holder": "db1", "members": [member, {"state": "clone 3 %"}]}) == forecasts
+
+
+def test_a_volume_grows_once_for_a_clone_that_waits_and_is_not_low_afterwards() -> None:
+    needs = 350 * GIB
+    growth = decide([Sample(0, 0, 93 * GIB, is_standby=True)], 100, 0, 1000, needs)
+
+    assert growth is not None
+    usable = int(0.93 * growth.size_gib * GIB)
+    assert decide([Sample(30, 0, usable, is_standby=True)], growth.size_gib, 0, 1000, needs) is None
+    assert not Sample(60, needs, usable - needs).is_low
+    assert growth.size_gib < 450

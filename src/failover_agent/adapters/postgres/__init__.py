@@ -132,6 +132,9 @@ class LocalPostgres:
         self._observer.seen_timeline.forget()
         initdb_and_clone.clone(self._plan, upstream, progress)
 
+    def require_room(self, upstream: str) -> None:
+        space.require_for_clone(self._plan, upstream)
+
     def copies(self, *, always: bool, settings_file: str = "") -> BackupCopies:
         """Return the cloner that restores from backups. `always`: even if copying the primary is faster."""
         forget = self._observer.seen_timeline.forget

@@ -103,9 +103,13 @@ def copy_options(locations: Iterable[Path], time: str) -> list[str]:
 
 def place_for_copy(location: Path, time: str) -> Path:
     """Return the directory for a tablespace's clone, after removing unfinished clones."""
+    remove_unfinished(location)
+    return location / f"{_CLONE}{time}"
+
+
+def remove_unfinished(location: Path) -> None:
     for old in location.glob(f"{_CLONE}*"):
         shutil.rmtree(old, ignore_errors=True)
-    return location / f"{_CLONE}{time}"
 
 
 def kept_at(locations: Iterable[Path], time: str) -> list[Path]:

@@ -19,6 +19,7 @@ from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.data_dir import on_disk, tablespaces
 from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
+from failover_agent.adapters.postgres.rebuild import space
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import fresh_place, moment_of, take_place
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.backup.restoring import Restoring
@@ -67,7 +68,7 @@ class BackupCopies:
     def _take(self, upstream: str, progress: Progress) -> Source:
         plan = self._plan
         settings.write_passfile(plan)
-        tablespaces.settle(plan)
+        space.require_for_clone(plan, upstream)
         primary = self._ask(upstream)
         chosen = self._choose(primary)
         source = Source(chosen.get("backup", ""), chosen["because"])

@@ -18,6 +18,7 @@ from failover_agent.adapters.postgres.access.scram import scram_verifier
 from failover_agent.adapters.postgres.data_dir import tablespaces
 from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, SUPERUSER, PostgresPlan
+from failover_agent.adapters.postgres.rebuild import space
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.errors import DataDirectoryRefused, PostgresFailed
 from failover_agent.killpoints import crash_point
@@ -102,9 +103,9 @@ def single_user(
 
 
 def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
-    """Clone `upstream`. Raises PostgresFailed, leaving the data directory unchanged."""
+    """Clone `upstream`. Raises PostgresFailed or NoRoomForClone, leaving the data directory unchanged."""
     settings.write_passfile(plan)
-    tablespaces.settle(plan)
+    space.require_for_clone(plan, upstream)
     locations = tablespaces.to_copy(plan, upstream)
     place = fresh_place(plan, "clone", locations)
     # This name is never a synchronous standby: an unfinished clone must not acknowledge commits (S5).
@@ -133,6 +134,8 @@ def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
     if not done.ok:  # the unfinished copy may have filled a volume that the old data still needs
         for copy in (place, *(tablespaces.place_for_copy(at, moment_of(place)) for at in locations)):
             shutil.rmtree(copy, ignore_errors=True)
+    if not done.ok and re.search("No space left on device|Disk quota exceeded", done.err):
+        raise space.note_outgrown(plan, upstream, locations)
     if is_wrong_password(done.err):
         raise refused(REPLICATOR, upstream, plan.replication_secret, done.err)
     if not done.ok:

@@ -31,7 +31,7 @@ from failover_agent.adapters.postgres.data_dir.interrupted import (
     refuse_half_rewound,
 )
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
-from failover_agent.adapters.postgres.rebuild import diverged
+from failover_agent.adapters.postgres.rebuild import diverged, space
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import utc_name
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.model import Fork, Server, ServerState
@@ -77,6 +77,7 @@ def rewind(plan: PostgresPlan, upstream: str, progress: Progress) -> Mapping[str
         options = _prepare(plan, upstream, progress)
         theirs, own = tablespaces.by_oid(plan, upstream), plan.data_dir / "pg_tblspc"
         tablespaces.refuse_missing(plan, (at for oid, at in theirs.items() if not (own / oid).exists()))
+        space.require_for_rewind(plan, upstream)
         kept, note = _keep_diverged(plan, upstream, progress)
         note_rewind(plan, upstream, str(kept))
     except AgentError as error:

@@ -1,65 +1,119 @@
-"""Checks that a clone of the primary fits beside this node's data, on each volume that it would use."""
+"""Checks that a clone or a rewind fits beside this node's data, on each volume that it would use."""
 
 from __future__ import annotations
 
 import contextlib
+import json
 import shutil
+import time
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 
 import psycopg
 
+from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.access import session
+from failover_agent.adapters.postgres.data_dir import tablespaces
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
-from failover_agent.errors import PostgresFailed, ReinitRefused
+from failover_agent.errors import FileNotWritten, NoRoomForClone, PostgresFailed, ReinitRefused
 
 MIB = 1 << 20
 SPARE = 0.1  # of the copy's size, for what is written meanwhile
+LEAST_SPARE = 0.02  # for a node that has no choice: the volumes of a nearly full cluster are equally large
 WAL_BYTES = 64 * MIB  # the least that pg_basebackup and the first start need in pg_wal
+OUTGROWN_S = 3600.0  # after a clone has filled a volume, the next waits this long, or for more space
 
-# Bytes by tablespace location, "" being the data directory. It needs only the rewind role's functions.
-_SIZES = """
-WITH RECURSIVE files(location, path, size, isdir) AS (
-  SELECT pg_tablespace_location(oid),
-   CASE spcname WHEN 'pg_default' THEN 'base' WHEN 'pg_global' THEN 'global'
-   ELSE 'pg_tblspc/' || oid || '/' || (SELECT 'PG_' || %s::text || '_' || catalog_version_no
-                                       FROM pg_control_system()) END, 0::bigint, true
-  FROM pg_tablespace
+# Bytes by tablespace location, "" being the data directory. They need only the rewind role's functions.
+_WALK = """
+WITH RECURSIVE own(directory) AS (
+  SELECT 'PG_' || %s::text || '_' || catalog_version_no FROM pg_control_system()),
+files(location, path, size, isdir) AS (
+  SELECT location, path, 0::bigint, true FROM ({roots}) roots (location, path)
   UNION ALL
   SELECT location, path || '/' || name, stat.size, stat.isdir
-  FROM files, pg_ls_dir(CASE WHEN files.isdir THEN path END, true, false) name,
+  FROM files, own, pg_ls_dir(CASE WHEN files.isdir THEN path END, true, false) name,
    pg_stat_file(path || '/' || name, true) stat
-  WHERE name <> 'pgsql_tmp')
-SELECT location, coalesce(sum(size), 0)::bigint FROM files GROUP BY 1
+  WHERE name !~ '^pgsql_tmp' AND name <> directory)
 """
+_TABLESPACES = """
+  SELECT pg_tablespace_location(oid), CASE spcname WHEN 'pg_default' THEN 'base'
+   WHEN 'pg_global' THEN 'global' ELSE 'pg_tblspc/' || oid || '/' || directory END
+  FROM pg_tablespace, own
+"""
+# A clone leaves out unlogged relations, which have an init fork.
+_LOGGED = """
+SELECT location, coalesce(sum(size), 0) FROM files
+GROUP BY location, regexp_replace(path, '(_fsm|_vm|_init)?([.][0-9]+)?$', '')
+HAVING NOT bool_or(path ~ '_init$')
+"""
+# pg_rewind fetches all of pg_wal, and whatever else a location holds beside its tablespace.
+_WAL_AND_LOCATIONS = """
+  SELECT pg_tablespace_location(oid), 'pg_tblspc/' || oid FROM pg_tablespace
+  WHERE pg_tablespace_location(oid) ~ '^/' UNION ALL SELECT '', 'pg_wal'
+"""
+_FILES = "SELECT location, size FROM files WHERE NOT isdir"
+_CLONED = _WALK.format(roots=_TABLESPACES) + _LOGGED
+_REWOUND = _WALK.format(roots=_WAL_AND_LOCATIONS) + _FILES
+
+
+@dataclass(frozen=True, slots=True)
+class Shortage:
+    directory: Path
+    free_bytes: int
+    needs_bytes: int
+
+
+def free_bytes(directory: Path) -> int:
+    """Return the free space that PostgreSQL may use on a directory's volume; -1 if it is unknown."""
+    try:
+        return shutil.disk_usage(directory).free
+    except OSError:
+        return -1
 
 
 def sizes_on(plan: PostgresPlan, upstream: str) -> dict[Path, int]:
     """Return the bytes that a clone of `upstream` would put into each directory. Raises PostgresFailed."""
+    sizes = _sizes(plan, upstream, _CLONED, plan.data_dir.parent)
+    sizes[plan.data_dir.parent] += WAL_BYTES
+    return sizes
+
+
+def _sizes(plan: PostgresPlan, upstream: str, query: str, default: Path) -> dict[Path, int]:
     source = session.elsewhere(plan, upstream, REWINDER, f"size-{plan.node}", "postgres")
+    summed = f"SELECT location, sum(size)::bigint FROM ({query}) f (location, size) GROUP BY 1"  # noqa: S608  # of constants
     try:
         with contextlib.closing(psycopg.connect(source, autocommit=True)) as connection:
             connection.execute("SET statement_timeout = '40s'")
-            rows = connection.execute(_SIZES, (plan.version,)).fetchall()
+            rows = connection.execute(summed, (plan.version,)).fetchall()
     except psycopg.Error as error:
         raise PostgresFailed(
             f"the size of {upstream} cannot be read: {str(error).strip()}",
             hint=f"Run `failoverctl doctor` on {plan.node}: it tests the login of role {REWINDER}.",
         ) from error
-    sizes = defaultdict(int, {plan.data_dir.parent: WAL_BYTES})
+    sizes: dict[Path, int] = defaultdict(int)
     for location, size in rows:
-        sizes[Path(location) if location.startswith("/") else plan.data_dir.parent] += size
+        sizes[Path(location) if location.startswith("/") else default] += size
     return sizes
+
+
+def _shortages(sizes: Mapping[Path, int], spare: float) -> list[Shortage]:
+    """Return the volumes that cannot hold their share of `sizes`. Raises OSError."""
+    volumes: dict[int, list[Path]] = defaultdict(list)
+    for directory in sizes:
+        volumes[directory.stat().st_dev].append(directory)
+    found = (
+        Shortage(on[0], shutil.disk_usage(on[0]).free, int(sum(sizes[d] for d in on) * (1 + spare)))
+        for on in volumes.values()
+    )
+    return [one for one in found if one.free_bytes < one.needs_bytes]
 
 
 def refuse_too_little(node: str, sizes: Mapping[Path, int]) -> None:
     """Raise ReinitRefused for the first volume that cannot hold its share of `sizes`."""
-    volumes: dict[int, list[Path]] = defaultdict(list)
     try:
-        for directory in sizes:
-            volumes[directory.stat().st_dev].append(directory)
-        free = {device: shutil.disk_usage(directories[0]).free for device, directories in volumes.items()}
+        found = _shortages(sizes, SPARE)
     except OSError as error:
         raise ReinitRefused.about(
             f"{error.filename} on {node}",
@@ -67,13 +121,83 @@ def refuse_too_little(node: str, sizes: Mapping[Path, int]) -> None:
             expected="a directory",
             hint="Mount the volume, then run the command again. Nothing was changed.",
         ) from error
-    for device, directories in volumes.items():
-        needed = int(sum(sizes[directory] for directory in directories) * (1 + SPARE))
-        if free[device] < needed:
-            raise ReinitRefused.about(
-                f"free space in {directories[0]} on {node}",
-                value=f"{free[device] // MIB} MiB",
-                expected=f"{needed // MIB + 1} MiB, because the old data is kept beside the new copy",
-                hint="Enlarge the volume, or remove `*.kept-*`, `*.clone-*` and `diverged/*` next to the data"
-                " directory if you no longer need them. Nothing was changed.",
-            )
+    if found:
+        raise ReinitRefused.about(
+            f"free space in {found[0].directory} on {node}",
+            value=f"{found[0].free_bytes // MIB} MiB",
+            expected=f"{found[0].needs_bytes // MIB + 1} MiB, because the old data is kept beside the new"
+            " copy",
+            hint="Enlarge the volume, or remove `*.kept-*`, `*.clone-*` and `diverged/*` next to the data"
+            " directory if you no longer need them. Nothing was changed.",
+        )
+
+
+def require_for_clone(plan: PostgresPlan, upstream: str) -> None:
+    """Remove unfinished clones, and raise NoRoomForClone unless a new one fits. Unknown sizes fit."""
+    tablespaces.settle(plan)  # or else a finished clone's tablespaces would look unfinished
+    sizes: Mapping[Path, int] = {}
+    with contextlib.suppress(PostgresFailed):
+        sizes = sizes_on(plan, upstream)
+    for old in plan.data_dir.parent.glob(f"{plan.data_dir.name}.clone-*"):
+        shutil.rmtree(old, ignore_errors=True)
+    for location in sizes.keys() - {plan.data_dir.parent}:
+        tablespaces.remove_unfinished(location)
+    # The clone itself reports a missing directory.
+    found = _shortages({at: size for at, size in sizes.items() if at.is_dir()}, LEAST_SPARE)
+    if found := found or _outgrown(plan):
+        raise _no_room(plan, upstream, found)
+
+
+def note_outgrown(plan: PostgresPlan, upstream: str, locations: Iterable[Path]) -> NoRoomForClone:
+    """Record that a clone, which is now removed, filled one of its volumes. Returns the error to raise."""
+    free = {at: free_bytes(at) for at in (plan.data_dir.parent, *locations)}
+    found = [Shortage(at, size, int(size * (1 + SPARE)) + MIB) for at, size in free.items()]
+    with contextlib.suppress(FileNotWritten):
+        needs = {str(one.directory): one.needs_bytes for one in found}
+        files.write_durably(plan.state_dir / "outgrown", json.dumps(needs))
+    return _no_room(plan, upstream, found)
+
+
+def _outgrown(plan: PostgresPlan) -> list[Shortage]:
+    """Return the volumes of a recent clone that ran out of space, unless one of them has more now."""
+    note = plan.state_dir / "outgrown"
+    with contextlib.suppress(OSError, ValueError):
+        needs = json.loads(note.read_text())
+        found = [Shortage(Path(at), free_bytes(Path(at)), size) for at, size in needs.items()]
+        is_recent = 0 <= time.time() - note.stat().st_mtime < OUTGROWN_S
+        if is_recent and all(one.free_bytes < one.needs_bytes for one in found):
+            return found
+        note.unlink()
+    return []
+
+
+def _no_room(plan: PostgresPlan, upstream: str, found: list[Shortage]) -> NoRoomForClone:
+    error = NoRoomForClone.about(
+        f"free space for a clone of {upstream} on {plan.node}",
+        value=", ".join(f"{one.free_bytes // MIB} MiB in {one.directory}" for one in found),
+        expected=", ".join(f"{one.needs_bytes // MIB + 1} MiB in {one.directory}" for one in found),
+        hint=NoRoomForClone.remedy,
+    )
+    with contextlib.suppress(OSError):
+        device = plan.data_dir.parent.stat().st_dev
+        on_it = (one.needs_bytes for one in found if one.directory.stat().st_dev == device)
+        error.needs_bytes = max(on_it, default=0)
+    return error
+
+
+def require_for_rewind(plan: PostgresPlan, upstream: str) -> None:
+    """Raise PostgresFailed if what pg_rewind fetches besides the changed blocks is known not to fit."""
+    try:
+        sizes = _sizes(plan, upstream, _REWOUND, plan.wal_dir)
+        sizes[plan.wal_dir] -= sum(path.stat().st_size for path in plan.wal_dir.iterdir())  # it replaces them
+        found = _shortages({at: max(0, size) for at, size in sizes.items()}, 0.0)
+    except (PostgresFailed, OSError):
+        return
+    if found:
+        raise PostgresFailed.about(
+            f"free space in {found[0].directory} on {plan.node}",
+            value=f"{found[0].free_bytes // MIB} MiB",
+            expected=f"{found[0].needs_bytes // MIB + 1} MiB, because pg_rewind copies all of {upstream}'s"
+            " pg_wal, and all other files in its tablespace locations",
+            hint="Nothing to do: the agent clones instead, once there is room for that.",
+        )
