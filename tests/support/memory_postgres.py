@@ -55,6 +55,8 @@ class MemoryPostgres(MemorySlots):
     streaming: bool = False
     replays: bool = True
     roles_lack: tuple[str, ...] = ()
+    no_room: AgentError | None = None  # why a clone would not fit
+    measured: int = 0  # how often that was checked
     refuses_to_follow: AgentError | None = None  # why `prove_upstream` says that it cannot
     poolers: int | AgentError | None = None  # what `pause_poolers` answers
     starts: list[str] = field(default_factory=list)  # every call that changed something, in order
@@ -253,7 +255,13 @@ class MemoryPostgres(MemorySlots):
         self.disk = Disk(system=f"made by {self.name}")
         self.state = ServerState.STOPPED
 
+    def require_room(self, upstream: str) -> None:
+        self.measured += 1
+        if self.no_room is not None:
+            raise self.no_room
+
     def clone(self, upstream: str, progress: Progress) -> None:
+        self.require_room(upstream)
         source = self.world.postgres(upstream)
         self.starts.append(f"clone {upstream}")
         if self.refuse_clone or source.state is not ServerState.PRIMARY:

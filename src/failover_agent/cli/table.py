@@ -55,6 +55,8 @@ def show(cluster: dict[str, Any], console: Console) -> None:
     if (archive := cluster.get("archive")) and archive["failing"]:
         console.print(f"[red]{archive_line(archive)}[/]")
     for member in cluster["members"]:
+        if why := member.get("no_room"):
+            console.print(f"[red]{member['name']} waits for {escape(why)}[/]", soft_wrap=True)
         if alarms := member.get("alarms"):
             console.print(f"[red]{member['name']}: {', '.join(alarms)}[/]")
     for line in certificate_lines(cluster["members"], time.time()):

@@ -323,6 +323,8 @@ class NodeReport:
     leads: bool = False  # it holds the lease of a standby cluster
     partner: str = ""  # the cluster that its configuration names
     hears_partner: bool = False  # its last request there was answered
+    no_room: str = ""  # why its clone waits for space
+    needs_bytes: int = 0  # of free space on its data volume, for that clone
 
     @property
     def accepts_writes(self) -> bool:

@@ -158,6 +158,9 @@ class Postgres(Protocol):
     def clone(self, upstream: str, progress: Progress) -> None:
         """Run pg_basebackup into a new directory, which replaces the data directory once complete (N5)."""
 
+    def require_room(self, upstream: str) -> None:
+        """Raise NoRoomForClone if a clone is known not to fit, as `clone` does. PostgreSQL may be running."""
+
     def rewind(self, upstream: str, progress: Progress) -> Mapping[str, object]:
         """Save a copy of the diverged WAL, then run pg_rewind against the running primary `upstream` (N5).
 

@@ -241,7 +241,7 @@ class Agent:
         settings = self.context.settings
         is_primary = isinstance(server, Server) and server.state is ServerState.PRIMARY
         never, stands_back = settings.nofailover or self._is_abandoned(), self.context.jobs.stands_back()
-        now = self.context.ports.clock.now()
+        now, no_room = self.context.ports.clock.now(), self.context.jobs.no_room()
         report = NodeReport(
             name=settings.me.name,
             az=settings.me.az,
@@ -282,6 +282,8 @@ class Agent:
             archiving=self.context.slots.archiving,
             certificates=settings.certificates,
             upgrading=self.context.upgrades.part,
+            no_room=no_room.args[0] if no_room else "",
+            needs_bytes=no_room.needs_bytes if no_room else 0,
             hears_partner=self.context.regions is not None and self.context.regions.hears_partner,
             leads=self.keeper.leading_epoch() != 0,
             partner=self.context.ports.partner.cluster if self.context.ports.partner else "",

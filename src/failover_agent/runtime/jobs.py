@@ -5,13 +5,14 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
-from failover_agent.errors import AgentError
+from failover_agent.errors import AgentError, NoRoomForClone
 from failover_agent.ports import Clock, Progress
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.threads import Workers
 
 REST_S = 1.0  # after a failed job, before the next may start
 COOLDOWN_S = 30.0  # after releasing the lease because PostgreSQL failed here: other nodes go first
+MEASURE_S = 30.0  # between two checks whether a clone fits: each lists all of the primary's files
 
 Job = Callable[[Progress], None]
 
@@ -29,6 +30,7 @@ class Jobs:
         self._last = ""  # the job that finished last
         self._rest_until = 0.0
         self._cooldown_until = 0.0
+        self._no_room: tuple[float, NoRoomForClone] | None = None  # when the last clone did not fit
         self.failed_starts = 0  # consecutive failures to start as primary or to promote
         self.permit_from = ""  # the holder that granted this node's rejoin permit (N5)
         self.awaits_holders_wal = False  # it is rewound, and starts as a standby of the lease holder
@@ -55,6 +57,15 @@ class Jobs:
     def rest(self) -> None:
         self._rest_until = self._clock.now() + REST_S
 
+    def no_room(self, within_s: float = 3 * MEASURE_S) -> NoRoomForClone | None:
+        """Return why the last clone did not start, if that was recently: it may no longer be needed."""
+        last = self._no_room
+        return last[1] if last and self._clock.now() < last[0] + within_s else None
+
+    def found_room(self) -> None:
+        self._no_room = None
+        self._journal.resolved("clone")
+
     def give_up(self) -> None:
         """Start the cooldown after repeated PostgreSQL failures: this node ranks last meanwhile."""
         self.failed_starts = 0
@@ -80,6 +91,8 @@ class Jobs:
             self._journal.event("job", name=name, step="done")
             self._journal.resolved(name)
         except AgentError as error:
+            if isinstance(error, NoRoomForClone):
+                self._no_room = (self._clock.now(), error)
             self._journal.problem(name, error)
             self.rest()
         except BaseException:  # a bug: the thread's hook logs it, and the delay prevents a tight loop

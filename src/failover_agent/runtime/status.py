@@ -164,6 +164,7 @@ def _member(member: Member, report: NodeReport | Unknown, primary: Server | None
     row |= {"version": report.version, "certificates_expire_at": dict(report.certificates)} | _health(report)
     row["drained"] = report.drained
     row |= {"leader": True} if report.leads else {}
+    row |= {"no_room": report.no_room, "needs_bytes": report.needs_bytes} if report.no_room else {}
     server = report.server
     if isinstance(server, Unknown):
         return row | {"state": report.doing or "no answer from PostgreSQL", "why": server.why}

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
 from tests.support.requests import place
 from tests.support.world import World
 
 from failover_agent.core.facts.slots import WAL_GONE_S
 from failover_agent.core.replication.slots import Slot
-from failover_agent.errors import LogicalSlotsAtRisk
+from failover_agent.errors import LogicalSlotsAtRisk, NoRoomForClone
+from failover_agent.runtime.jobs import MEASURE_S
 from failover_agent.runtime.slots import EVERY_S
+from failover_agent.storage.decision import clone_needs_bytes
 
 SOON_S = 4 * EVERY_S
 CDC = Slot("cdc", 50, logical=True)
@@ -105,6 +108,28 @@ def test_a_node_whose_wal_is_gone_is_cloned_and_streams() -> None:
     assert took >= WAL_GONE_S
     world.run(SOON_S)
     assert everybody_has_the_others(world)
+
+
+@pytest.mark.slow
+def test_a_clone_without_room_waits_says_so_and_starts_once_it_fits() -> None:
+    world = three()
+    without_its_wal(world)
+    standby = world.postgres("db2")
+    standby.no_room = NoRoomForClone.about("free space", value="1 MiB", expected="9 MiB", hint="Grow it.")
+    standby.no_room.needs_bytes = 9 << 20
+    world.run(WAL_GONE_S + 10)
+    starts, measured = list(standby.starts), standby.measured
+
+    world.run(3 * MEASURE_S)
+
+    assert standby.starts == starts, "it keeps running"
+    assert 0 < standby.measured - measured <= 3
+    assert NoRoomForClone in map(type, world.nodes["db2"].agent.problems())
+    assert clone_needs_bytes(world.nodes["db1"].agent.cluster(), "db2") == 9 << 20
+    standby.no_room = None
+    world.run_until(world.is_healthy, limit_s=MEASURE_S + 10)
+    world.run(SOON_S)
+    assert clone_needs_bytes(world.nodes["db1"].agent.cluster(), "db2") == 0
 
 
 def test_a_node_that_recovers_from_an_archive_is_not_cloned() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -13,7 +14,14 @@ from failover_agent.core.facts.node import a_claim_would_be_early
 from failover_agent.core.model import Server, ServerState, Unknown
 from failover_agent.core.regions.partner import is_qualified
 from failover_agent.core.regions.terms import joined
-from failover_agent.errors import AgentError, PeerRefused, PostgresFailed, RewindNotBegun, RewindPostponed
+from failover_agent.errors import (
+    AgentError,
+    NoRoomForClone,
+    PeerRefused,
+    PostgresFailed,
+    RewindNotBegun,
+    RewindPostponed,
+)
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress
 from failover_agent.runtime.actions.handover import recover_primary, switch_over
@@ -24,6 +32,7 @@ from failover_agent.runtime.actions.storage_failure import leave_full_disk, leav
 from failover_agent.runtime.actions.timeline_numbers import TimelineNumbers
 from failover_agent.runtime.actions.upgrade import UpgradeSteps
 from failover_agent.runtime.context import HALF_REWOUND, AgentContext
+from failover_agent.runtime.jobs import MEASURE_S
 from failover_agent.runtime.observe import Observer
 
 FENCE_STOP_S = 5.0  # the gate is already closed; a clean shutdown makes the rewind cheap
@@ -36,6 +45,7 @@ class Executor:
         self._context = context
         self._observer = observer
         self._refused_rewinds = 0
+        self._cloned_in = 0  # the epoch of the last attempt
         regions = context.regions
         self._numbers = TimelineNumbers(
             context.me, context.keeper, regions.view().parity if regions else None
@@ -289,7 +299,17 @@ class Executor:
     def _clone(self, action: s.Clone) -> None:
         context, postgres = self._context, self._context.ports.postgres
 
+        if context.jobs.no_room(MEASURE_S) and not action.requested:
+            return
+
         def clone(progress: Progress) -> None:
+            # A node that waits for space keeps running, and takes no permit. In a new epoch, a restore may
+            # have made its data obsolete, which is discarded below.
+            before, self._cloned_in = self._cloned_in, self._observer.last_epoch
+            if context.jobs.no_room(math.inf):
+                if before == self._cloned_in and not action.requested:
+                    postgres.require_room(action.upstream)
+                context.jobs.found_room()
             if action.over_existing:
                 self._get_permit(action.upstream)
                 postgres.stop(FENCE_STOP_S)
@@ -326,6 +346,8 @@ class Executor:
             return
         try:
             source = context.ports.copies.take(upstream, progress)
+        except NoRoomForClone:
+            raise
         except AgentError as error:
             failed = error  # stays reported while the fallback clone runs
 
