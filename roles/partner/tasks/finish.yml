@@ -6,6 +6,11 @@
     - name: Record the secrets that this run has generated
       ansible.builtin.include_tasks: record.yml
 
+    - name: Report data volumes that are smaller than the writer's
+      ansible.builtin.debug:
+        msg: "NextStep: {{ partner_found.small_volumes }}"
+      when: partner_found.small_volumes != ''
+
     - name: Report the next step
       ansible.builtin.debug:
         msg: "NextStep: {{ partner__next | trim }}"

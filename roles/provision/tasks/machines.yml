@@ -19,7 +19,7 @@
   check_mode: false
   when: provision_new_types | length > 0
 
-# The volumes may have grown, and a new node must hold a copy of their data.
+# The volumes may have grown, and a new node must hold a copy of their data. The role partner has looked up the writer's.
 - name: Look up the size of the largest data volume
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"

@@ -105,7 +105,8 @@ provision_root_volume:
 provision_data_volume:
   device_name: /dev/sdf
   ebs: >-
-    {{ {'volume_type': 'gp3', 'volume_size': [provision_data_volume_gib | int, provision_largest.stdout | default(0) | int] | max,
+    {{ {'volume_type': 'gp3', 'volume_size': [provision_data_volume_gib | int, provision_largest.stdout | default(0) | int,
+    partner_found.volume_gib | default(0) | int] | max,
     'delete_on_termination': false} | combine(provision_encryption, provision_data_volume_speed) }}
 provision_data_volume_speed: >-
   {{ {'iops': primacy_data_volume_iops | default(0) | int, 'throughput': primacy_data_volume_throughput | default(0) | int}

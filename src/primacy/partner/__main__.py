@@ -19,7 +19,8 @@ def record(wish: Wish, root: Path, *, writes: bool) -> dict[str, Any]:
     ours, partner = shared_secrets.of_directory(root), pairing.look(wish)
     plan = pairing.plan(pairing.describe(wish, ours), wish["partner"], wish["state"], ours, partner)
     changed = writes and shared_secrets.write(root, plan.files)
-    return {"changed": changed, "silence": partner.silence, "is_behind": plan.is_behind}
+    found = {"changed": changed, "silence": partner.silence, "is_behind": plan.is_behind}
+    return found | {"volume_gib": plan.volume_gib, "small_volumes": plan.small_volumes}
 
 
 def connect(wish: Wish, root: Path) -> dict[str, Any]:

@@ -26,6 +26,7 @@ LIMITS = {
     "max_wal_senders": 20,
     "max_replication_slots": 20,
 }
+SIZES = ("largest_volume_gib", "smallest_volume_gib")  # of the data volumes; older descriptions lack them
 SERVICE_ROLES = {
     "primacy_pgbouncer": "primacy_pooler: pgbouncer",
     "primacy_pool_watch": "pgbouncer_pool_mode: transaction",
@@ -41,6 +42,24 @@ def require_roles(standby: Description, created: Container[str]) -> None:
                 f"{SERVICE_ROLES[role]} needs the role {role}, which a standby cluster cannot create",
                 f"enable it in {standby['partner']} too, and run site.yml there first",
             )
+
+
+def as_configured(one: Description) -> dict[str, Any]:
+    """Return the part of a description that configures the partner's nodes. Volumes grow at any time."""
+    return {key: value for key, value in one.items() if key not in SIZES}
+
+
+def small_volumes(own: Description, other: Description, state: str) -> str:
+    """Describe a standby cluster's data volumes that are smaller than the writer's; empty if none is."""
+    writer, standby = (own, other) if state == "writer" else (other, own)
+    largest, smallest = writer.get("largest_volume_gib", 0), standby.get("smallest_volume_gib", 0)
+    if state not in ("writer", "standby") or not 0 < smallest < largest:
+        return ""
+    return (
+        f"{standby['cluster']} has a data volume of {smallest} GiB, and its writer {writer['cluster']} one of"
+        f" {largest} GiB, so it may fill up first. Set primacy_data_volume_gib to {largest} in the inventory"
+        f" of {standby['cluster']}, and run its site.yml."
+    )
 
 
 def limits(settings: Mapping[str, Any]) -> dict[str, int]:

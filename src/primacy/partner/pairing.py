@@ -20,6 +20,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.errors import AgentError
 from failover_agent.restore.preview import existing_systems
+from primacy.controller import data_volumes
 from primacy.partner import BRIEF, PATIENT, Refused, client, description, network, shared_secrets
 from primacy.partner.description import Description
 from primacy.partner.shared_secrets import RECORD, Files
@@ -34,7 +35,7 @@ class Partner:
     """The partner as one run sees it."""
 
     files: Files
-    nodes: Mapping[str, Any]  # as `network.nodes` returns them
+    nodes: Mapping[str, Any]  # as `_built` returns them
     silence: str = ""  # why its region did not answer
 
 
@@ -42,6 +43,8 @@ class Partner:
 class Plan:
     files: Files  # to write, in this order
     is_behind: bool  # the partner has yet to apply something of this cluster
+    volume_gib: int  # the least size of a new data volume here; 0: any
+    small_volumes: str  # what to do about a standby cluster's volumes; empty if they are large enough
 
 
 def look(wish: Wish) -> Partner:
@@ -52,7 +55,7 @@ def look(wish: Wish) -> Partner:
         if named.get("secrets_dir") or not silence:
             files = shared_secrets.of_partner(named)
         if not silence:
-            nodes = network.nodes(client("ec2", named["region"], BRIEF), named["cluster"])
+            nodes = _built(client("ec2", named["region"], BRIEF), named["cluster"])
     except UNANSWERED as error:
         silence = str(error)
     return Partner(files, nodes, silence)
@@ -65,7 +68,13 @@ def describe(wish: Wish, ours: Files) -> Description:
         account = client("sts", own["region"]).get_caller_identity()["Account"]
         own["backup"] = own["backup"] | {"bucket": f"primacy-{own['cluster']}-{account}-{own['region']}"}
     own["offers_certificates"] = CERTIFICATES_MARKER in ours
-    return own | network.nodes(client("ec2", own["region"], PATIENT), own["cluster"])
+    return own | _built(client("ec2", own["region"], PATIENT), own["cluster"])
+
+
+def _built(ec2: Any, cluster: str) -> dict[str, Any]:
+    """Return the cluster's nodes, and the sizes of its largest and smallest data volume."""
+    sizes = [volume["Size"] for _, volume in data_volumes.of_nodes(ec2, cluster)] or [0]
+    return network.nodes(ec2, cluster) | dict(zip(description.SIZES, (max(sizes), min(sizes)), strict=True))
 
 
 def plan(own: Description, named: Mapping[str, str], state: str, ours: Files, partner: Partner) -> Plan:
@@ -102,8 +111,12 @@ def plan(own: Description, named: Mapping[str, str], state: str, ours: Files, pa
         "roles": sorted({*roles, *own["service_roles"]}),
     }
     agreed = {name: one[1] for name, one in told.get("passwords", {}).items()}
-    is_behind = told.get("partner") != own or any(agreed.get(n) != one[1] for n, one in serials.items())
-    return Plan(taken | {RECORD: _json(record)} | first, is_behind)
+    differs = description.as_configured(told.get("partner") or {}) != description.as_configured(own)
+    is_behind = differs or any(agreed.get(n) != one[1] for n, one in serials.items())
+    # A writer that is built again returns as the standby cluster.
+    volume_gib = kept.get("largest_volume_gib", 0) if kept and state not in ("writer", "detached") else 0
+    small = description.small_volumes(own, kept, state) if kept else ""
+    return Plan(taken | {RECORD: _json(record)} | first, is_behind, volume_gib, small)
 
 
 def _nodes_of(one: Description) -> dict[str, Any]:

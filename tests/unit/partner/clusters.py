@@ -72,11 +72,16 @@ class Cluster:
         self.launch("db1")
         self.step("record")
 
-    def launch(self, name: str) -> None:
+    def launch(self, name: str, volume_gib: int = 20) -> None:
         tags = {"Name": name, "primacy:cluster": self.name, "primacy:role": "db"}
         tagged = [{"ResourceType": "instance", "Tags": [{"Key": k, "Value": v} for k, v in tags.items()]}]
         self.ec2.run_instances(
-            ImageId=IMAGE, MinCount=1, MaxCount=1, SubnetId=self.subnet, TagSpecifications=tagged
+            ImageId=IMAGE,
+            MinCount=1,
+            MaxCount=1,
+            SubnetId=self.subnet,
+            TagSpecifications=tagged,
+            BlockDeviceMappings=[{"DeviceName": "/dev/sdf", "Ebs": {"VolumeSize": volume_gib}}],
         )
 
     def write(self, file: str, text: str) -> None:

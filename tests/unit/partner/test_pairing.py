@@ -42,7 +42,24 @@ def test_the_partners_secrets_may_be_in_secrets_manager(shop, new):
 
 def test_a_settled_pair_changes_nothing(shop, standby):
     for cluster in (standby, shop):
-        assert cluster.step("record") == {"changed": False, "silence": "", "is_behind": False}
+        found = cluster.step("record")
+        assert not any(found[key] for key in ("changed", "silence", "is_behind", "small_volumes"))
+
+
+def test_a_new_partners_volumes_are_as_large_as_the_writers_have_grown(shop, new):
+    shop.launch("db2", volume_gib=400)
+
+    assert new.step("check")["volume_gib"] == 400
+
+
+def test_smaller_volumes_of_a_standby_cluster_are_reported_in_both(shop, standby):
+    shop.launch("db2", volume_gib=400)
+    standby.launch("db2", volume_gib=500)
+
+    assert all("400" in cluster.step("record")["small_volumes"] for cluster in (shop, standby))
+    assert shop.step("record")["volume_gib"] == 0
+    shop.state, standby.state = "standby", "writer"
+    assert "500" in shop.step("record")["small_volumes"]
 
 
 def test_a_new_node_is_reported_until_the_partner_has_it_and_a_replica_never_is(shop, standby):
