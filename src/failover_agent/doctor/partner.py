@@ -9,20 +9,36 @@ from collections.abc import Callable
 from failover_agent.adapters.aws.inspect import prove_may_write
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.postgres.access.logins import prove_login
-from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER
+from failover_agent.adapters.postgres.access.sql import LocalSql
+from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
+from failover_agent.adapters.postgres.rebuild import space
 from failover_agent.config import Config, PartnerPart
 from failover_agent.core.model import LeaseItem, Server, Unknown
-from failover_agent.core.regions.partner import PartnerAnswer
+from failover_agent.core.regions.partner import SLOT_OWNER, PartnerAnswer
+from failover_agent.core.replication.slots import slot_name
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.doctor.cloud import API_TIMEOUT_S, client
 from failover_agent.doctor.host import RUNS
-from failover_agent.errors import AgentError, ConfigRefused, PartnerUnreachable, WitnessUnreachable
+from failover_agent.errors import (
+    AgentError,
+    ConfigRefused,
+    PartnerUnreachable,
+    PostgresFailed,
+    WitnessUnreachable,
+)
 from failover_agent.json_values import NotUnderstood, decode
 from failover_agent.partner_wiring import make_partner_peers, open_witness
 from failover_agent.runtime.doctor import Check, Finding
 from failover_agent.runtime.regions import witness
 from failover_agent.runtime.threads import Threads
 from failover_agent.wiring import postgres_plan
+
+_SLOT = f"""
+SELECT (SELECT setting::bigint FROM pg_settings WHERE name = 'max_slot_wal_keep_size'),
+       coalesce((SELECT greatest(0, CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
+                                         ELSE pg_current_wal_lsn() END - restart_lsn)::bigint >> 20
+                   FROM pg_replication_slots WHERE slot_name = '{slot_name(SLOT_OWNER)}'), 0)
+"""  # noqa: S608  # of constants
 
 
 class PartnerChecks:
@@ -35,6 +51,8 @@ class PartnerChecks:
         looks = {"partner": self._agents, "partner logins": self._logins, "witness": self._witness}
         if self._config.me.replica:  # it never leads, so the partner does not admit it
             del looks["partner logins"]
+        else:
+            looks["partner slot"] = self._slot
         return [Check(name, functools.partial(self._once_attached, look)) for name, look in looks.items()]
 
     def _once_attached(self, look: Callable[[], Finding]) -> Finding:
@@ -80,6 +98,9 @@ class PartnerChecks:
         found = f"PostgreSQL {plan.version} on {', '.join(running)}" if running else "no server runs there"
         return Finding("" if errors else found, tuple(sorted(errors, key=lambda error: error.object)))
 
+    def _slot(self) -> Finding:
+        return Finding(slot_room(postgres_plan(self._config)))
+
     def _witness(self) -> Finding:
         """Check that this node may read the witness, as the writer must, and write it, as a takeover must."""
         table, store = self._partner.witness, open_witness(self._config)
@@ -122,3 +143,19 @@ class PartnerChecks:
             expected="an answer",
             hint=PartnerUnreachable.remedy,
         )
+
+
+def slot_room(plan: PostgresPlan) -> str:
+    """Compare `max_slot_wal_keep_size` with what the free space lets the partner's slot retain."""
+    try:
+        limit_mib, retained_mib = LocalSql(plan).do(_SLOT, API_TIMEOUT_S) or (0, 0)
+    except PostgresFailed:  # the check `postgresql` reports that
+        return "not compared: PostgreSQL does not answer"
+    room_mib = ((space.free_bytes(plan.wal_dir) >> 20) + retained_mib) // 2
+    if 0 <= limit_mib <= room_mib:
+        return f"retains {retained_mib} of at most {limit_mib} MiB, for which there is room"
+    limit = f"{limit_mib} MiB" if limit_mib >= 0 else "unlimited"
+    return (
+        f"max_slot_wal_keep_size is {limit}, but the slot is given up at about {room_mib} MiB, which is half"
+        " of the free space. Grow the volumes to outlast a longer outage of the partner"
+    )
