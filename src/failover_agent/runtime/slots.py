@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from failover_agent.core.backup.archiving import Archiving
@@ -25,15 +25,19 @@ from failover_agent.core.replication.slots import (
     SlotsSeen,
     plan,
     replicas_served,
+    slot_name,
+    within_room,
 )
 from failover_agent.core.snapshot import Snapshot
-from failover_agent.errors import AgentError
+from failover_agent.errors import AgentError, SlotGivenUp
 from failover_agent.ports import Clock, Postgres
 from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.threads import Workers
 
 EVERY_S = 2.0
 WHERE = "keeping replication slots"
+DROPPED = "The slot was dropped. Create it again in the writer; its consumer needs a new copy of the data."
+DROPPED_TOLD_S = 3600.0  # nothing shows that an operator has seen it
 
 
 class SlotKeeper:
@@ -47,6 +51,7 @@ class SlotKeeper:
         self._heard_at: dict[str, float] = {}  # when each replica last answered
         self._at_risk = ""
         self._unanswered = False
+        self._given_up: dict[str, tuple[float, SlotGivenUp]] = {}  # when and why, by slot
         self.told: RetainedWal = NOTHING_TOLD  # as last observed; empty while PostgreSQL is stopped
         self.archiving: Archiving | None = None  # likewise
 
@@ -81,11 +86,16 @@ class SlotKeeper:
             self._unanswered = True
             return
         self._unanswered = False
-        changes = self._changes(seen, found)
+        planned = self._changes(seen, found)
+        given_up = _beyond_room(seen, found, planned)
+        names = {change.name for change in given_up}
+        others = (c for c in planned if not (isinstance(c, AdvanceSlot) and c.name in names))
+        changes = (*given_up, *others)
         if changes:
             try:
                 self._postgres.change_slots(changes)
                 self._journal.resolved(WHERE)
+                self._note_given_up(seen, found, planned, names)
             except AgentError as error:
                 self._journal.problem(WHERE, error)
             self._say(changes)
@@ -94,6 +104,41 @@ class SlotKeeper:
         else:
             self._journal.resolved(WHERE)
         self.told, self.archiving = found.kept, found.archiving
+        self._report_given_up(seen, found)
+
+    def _note_given_up(
+        self, seen: Snapshot, found: SlotsSeen, planned: Sequence[Change], given_up: set[str]
+    ) -> None:
+        """Remember each slot that was given up, until its consumer has moved it on."""
+        for slot in found.kept.slots if _is_paired(seen) else ():
+            if slot.name in given_up:
+                why = f"it retained more WAL than the {found.free_bytes >> 20} MiB that were still free"
+            elif slot.lost and slot.name == slot_name(SLOT_OWNER):
+                why = "it exceeded max_slot_wal_keep_size"
+            else:
+                if any(isinstance(c, AdvanceSlot) and c.name == slot.name for c in planned):
+                    self._forget_given_up(slot.name)
+                continue
+            error = SlotGivenUp.about(
+                f"replication slot {slot.name} on {seen.me.name}",
+                value=f"given up, because {why}",
+                expected="a slot that retains its consumer's WAL",
+                hint=DROPPED if slot.logical else SlotGivenUp.remedy,
+            )
+            self._given_up[slot.name] = (seen.now, error)
+
+    def _report_given_up(self, seen: Snapshot, found: SlotsSeen) -> None:
+        slots = {slot.name: slot for slot in found.kept.slots}
+        for name, (at, error) in list(self._given_up.items()):
+            is_over = slots[name].active if name in slots else seen.now - at > DROPPED_TOLD_S
+            if is_over or not _is_paired(seen):
+                self._forget_given_up(name)
+            else:
+                self._journal.problem(f"slot {name}", error)
+
+    def _forget_given_up(self, name: str) -> None:
+        self._given_up.pop(name, None)
+        self._journal.resolved(f"slot {name}")
 
     def _changes(self, seen: Snapshot, found: SlotsSeen) -> tuple[Change, ...]:
         holder = serving_holder(seen)
@@ -102,7 +147,7 @@ class SlotKeeper:
         leads, item = i_lead(seen), seen.item()
         replicas = replicas_served(replace(found, primary=found.primary or leads), silent_s, theirs)
         names = [*(member.name for member in seen.others), *replicas]
-        if seen.partner is not None and (item is None or item.is_paired):  # also while the lease is unknown
+        if seen.partner is not None and _is_paired(seen):
             far = [lsn for name, lsn in found.flushed.items() if _is_of(seen.partner.cluster, name)]
             found = replace(found, flushed={**found.flushed, SLOT_OWNER: min(far, default=0)})
             names += [SLOT_OWNER] if item or found.kept.of(SLOT_OWNER) else []
@@ -121,6 +166,21 @@ class SlotKeeper:
         if text != self._at_risk:
             self._at_risk = text
             self._journal.event("logical-slots-at-risk", slots=text or "none")
+
+
+def _is_paired(seen: Snapshot) -> bool:
+    """True also while the lease is unknown."""
+    return seen.partner is not None and ((item := seen.item()) is None or item.is_paired)
+
+
+def _beyond_room(
+    seen: Snapshot, found: SlotsSeen, planned: Sequence[Change]
+) -> tuple[AdvanceSlot | DropSlot, ...]:
+    if not _is_paired(seen) or not isinstance(seen.server, Server):
+        return ()
+    end = seen.server.received_lsn if found.primary else seen.server.replayed_lsn
+    follows = not found.primary and (item := seen.item()) is not None and item.follows
+    return within_room(found, planned, end, follows=follows)
 
 
 def _is_of(cluster: str, application_name: str) -> bool:

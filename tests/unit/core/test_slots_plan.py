@@ -22,6 +22,7 @@ from failover_agent.core.replication.slots import (
     lost_by_promotion,
     plan,
     slot_name,
+    within_room,
 )
 
 DB1, DB2, DB3 = (Slot(f"primacy_db{i}", 100) for i in (1, 2, 3))
@@ -204,3 +205,23 @@ def test_one_pass_makes_everything_as_it_must_be(
     after = replace(seen, kept=RetainedWal(tuple(slots.values()), 1))
     assert plan(after, OTHERS, holder, told) == ()
     assert {"primacy_db2", "primacy_db3"} <= set(slots)
+
+
+@pytest.mark.parametrize(
+    ("slot", "free_bytes", "follows", "expected"),
+    [
+        (DB2, 899, False, (AdvanceSlot(DB2.name, 1000),)),
+        (DB2, 900, False, ()),
+        (DB2, -1, False, ()),
+        (replace(DB2, active=True), 0, False, ()),
+        (replace(DB2, lsn=300), 0, False, ()),  # recovery needs that WAL anyway
+        (DB3, 0, False, ()),  # it is about to be advanced
+        (Slot("cdc", 100, logical=True), 0, False, ()),
+        (Slot("cdc", 100, logical=True), 899, True, (DropSlot("cdc"),)),
+        (Slot("cdc", 100, logical=True), 900, True, ()),
+    ],
+)
+def test_a_slot_is_given_up_once_it_retains_more_than_is_free(slot, free_bytes, follows, expected) -> None:
+    seen = replace(on_standby(slot), free_bytes=free_bytes)
+
+    assert within_room(seen, [AdvanceSlot(DB3.name, 400)], 1000, follows=follows) == expected

@@ -14,13 +14,14 @@ standbys' slots as a primary does, and treats the partner as its primary.
 
 Invariant: no slot retains more than `max_slot_wal_keep_size`; an invalidated slot is recreated. An inactive
 slot with our prefix that belongs to no other member is dropped. Users' slots are never touched, except for a
-former primary's own failover slot that keeps PostgreSQL from synchronizing the new primary's.
+former primary's own failover slot that keeps PostgreSQL from synchronizing the new primary's, and for those
+that would fill a standby cluster's volume (`within_room`).
 """
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from failover_agent.core.backup.archiving import Archiving
@@ -73,6 +74,7 @@ class SlotsSeen:
     consumers_wait_for: tuple[str, ...] | None = None  # synchronized_standby_slots; None: the server has none
     archiving: Archiving | None = None  # of a primary that archives: fetched along with the slots
     subscribes_impatiently: bool = False  # it has subscriptions, and the standbys' short wal_receiver_timeout
+    free_bytes: int = -1  # on the volume of pg_wal; -1: unknown
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,6 +141,27 @@ def plan(
     if seen.primary and seen.subscribes_impatiently and not held:
         changes.append(RaiseReceiverTimeout(seen.consumers_wait_for or ()))
     return (*changes, *held)
+
+
+def within_room(
+    seen: SlotsSeen, planned: Sequence[Change], end: int, *, follows: bool
+) -> tuple[AdvanceSlot | DropSlot, ...]:
+    """Return the changes that give up each slot that retains more WAL, up to `end`, than is still free.
+
+    A pair's `max_slot_wal_keep_size` ignores the free space, and applies on all nodes at once. This leaves
+    half of that space. In a cluster that `follows`, users' slots count too: their consumers have moved on.
+    """
+    goals = {c.name: c.lsn for c in planned if isinstance(c, AdvanceSlot)}
+    dropped = {c.name for c in planned if isinstance(c, DropSlot)}
+    changes: list[AdvanceSlot | DropSlot] = []
+    for slot in seen.kept.slots:
+        is_ours = slot.name.startswith(PREFIX) and not slot.logical
+        if slot.active or slot.lost or slot.synced or slot.name in dropped or not (is_ours or follows):
+            continue
+        start = goals.get(slot.name, slot.lsn)
+        if 0 < start < seen.restart_point and 0 <= seen.free_bytes < end - start:
+            changes.append(DropSlot(slot.name) if slot.logical else AdvanceSlot(slot.name, end))
+    return tuple(changes)
 
 
 def replicas_served(seen: SlotsSeen, silent_s: Mapping[str, float], theirs: RetainedWal | None) -> list[str]:

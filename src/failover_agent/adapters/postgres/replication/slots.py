@@ -10,6 +10,7 @@ from typing import Any
 
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.rebuild import space
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.model import Unknown
@@ -78,6 +79,7 @@ class Slots:
             consumers_wait_for=_names(held) if self._plan.brings_logical_slots else None,
             archiving=Archiving(**archiving) if archiving else None,
             subscribes_impatiently=impatient,
+            free_bytes=space.free_bytes(self._plan.wal_dir),
         )
 
     def change(self, changes: Sequence[Change]) -> None:
