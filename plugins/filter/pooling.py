@@ -10,11 +10,11 @@ from ansible.errors import AnsibleFilterError
 from ansible_collections.primacy.primacy.src.primacy.inventory import Refused, pooler_hba, pooling
 
 
-def told(lines: Callable[..., list[str]]) -> Callable[..., list[str]]:
+def told(lines: Callable[..., Any]) -> Callable[..., Any]:
     """Convert Refused to AnsibleFilterError, because Ansible shows only its own errors' messages."""
 
     @wraps(lines)
-    def asked(*words: Any, **named: Any) -> list[str]:
+    def asked(*words: Any, **named: Any) -> Any:
         try:
             return lines(*words, **named)
         except Refused as refused:
@@ -31,6 +31,8 @@ class FilterModule:
             "pool_children": pooling.children,
             "pool_backlog": pooling.backlog_multiplier,
             "pgpool_lines": told(pooling.pgpool_lines),
+            "pgpool_splits": told(pooling.pgpool_splits),
+            "pgpool_user_redirects": told(pooling.pgpool_user_redirects),
             "pgbouncer_lines": told(pooling.pgbouncer_lines),
             "pooler_hba_lines": told(pooler_hba.lines),
             "pooler_hba_delegated": told(pooler_hba.delegated),

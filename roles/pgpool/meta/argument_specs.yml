@@ -17,8 +17,16 @@ argument_specs:
         elements: dict
         description:
           - >-
-            Servers for reads, each with `host` and an optional `weight` (default 1). Each one adds a server connection to every session.
-            Empty: reads also go to the writer.
+            Servers for the reads of `pgpool_split_roles`, each with `host` and an optional `weight` (default 1). If any role is split,
+            each one adds a server connection to every session.
+          - *restart
+      pgpool_split_roles:
+        type: list
+        elements: str
+        description:
+          - >-
+            Roles whose reads pgpool sends to a standby; `[all]` for every role. List only roles that never write, unless you accept
+            that writes after a failed `SELECT` in the same transaction can commit.
           - *restart
       pgpool_writer_weight: {type: int, description: "The writer's share of the reads, relative to the readers' weights."}
       pgpool_server_ca: {type: path, description: "CA file for the database servers' certificates."}

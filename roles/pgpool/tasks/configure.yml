@@ -1,4 +1,7 @@
 ---
+- name: Report readers that get no reads
+  ansible.builtin.import_tasks: report_readers.yml
+
 - name: Write the pgpool configuration, pool_hba.conf and the unit
   file_set:
     entries: "{{ pgpool__files }}"

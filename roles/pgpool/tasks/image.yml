@@ -1,5 +1,8 @@
 ---
 # Writes the build context into pgpool_image_dir: the same files as on a host, except the certificate and key.
+- name: Report readers that get no reads
+  ansible.builtin.import_tasks: report_readers.yml
+
 - name: Write the Dockerfile
   file_set:
     root: "{{ pgpool_image_dir }}"

@@ -36,9 +36,11 @@ pgpool__certificates:
     owner: pgpool
     group: pgpool
     mode: "0600"
+# Every session connects to every configured server, so readers that would get no reads are left out.
+pgpool__used_readers: "{{ pgpool_readers if pgpool_split_roles | primacy.primacy.pgpool_splits(pgpool_settings) else [] }}"
 pgpool__readers: >-
   {%- set hosts = [] -%}
-  {%- for reader in pgpool_readers -%}
+  {%- for reader in pgpool__used_readers -%}
   {{- hosts.append(reader.host | default(reader.vip)) -}}
   {%- endfor -%}
   {{ hosts }}

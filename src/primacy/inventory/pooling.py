@@ -1,11 +1,12 @@
-"""Computes a pooler's connection limits, and validates its user-defined settings."""
+"""Computes a pooler's connection limits and pgpool's routing, and validates user-defined settings."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
-from . import Refused, conf
+from . import Refused, conf, roles
 
 Settings = Mapping[str, object] | None
 
@@ -27,6 +28,8 @@ _OF_THE_ROLES = {
 }
 # pgpool opens each session on every server, and leaves it idle on those that have no work.
 IDLE_TIMEOUTS = ("idle_in_transaction_session_timeout", "idle_session_timeout")
+_BY_USER = "user_redirect_preference_list"
+_REDIRECTS = (_BY_USER, "database_redirect_preference_list", "app_name_redirect_preference_list")
 
 
 def children(connections: int, poolers: int, addresses: int, max_pool: int = 1) -> int:
@@ -44,8 +47,46 @@ def backlog_multiplier(clients: int, served: int) -> int:
 
 
 def pgpool_lines(settings: Settings) -> list[str]:
-    """Render settings for pgpool.conf. Raises Refused for those that the role manages."""
-    return _lines("pgpool_settings", settings, conf.quoted)
+    """Render settings for pgpool.conf, but not the user redirects. Raises Refused for the role's own."""
+    others = {name: value for name, value in (settings or {}).items() if name != _BY_USER}
+    return _lines("pgpool_settings", others, conf.quoted)
+
+
+def pgpool_splits(split_roles: Sequence[str] | None, settings: Settings) -> bool:
+    """Return whether the inventory asks for any reads on a standby. Raises Refused."""
+    targets = (entry.partition(":")[2] for name in _REDIRECTS for entry in _redirects(settings, name))
+    return bool([*map(_pattern, split_roles or ())]) or any(one not in ("primary", "0") for one in targets)
+
+
+def pgpool_user_redirects(
+    split_roles: Sequence[str] | None,
+    settings: Settings,
+    declared: Sequence[Mapping[str, Any]] | None,
+    weights: Sequence[float],
+) -> str:
+    """Return user_redirect_preference_list, whose first match decides. `weights` begins with the writer's.
+
+    A read that fails on a standby does not abort the transaction on the primary, and pgpool cannot know that
+    a write will follow a read. So a session is atomic only if all its statements go to the primary.
+    """
+    names = list(split_roles or ())
+    names += [login for role in roles.declared(declared) if role["name"] in names for login in role["logins"]]
+    share = sum(map(float, weights[1:])) / (sum(map(float, weights)) or 1)
+    split = [f"{_pattern(name)}:standby({share:.4f})" for name in names]
+    return conf.quoted(",".join([*_redirects(settings, _BY_USER), *split, ".*:primary"]))
+
+
+def _redirects(settings: Settings, name: str) -> list[str]:
+    """Return the entries of a list in pgpool_settings. pgpool stops reading at one without a target."""
+    return [entry for entry in conf.plain((settings or {}).get(name) or "", name).split(",") if ":" in entry]
+
+
+def _pattern(role: object) -> str:
+    """Return a role's name as a regular expression. pgpool.conf has no escapes."""
+    if not isinstance(role, str) or not re.fullmatch(r"[^,:'^\\]+", role) or not role.isprintable():
+        hint = "list each role's name separately. pgpool cannot match one that contains , : ' ^ or \\."
+        raise Refused("SettingRefused", f"pgpool_split_roles has '{role}'.", hint)
+    return ".*" if role == "all" else re.sub(r"[.[()*+?{|$]", r"[\g<0>]", role)
 
 
 def pgpool_warnings(settings: Settings, server_settings: Settings, splits: bool) -> list[str]:
@@ -53,14 +94,14 @@ def pgpool_warnings(settings: Settings, server_settings: Settings, splits: bool)
     found = [
         f"IdleTimeoutEndsBusySessions: postgresql_settings has {name}: {value}. pgpool opens each session on"
         " the primary and a standby, and the idle one ends both. HINT: use client_idle_limit in"
-        " pgpool_settings instead, or set pgpool_readers: [], or use PgBouncer."
+        " pgpool_settings instead, or empty pgpool_split_roles, or use PgBouncer."
         for name, value in (server_settings or {}).items()
         if splits and str(name).lower() in IDLE_TIMEOUTS and re.search("[1-9]", str(value))
     ]
     if splits and str((server_settings or {}).get("default_transaction_isolation")).lower() == "serializable":
         found.append(
             "StandbyRefusesReads: postgresql_settings has default_transaction_isolation: serializable, which"
-            " a standby refuses, and pgpool sends reads there. HINT: set pgpool_readers: [], or use"
+            " a standby refuses, and pgpool sends reads there. HINT: empty pgpool_split_roles, or use"
             " PgBouncer."
         )
     if str((settings or {}).get("connection_cache")).lower() in ("on", "true", "yes", "1"):

@@ -86,6 +86,7 @@ def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, .
         lambda: conf.check_owner(values.get("postgresql_settings"), own_settings),
         lambda: conf.check_preset(values.get("postgresql_settings")),
         lambda: pooling.pgpool_lines(values.get("pgpool_settings")),
+        lambda: pooling.pgpool_splits(values.get("pgpool_split_roles"), values.get("pgpool_settings")),
         lambda: pooling.pgbouncer_lines(values.get("pgbouncer_settings")),
         lambda: conf.check_placeholders(
             "postgresql_archive_command", values.get("postgresql_archive_command"), "pf"

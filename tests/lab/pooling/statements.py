@@ -1,4 +1,4 @@
-"""Which of pgpool's two addresses each kind of statement must reach."""
+"""Which of pgpool's two addresses each kind of statement of a split role must reach."""
 
 from __future__ import annotations
 

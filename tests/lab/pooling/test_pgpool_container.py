@@ -86,6 +86,7 @@ def engine(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterat
     settings = {
         "pgpool_writer": "172.16.52.1",
         "pgpool_readers": [{"host": "172.16.52.2"}],
+        "pgpool_split_roles": ["app"],
         "pgpool_server_ca": "{{ primacy_secrets_dir }}/ca.crt",
         "pgpool_server_connections": 30,
         "pgpool_container_name": NAME,

@@ -60,6 +60,7 @@ def inventory(place: Path, host: str) -> Path:
     settings = {
         "pgpool_writer": WRITER,
         "pgpool_readers": [{"host": HEAVY, "weight": 3}, {"host": LIGHT}],
+        "pgpool_split_roles": ["app"],
         "pgpool_server_ca": "{{ primacy_secrets_dir }}/ca.crt",
         "pgpool_server_connections": 30,
         "pgpool_cached_for_s": CACHED_FOR_S,

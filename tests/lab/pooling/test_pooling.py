@@ -37,7 +37,7 @@ for session, statement in ((first, "select pg_sleep(600)"), (second, "select 1")
 
 
 def test_every_statement_lands_where_it_can_work(cluster: Cluster) -> None:
-    """By the simple and the extended protocol alike."""
+    """By the simple and the extended protocol alike. This cluster has app in pgpool_split_roles."""
     cluster.wait_until_healthy(SPEC.nodes)
     own = own_standby(cluster)
     wait_for(f"readers who stay at {own}", lambda: reads_from(cluster) == own, BACK_S)

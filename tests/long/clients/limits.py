@@ -8,17 +8,20 @@ from dataclasses import dataclass, field
 Answers = dict[str, str]  # by "client.case"
 Variables = Mapping[str, object]  # of the inventory
 
-PGPOOL, SESSION, TRANSACTION = "pgpool-II", "session mode", "transaction mode"
+PGPOOL, SPLIT, SESSION, TRANSACTION = "pgpool-II", "split roles", "session mode", "transaction mode"
 POOLERS: dict[str, Variables] = {
     SESSION: {"primacy_pooler": "pgbouncer", "pgbouncer_pool_mode": "session"},
     TRANSACTION: {"primacy_pooler": "pgbouncer", "pgbouncer_pool_mode": "transaction"},
-    PGPOOL: {"primacy_pooler": "pgpool"},
+    PGPOOL: {"primacy_pooler": "pgpool", "pgpool_split_roles": []},  # the default, unlike the lab's cluster
+    SPLIT: {"primacy_pooler": "pgpool", "pgpool_split_roles": ["all"]},
 }
 GROUPS = {
-    "pgpool-II": [PGPOOL],
+    "pgpool-II": [PGPOOL, SPLIT],
+    "pgpool-II, a split role": [SPLIT],
+    "pgpool-II, if any role is split": [SPLIT],
     "PgBouncer": [SESSION, TRANSACTION],
     "transaction mode": [TRANSACTION],
-    "both": [PGPOOL, SESSION, TRANSACTION],
+    "both": [PGPOOL, SPLIT, SESSION, TRANSACTION],
 }
 
 
@@ -43,15 +46,12 @@ class Limit:
 WRITER = Remedy("connect to `writer`")
 PGBOUNCER = Remedy("`primacy_pooler: pgbouncer`", POOLERS[SESSION])
 SESSION_MODE = Remedy("`pgbouncer_pool_mode: session`", POOLERS[SESSION])
-NO_READERS = Remedy("`pgpool_readers: []`", {"pgpool_readers": []})
-ROLE_ON_PRIMARY = Remedy(
-    '`pgpool_settings: {user_redirect_preference_list: "ROLE:primary"}`',
-    {"pgpool_settings": {"user_redirect_preference_list": "clients.*:primary"}},
-)
+NO_SPLITTING = Remedy("`pgpool_split_roles: []`, the default", {"pgpool_split_roles": []})
+ROLE_ON_PRIMARY = Remedy("leave the role out of `pgpool_split_roles`", {"pgpool_split_roles": ["reports"]})
 
 LIMITS = [
     Limit(
-        "pgpool-II",
+        "pgpool-II, a split role",
         "Reads can miss other sessions' writes. Writes after a failed `SELECT` in the same transaction can"
         " commit. `idle_in_transaction_session_timeout` ends busy transactions. Views that write"
         " and `default_transaction_isolation = serializable` fail.",
@@ -65,11 +65,11 @@ LIMITS = [
         ROLE_ON_PRIMARY,
     ),
     Limit(
-        "pgpool-II",
+        "pgpool-II, if any role is split",
         "`idle_session_timeout` ends busy sessions. A new database, such as Django's for tests, refuses"
         " logins until the standby has it.",
         ("sql.idle_session_timeout", "sql.connect_to_a_new_database"),
-        NO_READERS,
+        NO_SPLITTING,
     ),
     Limit(
         "pgpool-II",
@@ -152,9 +152,9 @@ def table(direct: Answers, pooled: Mapping[str, Answers], versions: Mapping[str,
             f"`./run test long clients` runs {len(direct)} cases with psycopg, asyncpg, SQLAlchemy, Alembic,"
             " Django, node-postgres, JDBC, `pg_dump`,",
             f"`pg_restore` and `pgbench`. Of these, {same[PGPOOL]} answer through pgpool-II"
-            f" {versions['pgpool2']} as they do directly, {same[SESSION]} through PgBouncer"
-            f" {versions['pgbouncer']},",
-            f"and {same[TRANSACTION]} in its transaction mode. The others:",
+            f" {versions['pgpool2']} as they do directly, or {same[SPLIT]} for a split role;",
+            f"{same[SESSION]} through PgBouncer {versions['pgbouncer']}, and {same[TRANSACTION]}"
+            " in its transaction mode. The others:",
             "",
             "| through | difference | what helps |",
             "|---|---|---|",

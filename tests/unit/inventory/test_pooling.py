@@ -71,3 +71,24 @@ def test_serializable_by_default_is_warned_of_where_reads_go_to_a_standby() -> N
     (warning,) = pooling.pgpool_warnings({}, {"default_transaction_isolation": "SERIALIZABLE"}, splits=True)
 
     assert warning.startswith("StandbyRefusesReads: ")
+
+
+@pytest.mark.parametrize(
+    ("split_roles", "settings", "splits"),
+    [
+        ([], {}, False),
+        ([], {"user_redirect_preference_list": "app:primary", "load_balance_mode": True}, False),
+        ([], {"app_name_redirect_preference_list": "report:standby"}, True),
+        (["reports"], {}, True),
+    ],
+)
+def test_pgpool_uses_standbys_only_if_the_inventory_asks(
+    split_roles: list[str], settings: dict[str, object], splits: bool
+) -> None:
+    assert pooling.pgpool_splits(split_roles, settings) is splits
+
+
+@pytest.mark.parametrize("role", ["app,reports", "app:standby", "o'brien", "", True])
+def test_a_split_role_that_pgpool_cannot_match_is_refused(role: str) -> None:
+    with pytest.raises(Refused, match=r"^SettingRefused: "):
+        pooling.pgpool_splits([role], {})
