@@ -20,6 +20,7 @@ SELECT * FROM (VALUES (1, 'plain', 1.5), (2, E'a,"b"\n\\c\t|', NULL), (3, '', 0)
   (5, 'Köln €', 3)) AS v (id, "Name", price) ORDER BY id DESC
 """
 TABLE = 'CREATE TABLE t (id int, "Name" text, price numeric)'
+WIDE = "SELECT " + ", ".join(f"left(md5('{n}'), 20)" for n in range(450))
 SHEET = 'id,Name,price\n1,"Köln, Süd",1.50\n2,"two\nlines",\n3,"",7\n'
 
 
@@ -139,6 +140,17 @@ def test_rows_go_out_and_come_back_as_with_copy(server: Server, app: Session, op
         ("SELECT 1 WHERE false", ""),
         ("WITH new AS (INSERT INTO t VALUES (1) RETURNING id) TABLE new", ""),
         ("INSERT INTO t VALUES (1) RETURNING id", ""),
+        ("/* new */ WITH n AS (SELECT 1) INSERT INTO t TABLE n RETURNING id", "(format binary)"),
+        ("WITH gone AS (DELETE FROM t RETURNING id) INSERT INTO t TABLE gone RETURNING id", "CSV HEADER"),
+        ("SELECT 't'::regclass, ARRAY['t'::regclass], ROW(1, 'a b'), ROW(NULL), ''::void, true", "CSV"),
+        ("SELECT NULL, '', ' ', '()', E'\\\\\"'", "(format csv, null -1 /* as the old tool */) -- done"),
+        ("SELECT n, repeat('x', n * 7919 % 1500) FROM generate_series(1, 2000) AS n ORDER BY n", ""),
+        ("SELECT NULL", "(null 1e3)"),
+        ("SELECT FROM generate_series(1, 2)", ""),
+        ('SELECT 1 AS "a b", 2 AS "xml_x0041_", 3 AS "雪😀:\'\\""", 4 AS "1" WHERE false', "CSV HEADER"),
+        pytest.param(WIDE, "CSV HEADER", id="wide"),
+        pytest.param(WIDE, "(format binary)", id="wide, binary"),
+        ("SELECT n, NULL, repeat('x', n * n) FROM generate_series(0, 300) AS n", "(format binary)"),
     ],
 )
 def test_an_export_takes_the_queries_that_copy_takes(
@@ -147,6 +159,13 @@ def test_an_export_takes_the_queries_that_copy_takes(
     app.execute(TABLE)
     exported(app, query, options)
     assert server.objects() == {"out": copied_out(app, query + "\n", options)}
+
+
+def test_an_export_reads_strings_as_the_session_does(server: Server, app: Session) -> None:
+    query, options = r"SELECT 'a\tb', NULL", r"(format csv, delimiter '\t', null 'it\'s')"
+    app.execute("SET standard_conforming_strings = off")
+    exported(app, query, options)
+    assert server.objects() == {"out": copied_out(app, query, options)}
 
 
 @pytest.mark.parametrize(

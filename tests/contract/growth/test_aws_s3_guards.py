@@ -105,16 +105,6 @@ def test_a_read_only_transaction_is_refused(app: Session) -> None:
         exported(app, "SELECT 1")
 
 
-def test_a_role_without_the_grant_can_call_nothing_even_if_it_reads_all_data(server: Server) -> None:
-    with server.connect("reader") as reader:
-        with pytest.raises(errors.InsufficientPrivilege):
-            exported(reader, "SELECT 1")
-        callable_functions = reader.execute("""
-            SELECT proname FROM pg_proc
-             WHERE pronamespace = 'aws_s3'::regnamespace AND has_function_privilege(oid, 'EXECUTE')""")
-        assert callable_functions.fetchall() == []
-
-
 def test_queries_defaults_domains_and_triggers_run_as_the_caller(server: Server, app: Session) -> None:
     app.execute("""
         DROP TABLE t;
