@@ -34,6 +34,10 @@ options:
     elements: dict
     default: []
   passwords: {description: Passwords by role., type: dict, default: {}}
+  iam_roles:
+    description: Roles of IAM logins. Their passwords are removed, also when they leave this list.
+    type: list
+    elements: str
   away:
     description: Nodes that are down, and so cannot be checked for a new database's locale.
     type: list
@@ -81,6 +85,12 @@ SELECT g.rolname, b.rolname FROM pg_auth_members m JOIN pg_roles g ON g.oid = m.
 LOGINS = """
 SELECT rolname, rolcanlogin FROM pg_roles
  WHERE starts_with(shobj_description(oid, 'pg_authid'), 'Primacy rotates this login of the role ') ORDER BY 1
+"""
+# Added to the comment of an IAM login, which the role cannot change, so that a later run knows what it was.
+IAM_MARK = "[Primacy: IAM login]"
+PASSWORDS = """
+SELECT rolname, rolcanlogin, rolpassword IS NOT NULL, coalesce(shobj_description(oid, 'pg_authid'), '')
+  FROM pg_authid ORDER BY 1
 """
 
 
@@ -147,6 +157,31 @@ class Objects:
             if can_log_in != (login in wanted):
                 flag = SQL("NOLOGIN" if can_log_in else "LOGIN")
                 self._do(f"role {login}", SQL("ALTER ROLE {} {}").format(Identifier(login), flag))
+
+    def other_passwords(self, declared: Sequence[dict[str, Any]], iam_roles: Sequence[str] | None) -> None:
+        """Remove or report passwords that the inventory has not set. Raises psycopg.Error.
+
+        Any role may set its own password, which works wherever pg_hba.conf asks for nothing else.
+        """
+        wishes = {wish["name"]: wish for wish in declared}
+        for name, can_log_in, has_password, comment in self._ask(PASSWORDS, ()):
+            wish, role, was_iam = wishes.get(name, {}), Identifier(name), IAM_MARK in comment
+            is_iam = was_iam if iam_roles is None else name in iam_roles
+            if has_password and wish.get("password_file") is None:
+                if was_iam or is_iam or wish.get("password_null"):
+                    self._do(f"role {name}", SQL("ALTER ROLE {} PASSWORD NULL").format(role))
+                    self.warnings.append(
+                        f"PasswordRemoved: the role '{name}' loses a password that is not in the inventory."
+                        " HINT: give it a password_file if it needs one."
+                    )
+                elif wish and can_log_in:
+                    self.warnings.append(
+                        f"UndeclaredPassword: the role '{name}' has a password that is not in the inventory."
+                        " HINT: give it a password_file, or remove it with `attributes: LOGIN PASSWORD NULL`."
+                    )
+            if is_iam != was_iam:  # last, so that an interrupted run still removes the password
+                text = f"{comment} {IAM_MARK}" if is_iam else comment.replace(IAM_MARK, "")
+                self._do(f"role {name}", SQL("COMMENT ON ROLE {} IS {}").format(role, Literal(text.strip())))
 
     def database(self, wish: dict[str, Any]) -> None:
         """Create one database, or change its owner. Raises psycopg.Error."""
@@ -221,9 +256,11 @@ def is_password(password: str, stored: str | None) -> bool:
 def settle(objects: Objects, wish: dict[str, Any]) -> tuple[str, Exception] | None:
     """Apply roles, memberships and databases in that order. Returns the first failure and its cause."""
     passwords, logins = wish["passwords"], [login for role in wish["roles"] for login in role["logins"]]
+    iam_roles = wish.get("iam_roles")
     steps = [
         *(("role", r, lambda r=r: objects.role(r, passwords.get(r["name"]))) for r in wish["roles"]),
         *(("role", r, lambda r=r: objects.membership(r)) for r in wish["roles"]),
+        ("key", {"name": "password_file"}, lambda: objects.other_passwords(wish["roles"], iam_roles)),
         ("key", {"name": "rotate_days"}, lambda: objects.logins(logins)),
         *(("database", d, lambda d=d: objects.database(d)) for d in wish["databases"]),
     ]
@@ -244,6 +281,7 @@ def main() -> None:
             "roles": {"type": "list", "elements": "dict", "default": []},
             "passwords": {"type": "dict", "default": {}, "no_log": True},
             "databases": {"type": "list", "elements": "dict", "default": []},
+            "iam_roles": {"type": "list", "elements": "str"},
             "away": {"type": "list", "elements": "str", "default": []},
         },
         supports_check_mode=True,

@@ -86,7 +86,10 @@ argument_specs:
         description: Roles that log in with a token of STS instead of a password. Needs PostgreSQL 14 or later; poolers refuse them.
         options:
           role: {type: str, required: true, description: "A role of `postgresql_roles`, with `LOGIN` and without a password."}
-          principals: {type: raw, required: true, description: "ARNs of the IAM roles and users that may log in; `*` matches any text."}
+          principals:
+            type: raw
+            required: true
+            description: ARNs of the IAM roles and users that may log in, with the wildcards `*` and `?`. `[]` admits nobody.
           databases: {type: raw, description: "A database, or a list of them. Default: all."}
           networks: {type: raw, description: "A network, or a list of them. Default: the client networks."}
       postgresql_iam_issuers: {type: dict, description: "The issuer's URL by account ID, for principals of other AWS accounts."}

@@ -29,21 +29,23 @@
       {%- endfor -%}
       {{ passwords }}
     databases: "{{ postgresql_databases | primacy.primacy.databases_declared(postgresql_version) }}"
+    iam_roles: "{{ postgresql_iam_logins | default([], true) | map(attribute='role') | map('string') | list }}"
     away: "{{ groups['db'] | default([]) | difference(groups['up'] | default(groups['db'] | default([]))) }}"
   environment:
     PGOPTIONS: "{{ {'TimeZone': none} | primacy.primacy.session_options }}" # VALID UNTIL is in the server's time zone
 
-- name: Read the server's version, and the extensions that fix their own schema
+- name: Read the server's version, its databases, and the extensions that fix their own schema
   community.postgresql.postgresql_query:
     login_db: postgres
     login_port: "{{ postgresql_port }}"
     query: >-
       SELECT current_setting('server_version_num')::int / 10000 AS version,
+      array(SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2) AS databases,
       array(SELECT name::text FROM pg_available_extension_versions WHERE schema IS NOT NULL) AS with_schema
   environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: postgresql__server
   changed_when: false
-  when: postgresql_extensions is truthy
+  when: postgresql_extensions is truthy or primacy_has_aws_s3 | default(false)
 
 # Without a schema, an extension would go to the first of the search_path, which is pg_catalog.
 - name: Create the extensions
@@ -57,6 +59,10 @@
   environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options(postgresql__server.query_result[0].version) }}"}
   loop: "{{ postgresql_extensions | default([], true) }}"
   loop_control: {label: "{{ item.name }} in {{ item.database }}"}
+
+- name: Update the extension aws_s3
+  ansible.builtin.include_tasks: aws_s3_update.yml
+  when: primacy_has_aws_s3 | default(false) and not ansible_check_mode
 
 - name: Grant the use of aws_s3
   ansible.builtin.include_tasks: aws_s3_grants.yml
@@ -78,6 +84,7 @@
   when:
     - primacy_pooler | default('none') == 'pgpool' and not ansible_check_mode
     - pgpool_readers | default(primacy_endpoints | selectattr('name', 'equalto', 'reader') | list) | length > 0
+    - pgpool_split_roles | default([]) | primacy.primacy.pgpool_splits(pgpool_settings | default({}))
 
 - name: Warn of settings that harm pgpool's sessions
   ansible.builtin.debug:

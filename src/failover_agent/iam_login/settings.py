@@ -14,7 +14,7 @@ class Settings:
 
     cluster: str
     issuers: Mapping[str, str]  # URL → account ID
-    principals: Mapping[str, Sequence[str]]  # role → ARNs, in which * matches any text
+    principals: Mapping[str, Sequence[str]]  # role → ARNs, with the wildcards * and ?
     keys_endpoint_url: str = ""  # empty: each issuer's own URL
     partner: str = ""  # its tokens are valid too, because clients follow the writer across regions
 

@@ -16,7 +16,7 @@ KEYS = ("role", "principals", "databases", "networks")
 VERIFIER = 'ldapserver=127.0.0.1 ldapport=390 ldapprefix="" ldapsuffix=""'
 SINCE_VERSION = 14
 _ERROR = "IamLoginRefused"
-_PRINCIPAL = re.compile(r"arn:aws[a-z-]*:iam::\d{12}:(role|user)/[\w+=,.@/*-]+", re.ASCII)
+_PRINCIPAL = re.compile(r"arn:aws[a-z-]*:iam::\d{12}:(role|user)/[\w+=,.@/*?-]+", re.ASCII)
 _ISSUER = re.compile(r"https://[a-z0-9-]+\.tokens\.sts\.global\.[a-z0-9.-]+")
 
 
@@ -25,7 +25,7 @@ class Login:
     """One entry of postgresql_iam_logins."""
 
     role: str
-    principals: tuple[str, ...]
+    principals: tuple[str, ...]  # empty: nobody
     databases: tuple[str, ...]  # empty: all
     networks: tuple[str, ...]  # empty: the client networks
 
@@ -64,7 +64,7 @@ def hba_lines(logins: Sequence[Entry] | None, client_cidrs: Sequence[str]) -> li
     found = []
     for login in declared(logins):
         databases, users = tuple(map(_quoted, login.databases)) or ("all",), (_quoted(login.role),)
-        for network in login.networks or client_cidrs:
+        for network in (login.networks or client_cidrs) if login.principals else ():
             found.append(Rule("hostssl", databases, users, network, "ldap", VERIFIER))
         found.append(Rule("host", ("all", "replication"), users, "all", "reject"))
     return [str(rule) for rule in found]
@@ -86,7 +86,7 @@ def networks(logins: Sequence[Entry] | None) -> list[str]:
 
 def principals(logins: Sequence[Entry] | None) -> dict[str, list[str]]:
     """Return the principals by role, for the verifier."""
-    return {login.role: list(login.principals) for login in declared(logins)}
+    return {login.role: list(login.principals) for login in declared(logins) if login.principals}
 
 
 def _login(entry: Entry) -> Login:
@@ -97,9 +97,12 @@ def _login(entry: Entry) -> Login:
     for key in entry:
         if key not in KEYS:
             raise _refused(role, f"has the unknown key '{key}'", f"write one of {', '.join(KEYS)}.")
-    arns, databases, cidrs = (_listed(role, entry, key) for key in KEYS[1:])
-    if not arns:
-        raise _refused(role, "has no principals", "list the ARNs of IAM roles or users.")
+    if entry.get("principals") in (None, ""):
+        raise _refused(
+            role, "has no principals", "list the ARNs of IAM roles or users, or write [] for nobody."
+        )
+    arns = _listed(role, entry, "principals") if entry["principals"] else []
+    databases, cidrs = (_listed(role, entry, key) for key in KEYS[2:])
     for arn in map(str, arns):
         if not _PRINCIPAL.fullmatch(arn):
             hint = "write arn:aws:iam::ACCOUNT:role/PATH/NAME or user/NAME, not the ARN of a session."

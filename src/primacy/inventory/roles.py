@@ -16,7 +16,8 @@ FLAGS = (*EXACT, "INHERIT", "LOGIN")
 KEYS = ("name", "password_file", "attributes", "member_of", "rotate_days")
 LOGIN_SUFFIXES = ("_a", "_b")  # of a rotated role's two login roles
 _WORD = re.compile(
-    r"[\s,]*(?:VALID\s+UNTIL\s+'([^']*)'|CONNECTION\s+LIMIT\s+(-?\d+)|([^\s,]+))[\s,]*", re.IGNORECASE
+    r"[\s,]*(?:VALID\s+UNTIL\s+'([^']*)'|CONNECTION\s+LIMIT\s+(-?\d+)|(PASSWORD\s+NULL)|([^\s,]+))[\s,]*",
+    re.IGNORECASE,
 )
 
 
@@ -44,6 +45,9 @@ def _role(role: Mapping[str, Any]) -> dict[str, Any]:
             raise Refused("RoleRefused", f"the role '{text}' has the unknown key '{key}'.", hint)
     password = role.get("password_file")
     said = _attributes(text, role.get("attributes"))
+    if said["password_null"] and password is not None:
+        what = f"the role '{text}' has both PASSWORD NULL and a password_file."
+        raise Refused("RoleRefused", what, "remove one of them.")
     login = {"LOGIN": password is not None}
     groups = role.get("member_of")
     if isinstance(groups, str):
@@ -51,6 +55,7 @@ def _role(role: Mapping[str, Any]) -> dict[str, Any]:
     return {
         "name": text,
         "password_file": password,
+        "password_null": said["password_null"],
         "flags": {**dict.fromkeys(EXACT, False), **login, **said["flags"]},
         "connection_limit": said["connection_limit"],
         "valid_until": said["valid_until"],
@@ -78,8 +83,8 @@ def _rotation(text: str, role: Mapping[str, Any]) -> dict[str, Any]:
 def _attributes(role: str, value: object) -> dict[str, Any]:
     text = ", ".join(map(str, value)) if isinstance(value, list | tuple) else str(value or "")
     flags: dict[str, bool] = {}
-    limit, until = None, None
-    for said_until, said_limit, word in _WORD.findall(text):
+    limit, until, password_null = None, None, False
+    for said_until, said_limit, said_null, word in _WORD.findall(text):
         if word:
             flag = word.upper()
             wanted = flag in FLAGS
@@ -89,8 +94,10 @@ def _attributes(role: str, value: object) -> dict[str, Any]:
                 hint = f"write {near[0] if near else every}."
                 raise Refused("RoleRefused", f"the role '{role}' has the attribute '{word}'.", hint)
             flags[flag if wanted else flag.removeprefix("NO")] = wanted
+        elif said_null:
+            password_null = True
         elif said_limit:
             limit = int(said_limit)
         else:
             until = said_until
-    return {"flags": flags, "connection_limit": limit, "valid_until": until}
+    return {"flags": flags, "connection_limit": limit, "valid_until": until, "password_null": password_null}

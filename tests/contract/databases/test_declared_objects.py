@@ -60,6 +60,7 @@ def settle(module: Any, server: psycopg.Connection[Any], dry: bool = False, **de
         "roles": roles.declared(declared.get("roles")),
         "databases": databases.declared(declared.get("databases"), VERSION),
         "passwords": declared.get("passwords", {}),
+        "iam_roles": declared.get("iam_roles", []),
     }
     failed = module.settle(objects, wish)
     assert failed is None, failed
@@ -168,3 +169,42 @@ def test_a_database_sorts_as_its_language_does(module: Any, server: psycopg.Conn
     )
     assert objects.made == []
     assert len(objects.warnings) == 1
+
+
+def has_password(server: psycopg.Connection[Any], role: str) -> Any:
+    return one(server, "SELECT rolpassword IS NOT NULL FROM pg_authid WHERE rolname = %s", role)
+
+
+def test_a_password_set_by_hand_is_reported_and_removed_only_on_request(
+    module: Any, server: psycopg.Connection[Any]
+) -> None:
+    server.execute("CREATE ROLE by_hand LOGIN PASSWORD 'mine'; CREATE ROLE undeclared LOGIN PASSWORD 'mine'")
+    objects, role = module.Objects(server, False), {"name": "by_hand", "attributes": "LOGIN"}
+
+    objects.other_passwords(roles.declared([role]), [])
+
+    assert ([warning.partition(":")[0] for warning in objects.warnings], objects.made) == (
+        ["UndeclaredPassword"],
+        [],
+    )
+    role["attributes"] = "login password null"
+    runs = [settle(module, server, dry, roles=[role]) for dry in (True, False, False)]
+    assert runs == [["role by_hand"], ["role by_hand"], []]
+    assert (has_password(server, "by_hand"), has_password(server, "undeclared")) == (False, True)
+
+
+@pytest.mark.parametrize("later", [{"attributes": "LOGIN"}, None, {"password_file": "x"}], ids=str)
+def test_a_former_iam_login_keeps_no_password_of_its_own(
+    module: Any, server: psycopg.Connection[Any], later: dict[str, str] | None
+) -> None:
+    server.execute("DROP ROLE IF EXISTS orders; CREATE ROLE orders; COMMENT ON ROLE orders IS 'The shop'")
+    as_iam: Any = {"roles": [{"name": "orders", "attributes": "LOGIN"}], "iam_roles": ["orders"]}
+    assert [settle(module, server, **as_iam) for _ in range(2)] == [["role orders"], []]
+    server.execute("SET ROLE orders; ALTER ROLE orders PASSWORD 'mine'; RESET ROLE")
+    passwords = {"orders": "declared"} if later and "password_file" in later else {}
+
+    settle(module, server, roles=[{"name": "orders"} | later] if later else [], passwords=passwords)
+
+    stored = one(server, "SELECT rolpassword FROM pg_authid WHERE rolname = 'orders'")
+    assert module.is_password("declared", stored) if passwords else stored is None
+    assert one(server, "SELECT shobj_description('orders'::regrole, 'pg_authid')") == "The shop"
