@@ -1,7 +1,7 @@
 """Run one step for roles/cluster_secrets: `python -m primacy.secret_store STEP`.
 
 Reads JSON from standard input: `region`, `cluster`, `directory`, `check_mode`, and for the steps that need
-them `roles`, `endpoints` and `checks_permissions`. Prints {"changed": …}, and never a secret.
+them `roles`, `endpoints`, `writer_name` and `checks_permissions`. Prints {"changed": …}, and never a secret.
 """
 
 from __future__ import annotations
@@ -37,7 +37,8 @@ def run(step: str, copy: WorkingCopy, wish: dict[str, Any]) -> bool:
         # An outdated copy would publish an old password over a new one.
         copy.check_current()
         writer = next(one for one in wish["endpoints"] if one.get("leads_to", "primary") == "primary")
-        return bool(applications.publish(copy.account, copy.root, roles, writer["vip"], int(writer["port"])))
+        host = wish.get("writer_name") or writer["vip"]  # only the name follows a switchover between regions
+        return bool(applications.publish(copy.account, copy.root, roles, host, int(writer["port"])))
     if step == "move-out":
         return moves.move_out(copy, roles)
     return {"store": WorkingCopy.store, "move-in": moves.move_in, "delete": moves.delete}[step](copy)

@@ -120,3 +120,12 @@ def test_roles_with_a_password_are_published_with_the_database_that_they_own() -
     found = secret_store.published(roles, [{"name": "of_b", "owner": "b"}], "app", [])
 
     assert [(role["name"], role["dbname"]) for role in found] == [("a", "app"), ("b", "of_b")]
+
+
+def test_the_host_is_the_writers_dns_name_if_it_has_one(lab: Lab, first: Controller) -> None:
+    first.step("publish", ROTATING)
+    rotate(first, "app_a")
+
+    assert first.step("publish", ROTATING, writer_name="shop.db.internal")
+
+    assert [first.login("app")[key] for key in ("host", "username")] == ["shop.db.internal", "app_a"]
