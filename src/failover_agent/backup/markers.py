@@ -32,13 +32,16 @@ IDLE_S = 290  # a little less than five timer intervals
 
 # A role with CREATE on the database could take the name first, and its triggers or views would run as ours.
 IS_OURS = """exists (select from pg_namespace join pg_roles r on r.oid = nspowner
-  where nspname = 'primacy_backup' and rolsuper)"""
+  where nspname = 'primacy_backup' and rolsuper and not exists (
+    select from pg_class c join pg_roles o on o.oid = c.relowner
+    where c.oid = to_regclass('primacy_backup.ledger') and not o.rolsuper))"""
+MAY_READ = f"select to_regclass('primacy_backup.ledger') is not null and {IS_OURS}"
 NOTE = """
 do $$ begin
   if to_regnamespace('primacy_backup') is null then
     create schema primacy_backup;
   elsif not {is_ours} then
-    raise 'the schema primacy_backup does not belong to a superuser: rename or drop it';
+    raise 'the schema primacy_backup or its table does not belong to a superuser: rename or drop it';
   end if;
   if to_regclass('primacy_backup.ledger') is null then
     create table primacy_backup.ledger (at timestamptz primary key, lsn pg_lsn not null, xid bigint not null);
@@ -85,8 +88,7 @@ class RestoreMarkers:
 
     def rows(self) -> Sequence[Row]:
         """Return all markers, oldest first. Raises LedgerFailed."""
-        there = self._ask(f"select to_regclass('primacy_backup.ledger') is not null and {IS_OURS}")
-        return parse(self._ask(READ)) if there.strip() == "t" else []
+        return parse(self._ask(READ)) if self._ask(MAY_READ).strip() == "t" else []
 
     def drop(self) -> None:
         """Drop the markers' schema. Raises LedgerFailed."""

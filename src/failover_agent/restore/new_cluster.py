@@ -25,6 +25,7 @@ from psycopg import conninfo, sql
 from failover_agent import session_options
 from failover_agent.adapters.linux import files, programs
 from failover_agent.adapters.postgres.data_dir import on_disk, timelines
+from failover_agent.backup import markers
 from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.settings import Settings
@@ -188,6 +189,11 @@ class NewCluster:
     def _read_all_rows(self, databases: list[str]) -> dict[str, Any]:
         proof, unread = self._request.proof, list(databases)
         with self._connect("postgres") as connection:
+            if connection.execute(markers.MAY_READ).fetchone() != (True,):
+                raise RestoreFailed(
+                    "the restored copy has no restore markers in a schema and table that a superuser owns",
+                    hint="Choose a later target time with prove_backup_to.",
+                )
             ledger = "\n".join(row[0] for row in connection.execute(proof["ledger"]))
         deadline = time.monotonic() + float(proof["limit_s"])
         for database in databases:

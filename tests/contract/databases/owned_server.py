@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -14,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
+import pytest
 import yaml
 
 from tests.contract.archived_server import Server, archived_server, as_postgres
@@ -163,3 +165,26 @@ def owned_server() -> Iterator[Owned]:
             for name, value in SETTINGS.items():
                 owned.sql(f"ALTER DATABASE {database} SET {name} = {value}", database, "app")
         yield owned
+
+
+@pytest.fixture(scope="module")
+def planted() -> Iterator[Owned]:
+    with owned_server() as owned:
+        owned.sql("ALTER SYSTEM SET search_path = sales, public")
+        owned.sql("ALTER SYSTEM SET timezone = 'Asia/Tokyo'")
+        owned.sql("SELECT pg_reload_conf()")
+        yield owned
+
+
+@pytest.fixture
+def owned(planted: Owned) -> Iterator[Owned]:
+    """The server. Afterwards, no planted code has run for another role, and the owner is unchanged."""
+    planted.sql("ALTER ROLE app NOSUPERUSER")
+    owner = "SELECT r::text, (SELECT count(*) FROM pg_auth_members WHERE member = r.oid) FROM pg_authid r"
+    before = planted.sql(f"{owner} WHERE rolname = 'app'")
+    log = planted.place / "server.log"
+    start = log.stat().st_size
+    yield planted
+    logged = log.read_bytes()[start:] + b"".join(map(Path.read_bytes, planted.place.glob("*/server.log")))
+    ran = set(re.findall(r"LOG:  planted code ran (.{,90})", logged.decode()))
+    assert (planted.sql(f"{owner} WHERE rolname = 'app'"), ran) == (before, set())

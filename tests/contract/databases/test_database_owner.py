@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
-from collections.abc import Iterator
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
@@ -14,48 +12,29 @@ import pytest
 import yaml
 
 from failover_agent.adapters.postgres.access import session
-from failover_agent.backup.markers import RestoreMarkers
+from failover_agent.backup.markers import READ, RestoreMarkers
 from failover_agent.backup.runner import BackupRunner
 from failover_agent.backup.settings import Settings
-from failover_agent.errors import LedgerFailed
+from failover_agent.errors import LedgerFailed, RestoreFailed
 from failover_agent.migration.server import Server as Migrated
 from failover_agent.restore import in_place
+from failover_agent.restore.new_cluster import NewCluster, Request
 from failover_agent.rotation import logins
 from failover_agent.rotation.settings import Settings as RotationSettings
 from primacy.cli.bundle import collect
 from primacy.hosts import plain_server
 from primacy.migrate import generations
 from tests.contract.archived_server import CLUSTER
-from tests.contract.databases.owned_server import Owned, owned_server, task
+from tests.contract.databases.owned_server import Owned, owned, planted, task
 from tests.support.postgres_plan import PLAN
 from tests.unit.roles.programs import ROLES
 
+__all__ = ["owned", "planted"]
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
 Json = dict[str, Any]
+PERMITTED: Any = SimpleNamespace(why_stop=str, why_failed=str, term=0)
 EXTENSIONS = "SELECT extname, extnamespace::regnamespace::text FROM pg_extension"
-
-
-@pytest.fixture(scope="module")
-def planted() -> Iterator[Owned]:
-    with owned_server() as owned:
-        owned.sql("ALTER SYSTEM SET search_path = sales, public")
-        owned.sql("ALTER SYSTEM SET timezone = 'Asia/Tokyo'")
-        owned.sql("SELECT pg_reload_conf()")
-        yield owned
-
-
-@pytest.fixture
-def owned(planted: Owned) -> Iterator[Owned]:
-    """The server. Afterwards, no planted code has run for another role, and the owner is unchanged."""
-    planted.sql("ALTER ROLE app NOSUPERUSER")
-    owner = "SELECT r::text, (SELECT count(*) FROM pg_auth_members WHERE member = r.oid) FROM pg_authid r"
-    before = planted.sql(f"{owner} WHERE rolname = 'app'")
-    log = planted.place / "server.log"
-    start = log.stat().st_size
-    yield planted
-    ran = set(re.findall(r"LOG:  planted code ran (.{,90})", log.read_bytes()[start:].decode()))
-    assert (planted.sql(f"{owner} WHERE rolname = 'app'"), ran) == (before, set())
 
 
 def backups(owned: Owned) -> Settings:
@@ -93,15 +72,19 @@ def test_the_declared_objects_are_created_where_they_belong_once(owned: Owned) -
             {"name": "aws_s3", "database": "shop"},
             {"name": "fixed", "database": "shop"},
         ],
+        "primacy_has_aws_s3": True,
         "primacy_s3_roles": ["report"],
         "primacy_pool_watch_roles": [],
         "primacy_pooler": "pgpool",
         "pgpool_readers": ["reader"],
+        "pgpool_split_roles": ["report"],
     }
 
     assert "changed=0" in owned.play(play, **declared | {"postgresql_extensions": [], "postgresql_roles": []})
     assert "changed=2" in owned.play(play, "--check", **declared)
     assert "SettingHarmsPooledSessions" in owned.play(play, **declared)
+    owned.sql("COMMENT ON SERVER aws_s3 IS NULL", "shop")  # as in the first revision
+    assert "changed=2" in owned.play(play, **declared)  # its update, and the grants on its new functions
     assert "changed=0" in owned.play(play, **declared)
 
     assert dict(owned.sql(EXTENSIONS, "shop")) == {
@@ -209,8 +192,7 @@ def test_the_tasks_of_update_remove_and_teardown(owned: Owned) -> None:
 
 def test_backups_and_restores(owned: Owned) -> None:
     owned.sql("CREATE UNLOGGED TABLE public.cart ()", "shop", "app")
-    permitted: Any = SimpleNamespace(why_stop=str, why_failed=str, term=0)
-    runner, markers = BackupRunner(backups(owned), permitted), RestoreMarkers(backups(owned))
+    runner, markers = BackupRunner(backups(owned), PERMITTED), RestoreMarkers(backups(owned))
 
     runner.check()
     runner.backup("incr")
@@ -218,7 +200,15 @@ def test_backups_and_restores(owned: Owned) -> None:
 
     assert len(markers.rows()) == 1
     assert "cart" in in_place.warnings(backups(owned))[0]
+    assert len(restore_test(owned, "copy")["ledger"].splitlines()) == 1
     markers.drop()
+
+
+def restore_test(owned: Owned, name: str) -> Json:
+    owned.sql(f"SELECT pg_create_restore_point('{name}'), pg_switch_wal()")
+    BackupRunner(backups(owned), PERMITTED).check()
+    where = (str(owned.server.bin_dir), str(owned.place / name), str(owned.server.config), CLUSTER)
+    return NewCluster(Request(*where, {"name": name}, proof={"ledger": READ, "limit_s": 60})).run()
 
 
 def test_markers_stay_out_of_a_schema_that_the_owner_created_first(owned: Owned) -> None:
@@ -229,6 +219,11 @@ def test_markers_stay_out_of_a_schema_that_the_owner_created_first(owned: Owned)
     with pytest.raises(LedgerFailed, match="does not belong to a superuser"):
         markers.note()
     assert markers.rows() == []
+    with pytest.raises(RestoreFailed, match="that a superuser owns"):
+        restore_test(owned, "planted")
+    owned.sql("ALTER SCHEMA primacy_backup OWNER TO postgres")
+    with pytest.raises(LedgerFailed, match="does not belong to a superuser"):
+        markers.note()
 
 
 def test_the_agent_rotation_and_migration(owned: Owned) -> None:
