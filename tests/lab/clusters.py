@@ -11,7 +11,10 @@ from rehearsal.pair import EGRESS
 
 # Without a mode, three nodes are in quorum mode and fewer in async mode.
 SETTINGS = {"max_prepared_transactions": "10"}
-SHARED = ClusterSpec(nodes=3, settings=SETTINGS, backup=True, plain_ansible=True)  # as users build theirs
+# As users build theirs. The role app is split, so that pgpool's sessions also use a standby.
+SHARED = ClusterSpec(
+    nodes=3, settings=SETTINGS, backup=True, plain_ansible=True, variables={"pgpool_split_roles": ["app"]}
+)
 ONE_NODE = ClusterSpec(nodes=1)
 TWO_NODES = ClusterSpec(nodes=2, mode="quorum")
 BALANCED = ClusterSpec(nodes=3, stack="agents", reader_balancer=True)

@@ -7,4 +7,5 @@
     cluster_secrets__more:
       roles: "{{ cluster_secrets__roles }}"
       endpoints: "{{ primacy_endpoints }}"
+      writer_name: "{{ primacy_writer_name }}"
   when: cluster_secrets__are_stored

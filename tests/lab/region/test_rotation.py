@@ -7,6 +7,7 @@ import pytest
 
 from rehearsal.pair import SETTLE_S, Pair
 from rehearsal.waiting import wait_for
+from tests.lab.clusters import WRITER_NAME
 from tests.lab.operator.command import primacy
 from tests.lab.secrets.login_clients import logging_in
 from tests.lab.secrets.test_password_rotation import rotate, secret
@@ -64,8 +65,9 @@ def test_a_rotated_login_reaches_the_standby_cluster_and_outlasts_a_switchover(r
     rotating.wait_until_healthy(NODES, standby)
 
     assert {before["username"], after["username"]} == {"app_a", "app_b"}
-    assert after["host"] != secret(writing)["host"]
-    assert logs_in_as(standby, json.dumps(after)) == "app"
+    assert after["host"] == secret(writing)["host"] == WRITER_NAME
+    resolved = f"{WRITER_NAME} hostaddr={standby.nodes()[standby.primary()]}"  # hosts have no resolver
+    assert logs_in_as(standby, json.dumps(after | {"host": resolved})) == "app"
     with logging_in(standby, ["pool"], per_s=1) as pooled:
         pooled.use(after)
 
