@@ -14,7 +14,7 @@ from types import ModuleType
 
 import failover_agent.runtime
 from failover_agent.core.timings import BLIP_S, RESTART_TTL_S
-from tests.sim import drains, near_misses, reinits
+from tests.sim import differing, drains, near_misses, reinits
 from tests.sim.checkers import Anomaly, judge
 from tests.sim.faults import Faults
 from tests.sim.health import at_end, is_healthy, until_healthy
@@ -127,12 +127,19 @@ def _drain(world: World, dice: random.Random, faults: Faults) -> None:
     _phase(world, "safety", story.end)
 
 
+def _differ(world: World, dice: random.Random, faults: Faults) -> None:
+    story = differing.Differing(world, dice, faults)
+    _phase(world, "safety", story.run)
+    faults.heal()
+
+
 # Each with the name of its dice, and its share of the runs.
 _STORIES = (
     ("near misses", near_misses.SHARE, _near_miss),
     ("reinits", reinits.SHARE, _reinit),
     ("drains", drains.SHARE, _drain),
     ("last near miss", near_misses.LAST_SHARE, partial(_near_miss, is_last=True)),
+    ("differing data", differing.SHARE, _differ),
 )
 
 

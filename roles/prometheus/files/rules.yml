@@ -710,3 +710,13 @@ groups:
       summary: The standby cluster is behind the writer
       description: Look for long queries or a slow volume on the standby leader, and check the peering.
       runbook: docs/how-to/runbook.md#the-standby-cluster-lags
+  - alert: PrimacyDataDiffers
+    expr: max by (cluster, node) (last_over_time(primacy_alert{name="data-differs"}[5m])) == 1
+    labels:
+      name: data-differs
+      severity: critical
+      source: monitor
+    annotations:
+      summary: A node's data differs from that of the other nodes
+      description: Rebuild the node with `failoverctl reinit NODE`. If it is the primary, switch over first.
+      runbook: docs/how-to/runbook.md#data-differs

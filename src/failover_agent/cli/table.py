@@ -238,7 +238,7 @@ def _members(members: list[dict[str, Any]]) -> Table:
             str(member["name"]),
             str(member["az"]),
             role or str(member["role"]),
-            f"[{colour}]{state}[/]{_late(member)}{', [yellow]drained[/]' if member.get('drained') else ''}",
+            f"[{colour}]{state}[/]{_late(member)}{_marks(member)}",
             in_bytes(member.get("lag_bytes")),
             in_bytes(member.get("replay_lag_bytes")),
             _or_dash(member.get("timeline")),
@@ -251,6 +251,11 @@ def _late(member: dict[str, Any]) -> str:
     """Return the suffix that shows a delayed standby's apply delay."""
     minutes = member.get("replay_delay_min") if member.get("role") == "standby" else 0
     return f", {minutes} min delay" if minutes else ""
+
+
+def _marks(member: dict[str, Any]) -> str:
+    marks = {"drained": ", [yellow]drained[/]", "differs": ", [red]data differs[/]"}
+    return "".join(text for field, text in marks.items() if member.get(field))
 
 
 def _written_by(lease: dict[str, Any] | None) -> str:

@@ -325,6 +325,7 @@ class NodeReport:
     hears_partner: bool = False  # its last request there was answered
     no_room: str = ""  # why its clone waits for space
     needs_bytes: int = 0  # of free space on its data volume, for that clone
+    differs: str | None = None  # how its data differs (S12); empty: not known to; None: older agent
 
     @property
     def accepts_writes(self) -> bool:

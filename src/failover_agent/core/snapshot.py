@@ -96,6 +96,7 @@ class Snapshot:
     nofailover: bool = False
     replay_delay_min: int = 0  # of a delayed standby
     stands_back: bool = False  # in cooldown after a failure: other nodes go first
+    differs: str = ""  # how this node's data differs from the others', if it is marked (S12)
     priority: int = 0
     reaches_ec2: bool = False
     health: Health = WELL

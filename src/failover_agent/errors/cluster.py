@@ -104,6 +104,18 @@ class ReinitFailed(AgentError):
     )
 
 
+class DataDiffers(AgentError):
+    """`failoverctl verify` found that a node's data differs. The node is the last choice for a primary."""
+
+    remedy = "Rebuild it with `failoverctl reinit NODE`. If it is the primary, switch over first."
+
+
+class VerifyRefused(AgentError):
+    """`failoverctl verify` cannot begin: there is no primary, or an option does not suit this node."""
+
+    remedy = "`failoverctl status` shows the primary and the standbys. Run `--indexes` on the primary."
+
+
 class PacemakerSilent(AgentError):
     """Pacemaker is not running on this node, or rejects the agent's commands."""
 

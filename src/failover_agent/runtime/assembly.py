@@ -38,6 +38,7 @@ from failover_agent.runtime.role_maintenance import RoleMaintenance
 from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.threads import Workers
 from failover_agent.runtime.upgrades import Upgrades
+from failover_agent.runtime.verification import Verification
 
 
 def _claimants(settings: Settings) -> tuple[str, ...]:
@@ -98,6 +99,7 @@ def build_context(
         restores=Restores(ports.state_notes, keeper, ports.clock, journal),
         upgrades=Upgrades(me, ports.upgrade, ports.state_notes, ports.clock, journal),
         reinit=Reinit(ports.state_notes, journal),
+        verification=Verification(ports.state_notes, journal),
         connection_reset=_connection_reset(ports, settings, journal),
         relay=relay,
         way_out=_egress(ports, settings, journal, generations.has_clients),

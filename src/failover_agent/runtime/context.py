@@ -67,6 +67,7 @@ from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.stream_first import StreamFirst
 from failover_agent.runtime.threads import Workers
 from failover_agent.runtime.upgrades import Upgrades
+from failover_agent.runtime.verification import Verification
 
 
 class NoPooler:
@@ -178,6 +179,7 @@ class AgentContext:
     restores: Restores
     upgrades: Upgrades
     reinit: Reinit
+    verification: Verification
     connection_reset: ConnectionReset
     relay: Relay
     way_out: EgressWatch

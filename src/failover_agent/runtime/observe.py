@@ -116,6 +116,7 @@ class Observer:
             waiting_for_wrong_primary_s=self._time_wrong_primary(seen),
             replay_delay_min=self._context.settings.replay_delay_min,
             unasked_s=self._context.restores.unheard_s(),
+            differs=self._context.verification.differs,
             reinit_epoch=self._context.reinit.open_epoch(),
             reinit_single_copy=self._context.reinit.request.single_copy,
         )

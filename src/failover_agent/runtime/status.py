@@ -162,7 +162,7 @@ def _member(member: Member, report: NodeReport | Unknown, primary: Server | None
     if isinstance(report, Unknown):
         return row | {"why": report.why}
     row |= {"version": report.version, "certificates_expire_at": dict(report.certificates)} | _health(report)
-    row["drained"] = report.drained
+    row |= {"drained": report.drained, "differs": report.differs}
     row |= {"leader": True} if report.leads else {}
     row |= {"no_room": report.no_room, "needs_bytes": report.needs_bytes} if report.no_room else {}
     server = report.server

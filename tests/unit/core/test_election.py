@@ -13,6 +13,7 @@ LAG_LIMIT = 100
 CRITERIA = {
     "stands_back": (False, True),
     "received_lsn": (500, 450),
+    "differs": (False, True),
     "full": (False, True),
     "reaches_ec2": (True, False),
     "replayed_lsn": (440, 430),
@@ -42,7 +43,7 @@ def test_the_first_criterion_that_differs_decides_whatever_the_later_ones_say(cr
     ("change", "is_elected"),
     [
         ({}, True),
-        ({"stands_back": True, "full": True}, True),
+        ({"stands_back": True, "full": True, "differs": True}, True),
         ({"server": replace(STANDBY, received_lsn=400)}, True),
         ({"server": replace(STANDBY, received_lsn=399)}, False),
         ({"server": replace(STANDBY, system_identifier="s2")}, False),

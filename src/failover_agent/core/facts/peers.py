@@ -148,6 +148,7 @@ def myself(s: Snapshot) -> Candidate:
         hung=health.hung,
         full=health.full,
         stands_back=s.stands_back,
+        differs=bool(s.differs),
     )
 
 
@@ -173,6 +174,7 @@ def candidate_of(r: NodeReport) -> Candidate:
         r.health.hung,
         r.health.full,
         r.stands_back,
+        None if r.differs is None else bool(r.differs),
     )
 
 

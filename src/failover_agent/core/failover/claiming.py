@@ -129,15 +129,16 @@ def _whose_turn(s: Snapshot, item: LeaseItem) -> str:
 
 
 def _rank(s: Snapshot, of: Sealed) -> tuple[object, ...]:
-    """Rank a sealed member: nodes in cooldown last, otherwise the most advanced first. Names do not count.
+    """Rank a sealed member: last those whose data differs or that are in cooldown, else the most advanced.
 
-    Among equals, a node without a report comes last.
+    Each has every acknowledged commit. Among equals, one without a report comes last. Names do not count.
     """
     ahead, report = (-of.timeline, -of.lsn), s.report_of(of.name)
     if of.name != s.me.name and report is None:
-        return (False, *ahead, True)
+        return (False, False, *ahead, True)
     candidate = o.candidate_of(report) if report is not None else o.myself(s)
-    return (candidate.stands_back, *ahead, False, *preference(candidate, o.last_holders_az(s))[:-1])
+    last = (bool(candidate.differs), candidate.stands_back)
+    return (*last, *ahead, False, *preference(candidate, o.last_holders_az(s))[:-1])
 
 
 def _why_not_intact(s: Snapshot, item: LeaseItem) -> str:

@@ -6,8 +6,8 @@ total, with the name as the last criterion, so the order of the reports never ma
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, replace
 
 from failover_agent.core.lease.promises import anybody_may_claim
 from failover_agent.core.model import LeaseItem, Server, ServerState, Unknown
@@ -28,6 +28,7 @@ class Candidate:
     hung: bool = False  # its storage is hung
     full: bool = False
     stands_back: bool = False  # in cooldown: it has just released the lease after a failure
+    differs: bool | None = False  # its data does (S12); None: its agent is too old to know of such marks
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +99,10 @@ def elect(
     """Choose among `candidates`; `prefer_az` is the last holder's, which is close to the clients."""
     everybody = sorted(candidates, key=lambda c: c.name)
     reasons = {c.name: unfit(c, lease, lag_limit_bytes) for c in everybody}
-    fit = sorted((c for c in everybody if not reasons[c.name]), key=lambda c: _rank(c, lease, prefer_az))
+    fit = [c for c in everybody if not reasons[c.name]]
+    if any(c.differs is None for c in fit):  # it ranks without marks, and two nodes could wait for each other
+        fit = [replace(c, differs=False) for c in fit]
+    fit.sort(key=lambda c: _rank(c, lease, prefer_az))
     if not fit:
         return Verdict("", tuple(reasons.items()))
     best = fit[0]
@@ -108,10 +112,16 @@ def elect(
     return Verdict(best.name, tuple(reasons.items()))
 
 
+def elect_successor(candidates: Collection[Candidate], lease: LeaseItem, lag_limit_bytes: int) -> str:
+    """Choose the target of a handover. It gets every commit, so a node whose data differs comes last."""
+    intact = [c for c in candidates if not c.differs]
+    return elect(intact, lease, lag_limit_bytes).winner or elect(candidates, lease, lag_limit_bytes).winner
+
+
 def _rank(c: Candidate, lease: LeaseItem, prefer_az: str) -> tuple[object, ...]:
-    """Return the sort key: not in cooldown, most WAL received, then `preference`."""
+    """Return the sort key: not in cooldown, most WAL received, data not known to differ, `preference`."""
     assert isinstance(c.server, Server), "only fit candidates are ranked"
-    return (c.stands_back, -on_the_line(c.server, lease), *preference(c, prefer_az))
+    return (c.stands_back, -on_the_line(c.server, lease), bool(c.differs), *preference(c, prefer_az))
 
 
 def preference(c: Candidate, prefer_az: str) -> tuple[bool, bool, int, bool, int, str]:
@@ -128,4 +138,6 @@ def _behind(other: Candidate, best: Candidate, lease: LeaseItem) -> str:
     most, less = on_the_line(best.server, lease), on_the_line(other.server, lease)
     if less < most:
         return f"{best.name} has received {show(most)}, it has {show(less)}"
+    if other.differs and not best.differs:
+        return f"its data differs, and {best.name} has as much WAL"
     return f"{best.name} has as much WAL and ranks higher"

@@ -22,7 +22,7 @@ FOLLOWED_S = 5.0  # a standby still counts as following after a streaming gap th
 
 NEVER = -1_000_000  # Pacemaker's -INFINITY
 ACCEPTED, OFFERED, HOLDS, FIRST = 3000, 2000, 1000, 800  # scores; each far above those after it
-PER_NAME, LAST, BEHIND = 10, 50, 400
+PER_NAME, LAST, DIFFERS, BEHIND = 10, 50, 200, 400
 
 STRANDED_S = 15.0  # no promotion for this long: the fenced node may be the one that is needed
 
@@ -75,9 +75,10 @@ def score(s: Snapshot) -> int:
     if _is_offered(s):
         return OFFERED
     rank = sorted(m.name for m in (s.me, *s.others)).index(s.me.name)
+    own = FIRST - PER_NAME * rank - (DIFFERS if s.differs else 0)  # more WAL still counts for more (S12)
     if _lets_others_go_first(s):
-        return FIRST - BEHIND - PER_NAME * rank
-    return FIRST + LAST if _may_go_on(s) else FIRST - PER_NAME * rank
+        return own - BEHIND
+    return FIRST + LAST if _may_go_on(s) else own
 
 
 def why_not(s: Snapshot) -> str:

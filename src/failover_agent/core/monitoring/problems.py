@@ -20,6 +20,7 @@ from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import (
     AgentError,
     CommitsWait,
+    DataDiffers,
     HalfRewoundDirectory,
     NetworkUnreachable,
     NodeAlarm,
@@ -42,8 +43,25 @@ def problems(s: Snapshot, cluster: str) -> tuple[AgentError, ...]:
     """Return every problem that needs an operator's attention."""
     at_risk = logical_loss.errors(logical_loss.logical_slots_at_risk(s))
     here = (*_of_the_data(s), *_of_the_sync_set(s), *_alarms(s))
-    here = (*here, *_of_the_archive(s.archiving), *regions.problems(s))
+    here = (*here, *_of_the_archive(s.archiving), *regions.problems(s), *_of_differing_data(s))
     return (*_of_the_lease(s, cluster), *_of_nobody(s), *pausing.problem(s), *here, *at_risk)
+
+
+def _of_differing_data(s: Snapshot) -> tuple[AgentError, ...]:
+    """Report every marked node, so that a check of any one node shows it."""
+    marks = {s.me.name: s.differs} | {r.name: r.differs or "" for r in s.fresh()}
+    holder = item.last_holder if (item := s.item()) else ""
+    first = "It is the primary: check the rows on a standby, and switch over. Then run"
+    return tuple(
+        DataDiffers.about(
+            f"data of {name}",
+            value=why,
+            expected="the same data on every node",
+            hint=f"{first if name == holder else 'Run'} `failoverctl reinit {name}`.",
+        )
+        for name, why in sorted(marks.items())
+        if why
+    )
 
 
 def _of_the_archive(archiving: Archiving | None) -> tuple[AgentError, ...]:

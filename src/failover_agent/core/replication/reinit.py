@@ -108,6 +108,8 @@ def consequences(s: Snapshot) -> list[str]:
         )
     elif me in item.sync.members:
         found.append(f"{me} leaves the synchronous standbys until it streams again")
+    if (source := o.serving_holder(s)) and source.differs:
+        found.append(f"the data of {source.name} may be damaged, and {me} would copy that: {source.differs}")
     if s.replay_delay_min:
         found.append(f"{me} is a delayed standby: it can no longer restore to a time before the new copy")
     if item.paused:

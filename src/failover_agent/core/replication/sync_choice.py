@@ -45,6 +45,7 @@ class Standby:
     fit: bool  # may claim, streams on the epoch's timeline, has flushed the promotion LSN (S2), stays (S5)
     silent_s: float = 0.0  # for how long it has not streamed
     drained: bool = False  # about to stop (S10)
+    differs: bool = False  # its data does (S12)
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,7 +82,8 @@ def choose(
         for s in everybody
         if (s.fit and s.silent_s == 0) or (s.name in present.members and s.fit and s.silent_s < leave_after_s)
     ]
-    chosen = _spread(az, [s for s in usable if not s.drained], present, most)
+    needed = least_acknowledgements(len(everybody), most) if mode == "strict" else 1
+    chosen = _spread(az, _intact_first(az, [s for s in usable if not s.drained], needed), present, most)
     if mode == "quorum":
         return Choice(waits(chosen, acknowledgements(len(chosen))), enough=True, waiting_for=())
     if len(chosen) < least_acknowledgements(len(everybody), most):
@@ -92,6 +94,16 @@ def choose(
 def least_acknowledgements(standbys: int, most: int = MOST_MEMBERS) -> int:
     """Return the minimum k in strict mode for this many configured standbys, reachable or not."""
     return acknowledgements(min(standbys, most))
+
+
+def _intact_first(az: str, usable: list[Standby], needed: int) -> list[Standby]:
+    """Leave out the standbys whose data differs, if the others protect commits as well (S12).
+
+    A member may be the only one that has a commit, and then it has to become the primary.
+    """
+    streaming = [s for s in usable if not s.differs and s.silent_s == 0]
+    spans_zones = any(s.az != az for s in streaming) or all(s.az == az for s in usable)
+    return [s for s in usable if not s.differs] if len(streaming) >= needed and spans_zones else usable
 
 
 def _spread(az: str, usable: list[Standby], present: CommitQuorum, most: int) -> list[str]:

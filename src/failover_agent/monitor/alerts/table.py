@@ -11,6 +11,7 @@ from failover_agent.monitor.alerts import (
     replicas,
     rotations,
     storage,
+    verification,
 )
 from failover_agent.monitor.alerts.alert import Alert
 
@@ -394,6 +395,6 @@ _TABLE = (
         shared=True,
     ),
 )
-_FEATURES = (pending_updates, rotations, ldap_sync, storage, replicas, migration, partner)
+_FEATURES = (pending_updates, rotations, ldap_sync, storage, replicas, migration, partner, verification)
 ALERTS: dict[str, Alert] = {alert.name: alert for alert in _TABLE}
 ALERTS |= {alert.name: alert for feature in _FEATURES for alert in feature.ALERTS}

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from failover_agent.core.facts.peers import candidate_of
-from failover_agent.core.failover.election import Candidate, elect, unfit
+from failover_agent.core.failover.election import Candidate, elect_successor, unfit
 from failover_agent.core.failover.seals import have_every_commit
 from failover_agent.core.model import LeaseItem, NodeReport, Server, ServerState, Unknown
 from failover_agent.core.replication.lsn import show
@@ -167,7 +167,7 @@ def assess(context: AgentContext, to: str) -> tuple[str, dict[str, str]]:
         return "", reasons
     lease, limit = _at_my_end(context, mine.item), context.settings.lag_limit_bytes
     reasons |= {candidate.name: unfit(candidate, lease, limit) for candidate in streaming}
-    return elect(streaming, lease, limit).winner, reasons
+    return elect_successor(streaming, lease, limit), reasons
 
 
 def _why_not_streaming(report: NodeReport, me: str) -> str:
@@ -211,12 +211,16 @@ def recover_primary(
 
 
 def _successor(context: AgentContext) -> str:
-    """Return the best standby that has received all WAL on this node's disk, or "" if there is none."""
+    """Return the best standby that has received all WAL on this node's disk, or "" if there is none.
+
+    A restart in place is better than a standby whose data differs (S12).
+    """
     end = context.ports.postgres.wal_end()
     if isinstance(end, Unknown):
         context.journal.problem("reading the end of the WAL", end)
         return ""
-    names = [h.report.name for h in context.fresh_heard() if _may_inherit(h.report, context.me)]
+    reports = (heard.report for heard in context.fresh_heard())
+    names = [r.name for r in reports if _may_inherit(r, context.me) and not r.differs]
     mine = context.keeper.mine()
     if mine is None or not mine.item.sync.k:
         return best_of(context, wait_for(context, names, end, LAST_BYTES_S))
@@ -237,7 +241,7 @@ def _has_the_commits(context: AgentContext) -> str:
     if mine.item.mode == "strict" and len(streaming) <= mine.item.sync.k:
         return ""  # its commits would wait for this node's rewind; restarting here is faster
     fit = have_every_commit(mine.item, syncs, streaming)
-    return best_of(context, [r for r in streaming if r.name in fit])
+    return best_of(context, [r for r in streaming if r.name in fit and not r.differs])
 
 
 def best_of(context: AgentContext, reports: list[NodeReport]) -> str:
@@ -245,7 +249,7 @@ def best_of(context: AgentContext, reports: list[NodeReport]) -> str:
     mine = context.keeper.mine()
     if not reports or mine is None:
         return ""
-    return elect([candidate_of(r) for r in reports], mine.item, context.settings.lag_limit_bytes).winner
+    return elect_successor([candidate_of(r) for r in reports], mine.item, context.settings.lag_limit_bytes)
 
 
 def _may_inherit(report: NodeReport, me: str) -> bool:

@@ -188,7 +188,8 @@ class SyncSetManager:
                 silent_s = math.inf
             fit = member.name not in leaving and self._fits(seen, member.name, mine, looked, promoted_at)
             report = seen.report_of(member.name)
-            found.append(Standby(member.name, member.az, fit, silent_s, bool(report and report.drained)))
+            drained, differs = bool(report and report.drained), bool(report and report.differs)
+            found.append(Standby(member.name, member.az, fit, silent_s, drained, differs))
         return found
 
     def _has_failed(self, seen: Snapshot, name: str, looked: SyncSeen, silent_s: float, now: float) -> bool:

@@ -1,0 +1,46 @@
+"""The mark of a node whose data differs, and the request to check it after a rewind (S12).
+
+The comparison itself runs in another process: see `failover_agent.verify`.
+"""
+
+from __future__ import annotations
+
+import threading
+
+from failover_agent.errors import AgentError
+from failover_agent.ports import StateFiles
+from failover_agent.runtime.journal import Journal
+
+MARK = "differs"
+DUE = "verify-due"  # failover-verify.service runs while this state file exists
+
+
+class Verification:
+    def __init__(self, notes: StateFiles, journal: Journal) -> None:
+        self._notes = notes
+        self._journal = journal
+        self._lock = threading.Lock()
+        self.checkpointing = threading.Lock()
+        self.differs = str((notes.load(MARK) or {}).get("why", ""))  # how; empty: it is not marked
+
+    def mark(self, why: str) -> None:
+        """Raises AgentError. The mark holds in this run even if its state file cannot be written."""
+        with self._lock:
+            self.differs = why
+            self._journal.event("data-differs", why=why)
+            self._notes.save(MARK, {"why": why})
+
+    def clear(self, because: str) -> None:
+        """Remove the mark, if there is one. Raises AgentError."""
+        with self._lock:
+            if self.differs:
+                self._notes.forget(MARK)
+                self.differs = ""
+                self._journal.event("data-differs-over", because=because)
+
+    def rewound(self, at: float) -> None:
+        """Request a check. The mark stays, because a rewind copies only what has changed."""
+        try:
+            self._notes.save(DUE, {"rewound_at": at})
+        except AgentError as error:
+            self._journal.problem("requesting the check after the rewind", error)

@@ -1,0 +1,174 @@
+"""A node whose data differs is the last choice for a primary, but that never costs a commit (S12)."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+from tests.support.quorum import nothing_is_lost, three
+from tests.support.requests import give
+from tests.support.world import World
+
+from failover_agent.core.failover.election import Candidate, elect, elect_successor
+from failover_agent.core.failover.pacemaker import score
+from failover_agent.core.model import Holder, LeaseItem, Mode, NodeReport, Server, ServerState
+from failover_agent.core.replication.quorum import NOBODY
+from failover_agent.core.replication.sync_choice import Standby, choose
+from failover_agent.core.requests import Impossible
+from failover_agent.json_values import decode, encode
+from failover_agent.runtime.verification import DUE
+
+MODES = ("async", "quorum", "strict")
+ITEM = LeaseItem("c", "s1", Holder("db1", "i-1", "n"), 7, "t", 6, 1, 500)
+WHY = "stale page at block 2 of public.t"
+
+
+def mark(world: World, name: str, step: str = "mark") -> None:
+    assert give(world.nodes["db1"].agent, "verify", name=name, step=step, why=WHY)["ok"]
+    world.run(10)
+
+
+def differs(world: World, name: str) -> str | None:
+    return world.nodes[name].agent.report().differs
+
+
+def replace_primary(world: World, *serving: str) -> str:
+    world.power_off("db1")
+    world.run_until(lambda: any(world.nodes[name].agent.report().serving for name in serving))
+    return world.primary()
+
+
+@pytest.mark.parametrize("marked", ["db2", "db3"])
+@pytest.mark.parametrize("mode", ["async", "quorum"])
+def test_the_other_standby_takes_over(mode: Mode, marked: str) -> None:
+    world = three(mode)
+    mark(world, marked)
+
+    assert replace_primary(world, "db2", "db3") != marked
+    assert mode == "async" or nothing_is_lost(world)
+
+
+@pytest.mark.parametrize("mode", ["async", "quorum"])
+def test_it_takes_over_if_no_other_standby_is_left(mode: Mode) -> None:
+    world = three(mode)
+    mark(world, "db2")
+    world.power_off("db3")
+    world.run(30)
+
+    assert replace_primary(world, "db2") == "db2"
+    assert mode == "async" or nothing_is_lost(world)
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_a_switchover_chooses_it_only_if_there_is_no_other(mode: Mode) -> None:
+    world = three(mode)
+    targets = []
+    for name in ("db2", "db3"):
+        mark(world, name)
+        targets.append(give(world.nodes["db1"].agent, "switchover-check", to="")["target"])
+
+    assert targets == ["db3", "db2"]
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_a_crashed_primary_restarts_rather_than_hand_over_to_it(mode: Mode) -> None:
+    world = three(mode)
+    for name in ("db2", "db3"):
+        mark(world, name)
+
+    world.postmaster_dies("db1")
+    world.run(20)
+
+    assert world.primary() == "db1"
+
+
+def test_the_mark_shows_everywhere_outlasts_a_reboot_and_ends_with_a_rebuild() -> None:
+    world = three("quorum")
+    mark(world, "db3")
+    world.power_off("db3")
+    world.power_on("db3")
+    world.run(20)
+
+    for node in world.nodes.values():
+        status = node.agent.cluster()
+        assert [member["differs"] for member in status["members"]] == ["", "", WHY]
+        assert [(p["error"], p["object"]) for p in status["problems"]] == [("DataDiffers", "data of db3")]
+    assert world.lease().sync.members == ("db2",)
+
+    assert give(world.nodes["db1"].agent, "reinit", name="db3", step="begin")["ok"]
+    world.run_until(lambda: world.lease().sync.members == ("db2", "db3"))
+    world.power_off("db3")
+    world.power_on("db3")
+    assert differs(world, "db3") == ""
+
+
+def test_a_rewind_keeps_the_mark_and_asks_for_a_check() -> None:
+    world = three("quorum")
+    mark(world, "db1")
+    warnings = give(world.nodes["db1"].agent, "reinit", name="db3", step="check")["warnings"]
+    assert any(WHY in warning for warning in warnings), "a rebuild would copy the damage"
+
+    replace_primary(world, "db2", "db3")
+    world.postgres("db1").disk.end += 1000  # WAL that no standby has received
+    world.power_on("db1")
+    world.run_until(world.is_healthy)
+
+    assert differs(world, "db1") == WHY
+    assert [name for name, node in world.nodes.items() if node.state_notes.load(DUE)] == ["db1"]
+    mark(world, "db1", "clear")
+    assert differs(world, "db1") == ""
+
+
+@pytest.mark.parametrize("words", [{"name": "db9", "step": "clear"}, {"name": "db2", "step": "forget"}])
+def test_an_unknown_node_or_step_is_refused(words: dict[str, str]) -> None:
+    with pytest.raises(Impossible):
+        give(three("async").nodes["db1"].agent, "verify", **words)
+
+
+def standby(name: str, received_lsn: int, differs: bool | None) -> Candidate:
+    return Candidate(name, "az", Server(ServerState.STANDBY, "s1", 1, received_lsn), differs=differs)
+
+
+def test_more_wal_wins_an_election_but_not_a_handover_which_loses_none() -> None:
+    candidates = [standby("a", 500, True), standby("b", 499, False)]
+
+    assert (elect(candidates, ITEM, 100).winner, elect_successor(candidates, ITEM, 100)) == ("a", "b")
+
+
+def test_beside_an_older_agent_an_election_ends_as_that_agent_expects() -> None:
+    """Otherwise each of the two would wait for the other's claim."""
+    plain = encode(NodeReport("b", "az", "i-b", Server(ServerState.STANDBY), 7, False, differs=""))
+    del plain["differs"]
+    assert decode(NodeReport, plain).differs is None
+    candidates = [standby("a", 500, True), standby("b", 500, None)]
+
+    assert (elect(candidates, ITEM, 100).winner, elect_successor(candidates, ITEM, 100)) == ("a", "b")
+
+
+def test_under_pacemaker_it_scores_below_an_equal_standby_and_above_one_that_is_behind() -> None:
+    world = three("async")
+    first, second = (world.nodes[name].agent.loop.seen for name in ("db2", "db3"))
+    assert first is not None
+    assert second is not None
+
+    assert score(first) > score(second) > score(first.but(differs=WHY)) > score(second.but(stands_back=True))
+
+
+INTACT, MARKED = Standby("db2", "b", fit=True), Standby("db3", "c", fit=True, differs=True)
+
+
+@pytest.mark.parametrize("mode", ["quorum", "strict"])
+@pytest.mark.parametrize(
+    ("other", "members"),
+    [
+        (INTACT, {"db2"}),
+        (replace(INTACT, silent_s=1), {"db3"}),
+        (replace(INTACT, drained=True), {"db3"}),
+        (replace(INTACT, az="a"), {"db3"}),
+        (replace(INTACT, differs=True), {"db2", "db3"}),
+    ],
+)
+def test_it_acknowledges_commits_only_if_the_others_would_protect_them_less(
+    mode: Mode, other: Standby, members: set[str]
+) -> None:
+    assert set(choose(mode, "a", [other, MARKED], NOBODY, 10).wanted.members) == members
