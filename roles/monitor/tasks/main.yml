@@ -3,6 +3,7 @@
 #   /etc/failover-monitor               settings, certificate and key
 #   failover-monitor.service            runs from the agent's release; its data is in /var/lib/failover-monitor
 #   failover-schedule.timer, .service   start a scheduled switchover
+#   failover-verify.timer, .service     compare files and sizes after a rewind
 #   primacy_monitor                     a system user and, with pg_monitor, a database role
 - name: Create the monitor's user
   ansible.builtin.user:
@@ -48,6 +49,9 @@
 
 - name: Install the timer for scheduled switchovers
   ansible.builtin.import_tasks: schedule.yml
+
+- name: Install the timer for the check after a rewind
+  ansible.builtin.import_tasks: after_rewind.yml
 
 - name: Let the autoscaler drain this read replica
   ansible.builtin.include_tasks: replica.yml

@@ -38,6 +38,7 @@ from failover_agent.cli.switchover import switchover
 from failover_agent.cli.take_clients import take_clients
 from failover_agent.cli.top import top
 from failover_agent.cli.upgrade import upgrade
+from failover_agent.cli.verify import verify
 from failover_agent.cli.version import own_version
 from failover_agent.cli.wait import wait
 from failover_agent.core.model import Mode, Stack
@@ -291,6 +292,7 @@ main.add_command(take_clients)
 main.add_command(region)
 main.add_command(top)
 main.add_command(upgrade)
+main.add_command(verify)
 main.add_command(wait)
 
 

@@ -1,0 +1,121 @@
+"""`failoverctl verify`: compares the standbys' data with the primary's, and prints the result."""
+
+from __future__ import annotations
+
+import dataclasses
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from failover_agent import config as configuration
+from failover_agent.cli.control import control_client
+from failover_agent.cli.output import json_option, print_json, report_errors
+from failover_agent.cli.table import in_bytes
+
+if TYPE_CHECKING:
+    from failover_agent.verify.report import Node, Report
+
+EXIT_STATUS = {"equal": 0, "not verified": 1, "differs": 3}
+PROGRESS_EVERY_S = 5.0
+SHOWN_DIFFERENCES = 10
+
+
+@click.command()
+@click.option("--node", "nodes", multiple=True, metavar="NAME", help="Only this standby; may be repeated.")
+@click.option("--quick", is_flag=True, help="Compare only which files exist, and their sizes.")
+@click.option("--indexes", is_flag=True, help="Also run amcheck on the B-tree indexes. Only on the primary.")
+@click.option(
+    "--max-rate",
+    type=click.IntRange(0),
+    default=50,
+    show_default=True,
+    metavar="MIB",
+    help="Read at most this many MiB per second on each node; 0 is no limit.",
+)
+@click.option(
+    "--timeout",
+    type=click.IntRange(1),
+    default=120,
+    show_default=True,
+    metavar="SECONDS",
+    help="How long to wait for a standby's replay, a checkpoint or a lock.",
+)
+@json_option
+@click.pass_obj
+@report_errors
+def verify(
+    path: Path, nodes: tuple[str, ...], quick: bool, indexes: bool, max_rate: int, timeout: int, as_json: bool
+) -> None:
+    """Check that the standbys hold the primary's data, page by page, while clients keep working.
+
+    Run it on any node. It requests up to two checkpoints. A node that differs raises an alert, and is the
+    last choice for a primary until it is rebuilt with `reinit` or passes a full run.
+
+    The exit status is 0 if all is equal, 3 if a node differs or an index is corrupt, and 1 if something could
+    not be verified.
+    """
+    from failover_agent.verify import run
+
+    request = run.Request(nodes, quick, indexes, max_rate << 20, timeout)
+    report = run.verify(run.plan_of(configuration.load(path)), control_client(path), request, ProgressLines())
+    if as_json:
+        print_json({"result": report.result, **dataclasses.asdict(report)})
+    else:
+        click.echo("\n".join(lines(report)))
+    sys.exit(EXIT_STATUS[report.result])
+
+
+class ProgressLines:
+    """Prints each new step to standard error, and then its progress every few seconds."""
+
+    def __init__(self) -> None:
+        self._step, self._shown_at = "", 0.0
+
+    def __call__(self, step: str, done_bytes: int, total_bytes: int) -> None:
+        if step != self._step or time.monotonic() - self._shown_at >= PROGRESS_EVERY_S:
+            self._step, self._shown_at = step, time.monotonic()
+            share = f": {100 * done_bytes // total_bytes} % of {in_bytes(total_bytes)}" if total_bytes else ""
+            click.echo(f"{step}{share}", err=True)
+
+
+def lines(report: Report) -> Iterator[str]:
+    primary = report.primary
+    if report.files:
+        what = "the sizes of " if report.quick else ""
+        yield f"compared {what}{report.files} files ({in_bytes(report.size_bytes)}) of {primary.name}"
+    if not report.standbys:
+        yield f"{primary.name} has no standby to compare with"
+    for node in report.standbys if primary.state == "equal" else (primary, *report.standbys):
+        yield from _of_node(node, is_primary=node is primary)
+    if found := report.indexes:
+        yield f"amcheck passed {found.checked} indexes on {primary.name}"
+        for state, problems in (("is corrupt", found.corrupt), ("was not checked", found.not_checked)):
+            for one in problems:
+                index = f"index {one.index} in " if one.index else ""
+                yield f"{index}database {one.database} {state}: {one.why}"
+        if found.corrupt:
+            yield "HINT: Run REINDEX INDEX CONCURRENTLY for each corrupt index. The standbys replay it."
+
+
+def _of_node(node: Node, is_primary: bool) -> Iterator[str]:
+    if node.state == "equal":
+        yield f"{node.name}: equal" + (f" up to {node.up_to}" if node.up_to else "")
+    elif node.state == "not verified":
+        yield f"{node.name}: not verified: {node.why}"
+    else:
+        yield f"{node.name}: {'the primary lacks data that a standby has' if is_primary else 'differs'}"
+        yield from (f"  {one}" for one in node.differences[:SHOWN_DIFFERENCES])
+        if len(node.differences) > SHOWN_DIFFERENCES:
+            yield f"  and at least {len(node.differences) - SHOWN_DIFFERENCES} more files"
+        first = (
+            "Rebuild no standby from it. Check the rows on both, switch over, then run"
+            if is_primary
+            else "Run"
+        )
+        yield f"HINT: {first} `failoverctl reinit {node.name}`."
+    if node.not_recorded:
+        yield f"{node.name}: the result is not recorded for alerts and elections: {node.not_recorded}"

@@ -1,0 +1,64 @@
+"""The names of relation files, and the parts in which they are read. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+# Main and init forks. The free space map is not logged, and the visibility map changes without a new LSN.
+NAME = r"\d+(_init|\.\d+)?"
+CHUNK_PAGES = 128
+BATCH_PAGES = 512  # in one statement, whose snapshot can hold back a standby's replay for that long
+_OPEN_PAGES = 4  # opening a file counts as reading this much
+_PATH = re.compile(r"(?:global|(?:base|pg_tblspc/(\d+)/[^/]+)/(\d+))/(\d+)(?:(_init)|\.(\d+))?")
+_DEFAULT_TABLESPACE, _GLOBAL_TABLESPACE = 1663, 1664
+
+
+class File(NamedTuple):
+    tablespace: int
+    database: int  # 0: a shared catalog
+    filenode: int
+    is_init: bool  # the init fork of an unlogged relation
+    segment: int
+
+
+class Chunk(NamedTuple):
+    path: str  # below the data directory
+    first: int
+    pages: int
+
+
+def parse(path: str) -> File:
+    found = _PATH.fullmatch(path)
+    assert found, f"{path} was listed as a relation file"
+    tablespace, database, filenode, init, segment = found.groups()
+    default = _DEFAULT_TABLESPACE if database else _GLOBAL_TABLESPACE
+    return File(int(tablespace or default), int(database or 0), int(filenode), bool(init), int(segment or 0))
+
+
+def directory(path: str) -> str:
+    return path.rpartition("/")[0]
+
+
+def chunks(path: str, first: int, end: int) -> Iterator[Chunk]:
+    """Split a range of pages. An empty range gives one chunk, which shows whether the file exists."""
+    for start in range(first, max(end, first + 1), CHUNK_PAGES):
+        yield Chunk(path, start, min(CHUNK_PAGES, end - start))
+
+
+def cost_pages(batch: Iterable[Chunk]) -> int:
+    return sum(max(chunk.pages, _OPEN_PAGES) for chunk in batch)
+
+
+def batches(wanted: Iterable[Chunk]) -> Iterator[list[Chunk]]:
+    batch: list[Chunk] = []
+    pages = 0
+    for chunk in wanted:
+        batch.append(chunk)
+        pages += cost_pages([chunk])
+        if pages >= BATCH_PAGES:
+            yield batch
+            batch, pages = [], 0
+    if batch:
+        yield batch
