@@ -48,11 +48,7 @@ def _claimants(settings: Settings) -> tuple[str, ...]:
 
 
 def build_context(
-    ports: Ports,
-    settings: Settings,
-    fresh_token: Callable[[], str],
-    workers: Workers,
-    journal: Journal,
+    ports: Ports, settings: Settings, fresh_token: Callable[[], str], workers: Workers, journal: Journal
 ) -> AgentContext:
     waker, routes_waker = threading.Event(), threading.Event()
     relay = Relay(ports.store, ports.routes, frozenset(e.vip for e in settings.endpoints), ports.clock)

@@ -5,6 +5,6 @@ MUTANT = Mutant(
     rule="D3",
     wrong="a node's score changes constantly",
     function=pacemaker.score,
-    text="else FIRST - PER_NAME * rank",
-    instead="else FIRST - PER_NAME * rank - int(4 * s.now) % 7",
+    text="else own",
+    instead="else own - int(4 * s.now) % 7",
 )
