@@ -7,6 +7,7 @@ from collections.abc import Callable
 from failover_agent.core.model import LeaseItem, ServerState
 from failover_agent.core.replication.quorum import of_item
 from failover_agent.core.replication.sync_choice import Standby, choose
+from failover_agent.runtime.verification import MARK
 from tests.sim.history import AtEnd, NodeAtEnd
 from tests.sim.host import Host
 from tests.sim.life import VIP
@@ -108,7 +109,8 @@ def _sync_set_is_full(world: World, primary: Host) -> bool:
     item = world.item()
     if item is None or item.mode == "async":
         return item is not None and not item.sync.members
-    everybody = [Standby(h.name, h.az, fit=True) for h in _standbys(world, primary)]
+    marked = {h.name for h in world.in_service() if MARK in h.state_notes.pages}
+    everybody = [Standby(h.name, h.az, True, differs=h.name in marked) for h in _standbys(world, primary)]
     wanted = choose(item.mode, primary.az, everybody, primary.postgres.shown, 1.0).wanted
     return of_item(item.sync) == primary.postgres.shown == wanted
 

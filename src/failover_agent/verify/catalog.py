@@ -44,7 +44,7 @@ def relations(plan: PostgresPlan, local: Server, paths: Iterable[str]) -> dict[s
     for path in paths:
         by_database.setdefault(files.parse(path).database, []).append(path)
     databases = {oid: (name, is_open) for oid, name, is_open in local.ask(_DATABASES)} | {0: ("", True)}
-    found = {}
+    found: dict[str, Relation] = {}
     for oid in by_database.keys() & databases.keys():
         name, is_open = databases[oid]
         unnamed = dict.fromkeys(by_database[oid], Relation(name))

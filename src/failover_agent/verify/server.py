@@ -140,7 +140,7 @@ class Server:
         """Return the number of pages of each relation file."""
         wanted = f"^{files.NAME}$"
         paths = [f"{one}/{name}" for one in directories for (name,) in self.ask(_NAMES, (one, wanted))]
-        found = {}
+        found: dict[str, int] = {}
         for at in range(0, len(paths), STATS_AT_ONCE):
             rows = self.ask(_SIZES, (paths[at : at + STATS_AT_ONCE],))
             found |= {path: size // self.page_bytes for path, size in rows if size is not None}
