@@ -30,6 +30,7 @@ OUR_TIMERS = (
     "failover-schedule.timer",
     "failover-rotation.timer",
     "failover-storage.timer",
+    "failover-verify.timer",
 )
 AGENT_VENV = Path("/opt/failover-agent/current/venv")
 AWS_S3 = Path("/usr/local/lib/primacy-aws-s3")
@@ -62,6 +63,7 @@ OURS = (
     SYSTEMD / "failover-migration.service",
     SYSTEMD / "failover-schedule.service",
     SYSTEMD / "failover-schedule.service.d",
+    SYSTEMD / "failover-verify.service",
     SYSTEMD / "failover-rotation.service",
     Path("/etc/primacy/rotation.json"),
     Path("/var/lib/primacy-rotation"),
