@@ -88,9 +88,19 @@ SELECT rolname, rolcanlogin FROM pg_roles
 """
 # Added to the comment of an IAM login, which the role cannot change, so that a later run knows what it was.
 IAM_MARK = "[Primacy: IAM login]"
+# Comments and other roles stay on the server: their text has the encoding of the database it was typed in.
 PASSWORDS = """
-SELECT rolname, rolcanlogin, rolpassword IS NOT NULL, coalesce(shobj_description(oid, 'pg_authid'), '')
-  FROM pg_authid ORDER BY 1
+SELECT rolname, rolcanlogin, rolpassword IS NOT NULL, is_marked
+  FROM pg_authid, concat(shobj_description(oid, 'pg_authid')) comment,
+       LATERAL (SELECT replace(comment, %s, '') <> comment) AS found (is_marked)
+ WHERE is_marked OR rolname = ANY (%s) ORDER BY 1
+"""
+MARK = """
+DECLARE comment text := shobj_description(quote_ident({role})::regrole, 'pg_authid');
+BEGIN
+  EXECUTE format('COMMENT ON ROLE %I IS %L', {role}, CASE WHEN {is_iam} THEN concat_ws(' ', comment, {mark})
+    ELSE replace(replace(comment, ' ' || {mark}, ''), {mark}, '') END);
+END
 """
 
 
@@ -164,8 +174,9 @@ class Objects:
         Any role may set its own password, which works wherever pg_hba.conf asks for nothing else.
         """
         wishes = {wish["name"]: wish for wish in declared}
-        for name, can_log_in, has_password, comment in self._ask(PASSWORDS, ()):
-            wish, role, was_iam = wishes.get(name, {}), Identifier(name), IAM_MARK in comment
+        found = self._ask(PASSWORDS, (IAM_MARK, [*wishes, *(iam_roles or ())]))
+        for name, can_log_in, has_password, was_iam in found:
+            wish, role = wishes.get(name, {}), Identifier(name)
             is_iam = was_iam if iam_roles is None else name in iam_roles
             if has_password and wish.get("password_file") is None:
                 if was_iam or is_iam or wish.get("password_null"):
@@ -180,8 +191,8 @@ class Objects:
                         " HINT: give it a password_file, or remove it with `attributes: LOGIN PASSWORD NULL`."
                     )
             if is_iam != was_iam:  # last, so that an interrupted run still removes the password
-                text = f"{comment} {IAM_MARK}" if is_iam else comment.replace(IAM_MARK, "")
-                self._do(f"role {name}", SQL("COMMENT ON ROLE {} IS {}").format(role, Literal(text.strip())))
+                block = SQL(MARK).format(role=name, is_iam=is_iam, mark=IAM_MARK).as_string(self._connection)
+                self._do(f"role {name}", SQL("DO {}").format(block))
 
     def database(self, wish: dict[str, Any]) -> None:
         """Create one database, or change its owner. Raises psycopg.Error."""

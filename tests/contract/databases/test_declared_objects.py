@@ -208,3 +208,21 @@ def test_a_former_iam_login_keeps_no_password_of_its_own(
     stored = one(server, "SELECT rolpassword FROM pg_authid WHERE rolname = 'orders'")
     assert module.is_password("declared", stored) if passwords else stored is None
     assert one(server, "SELECT shobj_description('orders'::regrole, 'pg_authid')") == "The shop"
+
+
+def test_names_and_comments_in_another_encoding_neither_stop_a_run_nor_change(
+    module: Any, server: psycopg.Connection[Any]
+) -> None:
+    """Shared catalogs keep text in the encoding of the database in which it was typed."""
+    server.execute("CREATE DATABASE latin TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'")
+    with psycopg.connect(host=server.info.host, user=USER, dbname="latin") as latin:
+        latin.execute(
+            "CREATE ROLE müller; CREATE ROLE sales; COMMENT ON ROLE sales IS 'Café''s 100% $$ zähl'"
+        )
+    comment = "SELECT shobj_description(%s::regrole, 'pg_authid')::bytea"
+    before, declared = one(server, comment, "sales"), [{"name": "sales", "attributes": "LOGIN"}]
+
+    runs = [settle(module, server, roles=declared, iam_roles=iam) for iam in (["sales"], ["sales"], [], [])]
+
+    assert ["role sales" in made for made in runs] == [True, False, True, False]
+    assert one(server, comment, "sales") == before
