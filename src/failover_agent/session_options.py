@@ -30,7 +30,11 @@ _ALWAYS = {
     "lock_timeout": "0",
     "idle_in_transaction_session_timeout": "0",
 }
-_SINCE = {14: {"idle_session_timeout": "0"}, 17: {"transaction_timeout": "0"}}
+# Users' event triggers expect their own search_path, and fail on ours. Only a superuser can turn them off.
+_SINCE = {14: {"idle_session_timeout": "0"}, 17: {"transaction_timeout": "0", "event_triggers": "off"}}
+NO_TRIGGERS = {
+    "session_replication_role": "replica"
+}  # for any version, but it turns off tables' triggers too
 
 
 def settings(more: Mapping[str, object] | None = None, version: int = OLDEST_VERSION) -> dict[str, str]:

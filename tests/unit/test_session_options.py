@@ -77,8 +77,9 @@ def test_options_pin_the_path_and_escape_spaces() -> None:
 def test_a_version_gets_only_the_settings_that_it_has() -> None:
     newer = [set(settings(version=version)) - set(settings()) for version in (13, 14, 16, 17, 18)]
 
-    idle, both = {"idle_session_timeout"}, {"idle_session_timeout", "transaction_timeout"}
-    assert newer == [set(), idle, idle, both, both]
+    idle = {"idle_session_timeout"}
+    every = {*idle, "transaction_timeout", "event_triggers"}
+    assert newer == [set(), idle, idle, every, every]
 
 
 def test_no_file_has_a_copy_of_the_options() -> None:

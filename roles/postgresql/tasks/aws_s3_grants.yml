@@ -8,7 +8,8 @@
     schema: "{{ item.1.schema | default(omit) }}"
     objs: "{{ item.1.objs }}"
     privs: "{{ item.1.privs }}"
-  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options(postgresql__server.query_result[0].version) }}"}
+  environment: # without event triggers
+    PGOPTIONS: "{{ {'session_replication_role': 'replica'} | primacy.primacy.session_options(postgresql__server.query_result[0].version) }}"
   loop: >-
     {{ postgresql_extensions | default([], true) | selectattr('name', 'equalto', 'aws_s3')
     | product([{'type': 'schema', 'objs': 'aws_s3', 'privs': 'USAGE'},

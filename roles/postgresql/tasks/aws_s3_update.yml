@@ -9,13 +9,15 @@
       - >-
         DO $$ BEGIN IF EXISTS ({{ postgresql__s3_outdated }}) THEN
         ALTER EXTENSION aws_s3 UPDATE TO 'next'; ALTER EXTENSION aws_s3 UPDATE TO '1.2'; END IF; END $$
-  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options(postgresql__server.query_result[0].version) }}"}
+  environment: # without event triggers
+    PGOPTIONS: "{{ {'session_replication_role': 'replica'} | primacy.primacy.session_options(postgresql__server.query_result[0].version) }}"
   loop: "{{ postgresql__server.query_result[0].databases }}"
   register: postgresql__s3_updated
   changed_when: postgresql__s3_updated.query_all_results[0] | default([]) | length > 0
   vars:
-    # Other extensions of this name have no foreign server.
+    # Other extensions of this name have no foreign server. The version 'next' is missing until hosts.yml has installed the scripts.
     postgresql__s3_outdated: >-
       SELECT extname FROM pg_extension e JOIN pg_depend d ON d.refclassid = e.tableoid AND d.refobjid = e.oid
       WHERE extname = 'aws_s3' AND d.classid = 'pg_foreign_server'::regclass AND obj_description(d.objid, 'pg_foreign_server')
       IS DISTINCT FROM '{{ lookup('ansible.builtin.file', 'aws_s3/aws_s3--1.2.sql') | regex_search('revision [0-9]+') }}'
+      AND EXISTS (SELECT FROM pg_available_extension_versions WHERE name = extname AND version = 'next')

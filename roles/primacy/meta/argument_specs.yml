@@ -104,8 +104,8 @@ argument_specs:
         choices: [pgpool, pgbouncer, none]
         default: "`pgpool` where `ha_stack` is `pgpool`, else `none`"
         description: >-
-          The connection pooler: `pgpool` (which also sends reads to a standby), `pgbouncer` or `none`. It runs on the hosts of the group
-          `pool` if there is one, otherwise on the database nodes.
+          The connection pooler: `pgpool` (which can send chosen roles' reads to a standby), `pgbouncer` or `none`. It runs on the hosts of
+          the group `pool` if there is one, otherwise on the database nodes.
       primacy_pool_connections:
         type: int
         default: "three quarters of (`postgresql_max_connections` - 20)"

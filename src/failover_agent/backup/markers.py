@@ -21,6 +21,7 @@ from failover_agent.errors import LedgerFailed
 SQL_S = 30.0
 SESSION = session_options.options(
     {
+        **session_options.NO_TRIGGERS,
         "synchronous_commit": "local",
         "lock_timeout": "2s",
         "statement_timeout": "20s",

@@ -37,7 +37,7 @@ SAME_TIMELINE = (
 )
 # That checkpoint is spread over minutes unless one is requested. The request outlasts the statement.
 HURRY = ("-c", "set statement_timeout = '1s'", "-c", "checkpoint")
-SESSION = session_options.options()
+SESSION = session_options.options(session_options.NO_TRIGGERS)
 QUIET = ("--log-level-console=off", "--log-level-stderr=warn")
 SHOWN_FAULTS = 3
 FAULTS_TOLD = ("--log-level-console=info", "--log-level-stderr=off")

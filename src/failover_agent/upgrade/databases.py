@@ -22,14 +22,13 @@ EVENT_TRIGGERS_SINCE = 17  # the setting that disables them
 
 
 def without_event_triggers(version: int) -> dict[str, str]:
-    """Return the setting for our sessions. Users' triggers expect their own search_path, and fail on ours."""
+    """Return the setting for servers and programs that do not get this version's session options."""
     return {"event_triggers": "off"} if version >= EVENT_TRIGGERS_SINCE else {}
 
 
 @contextlib.contextmanager
 def connect(plan: PostgresPlan, database: str = "postgres", **settings: object) -> Iterator[Connection]:
     """Open a session in autocommit mode. Raises PostgresFailed, also for a statement that fails."""
-    settings = {**without_event_triggers(plan.version), **settings}
     try:
         with session.connect(
             plan, APPLICATION, database=database, connect_timeout_s=CONNECT_S, more=settings, autocommit=True

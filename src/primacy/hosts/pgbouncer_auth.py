@@ -14,8 +14,8 @@ import sys
 from typing import Any
 
 ROLE = "primacy_pgbouncer"
-# In addition to the role's options. A new cluster's standbys may still be cloning.
-OPTIONS = " -c statement_timeout=60s -c synchronous_commit=local"
+# In addition to the role's options. A new cluster's standbys may still be cloning. No event trigger fires.
+OPTIONS = " -c statement_timeout=60s -c synchronous_commit=local -c session_replication_role=replica"
 # Never a null secret: PgBouncer would take a placeholder for the password.
 SECRETS = f"""
 SELECT rolname::text, rolpassword FROM pg_catalog.pg_authid

@@ -43,7 +43,7 @@ SELECT datname, datallowconn, CASE WHEN datcollate !~ '^(C|POSIX)([.]|$)' THEN '
 _USED_COLLATIONS = """
 SELECT collname, pg_collation_actual_version(oid) AS version FROM pg_collation WHERE collprovider <> 'd'
    AND oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass)"""
-_OPTIONS = session_options.options({"synchronous_commit": "local"})
+_OPTIONS = session_options.options({**session_options.NO_TRIGGERS, "synchronous_commit": "local"})
 HANDOVER = "primacy_handover"  # the channel on which the pool watches listen
 # The session stays while the watches check who sent it, and the poolers' open transactions end. A stalled
 # logical consumer would block the shutdown checkpoint.

@@ -35,6 +35,14 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid()
 Json = dict[str, Any]
 PERMITTED: Any = SimpleNamespace(why_stop=str, why_failed=str, term=0)
 EXTENSIONS = "SELECT extname, extnamespace::regnamespace::text FROM pg_extension"
+# It works for clients, whose search_path has its table.
+AUDIT = """
+CREATE TABLE public.history (tag text);
+CREATE FUNCTION public.audit() RETURNS event_trigger LANGUAGE plpgsql
+  AS 'BEGIN INSERT INTO history VALUES (tg_tag); END';
+CREATE EVENT TRIGGER audit ON ddl_command_end EXECUTE FUNCTION public.audit()
+"""
+NO_AUDIT = "DROP EVENT TRIGGER audit; DROP FUNCTION public.audit; DROP TABLE public.history"
 
 
 def backups(owned: Owned) -> Settings:
@@ -62,6 +70,9 @@ def test_the_declared_objects_are_created_where_they_belong_once(owned: Owned) -
     )
     play["tasks"] = [play["tasks"][0], objects]
     owned.sql("CREATE SCHEMA extra", "shop", "app")
+    owned.sql(AUDIT, "shop")
+    owned.sql("CREATE DATABASE latin TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'")
+    owned.sql("CREATE DATABASE bücher", "latin")
     declared = {
         "postgresql_version": version(owned),
         "postgresql_roles": [{"name": "report", "attributes": "VALID UNTIL '2099-01-01'"}],
@@ -83,9 +94,12 @@ def test_the_declared_objects_are_created_where_they_belong_once(owned: Owned) -
     assert "changed=0" in owned.play(play, **declared | {"postgresql_extensions": [], "postgresql_roles": []})
     assert "changed=2" in owned.play(play, "--check", **declared)
     assert "SettingHarmsPooledSessions" in owned.play(play, **declared)
-    owned.sql("COMMENT ON SERVER aws_s3 IS NULL", "shop")  # as in the first revision
+    owned.sql("SET search_path = pg_catalog, public; COMMENT ON SERVER aws_s3 IS NULL", "shop")  # revision 1
     assert "changed=2" in owned.play(play, **declared)  # its update, and the grants on its new functions
     assert "changed=0" in owned.play(play, **declared)
+    owned.sql("DROP DATABASE bücher", "latin")
+    owned.sql("DROP DATABASE latin")
+    owned.sql(NO_AUDIT, "shop")
 
     assert dict(owned.sql(EXTENSIONS, "shop")) == {
         "plpgsql": "pg_catalog",
@@ -124,6 +138,7 @@ def test_the_tasks_of_site_yml(owned: Owned) -> None:
     }
     # The exporter's login has no options, and so depends on these being unset.
     owned.sql("ALTER DATABASE postgres RESET local_preload_libraries")
+    owned.sql(AUDIT)
 
     found = results(
         owned,
@@ -134,6 +149,7 @@ def test_the_tasks_of_site_yml(owned: Owned) -> None:
         pgbouncer__password="secret",
     )
 
+    owned.sql(NO_AUDIT)
     assert "shop" in json.loads(found["primacy__node"]["stdout"])["databases"]
     adopted = json.loads(found["adopt__inspected"]["stdout"])["settings"]
     assert (adopted["search_path"], adopted["TimeZone"]) == ("sales, public", "Asia/Tokyo")
@@ -196,7 +212,9 @@ def test_backups_and_restores(owned: Owned) -> None:
 
     runner.check()
     runner.backup("incr")
+    owned.sql(AUDIT)
     markers.note()
+    owned.sql(NO_AUDIT)
 
     assert len(markers.rows()) == 1
     assert "cart" in in_place.warnings(backups(owned))[0]

@@ -43,7 +43,7 @@ def local(plan: PostgresPlan, more: Mapping[str, object] | None = None) -> str:
 
 def unprivileged(version: int, more: Mapping[str, object] | None = None) -> str:
     """Return PGOPTIONS for a role that is not a superuser."""
-    return session_options.options(more, version)
+    return session_options.options({"event_triggers": None, **(more or {})}, version)
 
 
 def connect(
