@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
+from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.rebuild import space
 from failover_agent.core.replication.slots import CreateSlot
 from failover_agent.doctor.partner import slot_room
@@ -91,6 +92,28 @@ def test_unlogged_tables_and_unfinished_clones_do_not_keep_a_clone_from_starting
     with small(pair, pair.spaces / "fast", 30):
         pair.on_db2(lambda: (left.mkdir(), (left / "1").write_bytes(bytes(20 * MIB))))
         pair.copy()
+
+    shutil.rmtree(pair.db2.plan.data_dir)
+
+
+def test_nor_do_temporary_tables(pair: Pair) -> None:
+    with session.connect(pair.db1.plan, "test", autocommit=True) as client:
+        client.execute("CREATE TEMPORARY TABLE sorted TABLESPACE fast AS TABLE public.wide")
+        with small(pair, pair.spaces / "fast", 30):
+            pair.copy()
+
+    shutil.rmtree(pair.db2.plan.data_dir)
+
+
+def test_a_clone_that_failed_for_the_primarys_space_is_tried_again_at_once(pair: Pair) -> None:
+    temporary = pair.db1.plan.data_dir / "base/pgsql_tmp"  # where the primary collects the backup manifest
+    temporary.mkdir(exist_ok=True)
+    with volume(temporary, 1):
+        (temporary / "full").write_bytes(bytes(MIB))
+        with pytest.raises(PostgresFailed):
+            pair.copy()
+
+    pair.copy()
 
     shutil.rmtree(pair.db2.plan.data_dir)
 

@@ -26,6 +26,8 @@ from failover_agent.ports import Progress
 
 INIT_TIMEOUT_S = 300.0
 CLONE_TIMEOUT_S = 24 * 3600.0
+# A line with a severity is the primary's message, about its own volume.
+_NO_SPACE_HERE = re.compile(r"^(?!.*(ERROR|FATAL|PANIC):).*(No space left|Disk quota exceeded)", re.M)
 _BUILTIN_LOCALES_SINCE = 17
 
 # The functions that pg_rewind needs to run without a superuser (see "Notes" in its documentation).
@@ -134,7 +136,7 @@ def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
     if not done.ok:  # the unfinished copy may have filled a volume that the old data still needs
         for copy in (place, *(tablespaces.place_for_copy(at, moment_of(place)) for at in locations)):
             shutil.rmtree(copy, ignore_errors=True)
-    if not done.ok and re.search("No space left on device|Disk quota exceeded", done.err):
+    if not done.ok and _NO_SPACE_HERE.search(done.err):
         raise space.note_outgrown(plan, upstream, locations)
     if is_wrong_password(done.err):
         raise refused(REPLICATOR, upstream, plan.replication_secret, done.err)

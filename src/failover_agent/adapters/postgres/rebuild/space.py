@@ -25,7 +25,8 @@ LEAST_SPARE = 0.02  # for a node that has no choice: the volumes of a nearly ful
 WAL_BYTES = 64 * MIB  # the least that pg_basebackup and the first start need in pg_wal
 OUTGROWN_S = 3600.0  # after a clone has filled a volume, the next waits this long, or for more space
 
-# Bytes by tablespace location, "" being the data directory. They need only the rewind role's functions.
+# Bytes by tablespace location, "" being the data directory, without temporary files and tables.
+# They need only the rewind role's functions.
 _WALK = """
 WITH RECURSIVE own(directory) AS (
   SELECT 'PG_' || %s::text || '_' || catalog_version_no FROM pg_control_system()),
@@ -35,7 +36,7 @@ files(location, path, size, isdir) AS (
   SELECT location, path || '/' || name, stat.size, stat.isdir
   FROM files, own, pg_ls_dir(CASE WHEN files.isdir THEN path END, true, false) name,
    pg_stat_file(path || '/' || name, true) stat
-  WHERE name !~ '^pgsql_tmp' AND name <> directory)
+  WHERE name !~ '^(pgsql_tmp|t[0-9]+_[0-9])' AND name <> directory)
 """
 _TABLESPACES = """
   SELECT pg_tablespace_location(oid), CASE spcname WHEN 'pg_default' THEN 'base'
