@@ -28,6 +28,7 @@ SELECT path, c.oid::int8, c.oid::regclass::text
  WHERE (relpersistence = 'p' OR is_init) AND indisready IS NOT false
 """
 _SETTINGS = {"lock_timeout": "1s", "jit": "off"}
+_BUSY = ("40", "53", "55P03", "57")  # a conflict with recovery, a lack of resources, a lock, a cancellation
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +36,7 @@ class Relation:
     database: str = ""  # empty: a shared catalog, or not known
     name: str = ""  # empty: not known, because the database cannot be queried
     oid: int = 0
-    is_locked: bool = False  # the catalog is, so the answer must wait
+    is_locked: bool = False  # the catalog is locked or busy, so the answer must wait
 
 
 def relations(plan: PostgresPlan, local: Server, paths: Iterable[str]) -> dict[str, Relation]:
@@ -50,11 +51,15 @@ def relations(plan: PostgresPlan, local: Server, paths: Iterable[str]) -> dict[s
         unnamed = dict.fromkeys(by_database[oid], Relation(name))
         try:
             found |= _look_up(plan, name, by_database[oid]) if is_open else unnamed
-        except (pg_errors.LockNotAvailable, pg_errors.SerializationFailure):
-            found |= dict.fromkeys(unnamed, Relation(name, is_locked=True))
-        except psycopg.Error:  # its catalogs may be among the damaged files
-            found |= unnamed
+        except psycopg.Error as error:  # unless it is busy, its catalogs may be among the damaged files
+            found |= dict.fromkeys(unnamed, Relation(name, is_locked=_is_busy(error)))
     return found
+
+
+def _is_busy(error: psycopg.Error) -> bool:
+    """True if the error says nothing about the files. A refused connection has no SQLSTATE."""
+    is_refused = isinstance(error, pg_errors.ConnectionTimeout) or "too many clients" in str(error)
+    return is_refused or (error.sqlstate or "").startswith(_BUSY)
 
 
 def _look_up(plan: PostgresPlan, database: str, paths: list[str]) -> dict[str, Relation]:

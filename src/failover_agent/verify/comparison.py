@@ -170,7 +170,7 @@ class Comparison:
             locked = [path for path, relation in known.items() if _is_locked(path, relation, locks)]
             if not locked:
                 return known
-        standby.why = f"{min(locked)} may differ, but has been locked for {self._nodes.timeout_s:g} s"
+        standby.why = f"{min(locked)} may differ, but has been locked or busy for {self._nodes.timeout_s:g} s"
         return {path: relation for path, relation in known.items() if path not in locked}
 
     def _relations(self, standby: Standby, paths: set[str]) -> dict[str, Relation]:

@@ -9,6 +9,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 import psycopg
 import pytest
@@ -172,3 +173,20 @@ def test_reading_is_throttled_and_reports_its_progress(two: Servers) -> None:
     (began, first, _), (ended, last, total) = steps[0], steps[-1]
     assert first < last == total
     assert (last - first) / (ended - began) <= 20 << 20
+
+
+def test_an_orphaned_file_is_no_difference_while_the_server_has_no_connection_left(two: Servers) -> None:
+    file = two.file("db2", two.path("pg_proc"))
+    orphan = Path(shutil.copy(file, file.with_name("900003")))
+    shutil.chown(orphan, "postgres")
+    with contextlib.ExitStack() as clients:
+
+        def crowd(step: str, *_: int) -> None:
+            with contextlib.suppress(psycopg.OperationalError):
+                while step == "listing files":
+                    clients.enter_context(session(two.primary))
+
+        report = two.verify(progress=crowd, quick=True, timeout_s=3)
+
+    orphan.unlink()
+    assert (report.result, found(report)) == ("not verified", [])
