@@ -39,5 +39,7 @@ class Report:
         states = {node.state for node in (self.primary, *self.standbys) if node.required}
         if "differs" in states or (self.indexes and self.indexes.corrupt):
             return "differs"
+        if not self.indexes and not any(node.required for node in self.standbys):
+            return "not verified"  # nothing was checked
         is_open = "not verified" in states or (self.indexes and self.indexes.not_checked)
         return "not verified" if is_open else "equal"

@@ -213,6 +213,15 @@ def test_a_replica_that_is_off_matters_only_if_it_was_named(three: Servers) -> N
     assert three.verify(nodes=("db3",)).result == "not verified"
 
 
+def test_a_primary_with_nothing_to_compare_is_not_called_equal(three: Servers) -> None:
+    alone = Servers({"db1": three["db1"]})
+    off = Servers({name: three[name] for name in ("db1", "db2")})
+    off.rows["db2"] = {"replica": True, "state": "silent"}
+
+    assert alone.verify().result == off.verify().result == "not verified"
+    assert alone.verify(indexes=True).result == "equal"
+
+
 def test_a_standby_cluster_is_compared_with_the_partners_primary(three: Servers) -> None:
     make_stale(three, "db2")
     pair = Servers({name: three[name] for name in ("db2", "db3")}, holder="db2")
