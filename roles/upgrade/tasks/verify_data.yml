@@ -1,8 +1,13 @@
 ---
 # Runs on the primary. A standby that is held back has the old version, and is compared once it has joined.
-- name: Compare the standbys' data with the primary's
-  ansible.builtin.command:
-    argv: "{{ ['failoverctl', 'verify'] + ['--node'] | product(upgrade__compared) | flatten }}"
+# The timeout is long, because the standbys may still be replaying the rebuilt indexes.
+- name: Compare the standbys' data with the primary's; for the progress, see journalctl -t failover-verify
+  ansible.builtin.shell:
+    cmd: >-
+      failoverctl verify --timeout 900 --max-rate {{ upgrade_verify_max_rate | default(50) | quote }}
+      {{ ['--node'] | product(upgrade__compared) | flatten | map('quote') | join(' ') }}
+      2> >(tee -p >(systemd-cat -t failover-verify) >&2)
+    executable: /bin/bash
   register: upgrade__verified
   changed_when: false
   failed_when: false
@@ -12,9 +17,17 @@
   vars:
     upgrade__compared: "{{ upgrade__serving | difference([inventory_hostname]) | sort }}"
 
+# If an older release began this upgrade, its agents cannot be replaced until the upgrade has ended.
+- name: Report that the standbys' data is not compared
+  ansible.builtin.debug:
+    msg: >-
+      The agents' release has no `failoverctl verify`, so the standbys' data was not compared. HINT: run upgrade_agent.yml, then
+      `primacy ctl verify`.
+  when: "'No such command' in upgrade__verified.stderr | default('')"
+
 - name: Check that the standbys hold the primary's data
   ansible.builtin.assert:
-    that: upgrade__verified.rc | default(1) == 0
+    that: upgrade__verified.rc | default(1) == 0 or 'No such command' in upgrade__verified.stderr | default('')
     quiet: true
     fail_msg: >-
       {{ 'DataDiffers' if upgrade__verified.rc | default(1) == 3 else 'UpgradeUnfinished' }}: PostgreSQL {{ upgrade__version }} serves,

@@ -30,7 +30,7 @@ def ctl(cluster: Cluster, on: str, *words: str) -> dict[str, Any]:
 
 
 def shell(cluster: Cluster, node: str, script: str) -> str:
-    return cluster.lab.execute(node, "sh", "-c", script).strip()
+    return cluster.lab.execute(node, "sh", "-c", script, timeout_s=PATIENCE_S).strip()
 
 
 def marked(cluster: Cluster, on: str) -> list[str]:
