@@ -6,3 +6,4 @@ upgrade_hold_back: ""
 upgrade_join: ""
 upgrade_go_back: ""
 upgrade_remove_old: false
+upgrade_verify_max_rate: 50

@@ -12,3 +12,4 @@ argument_specs:
         type: str
         description: "The cluster's name, to return to the standby that was held back. Every write since the upgrade is lost."
       upgrade_remove_old: {type: bool, description: "After an upgrade, delete the old data directories and packages from the nodes."}
+      upgrade_verify_max_rate: {type: int, description: "MiB per second at which each node reads its data for `verify`; 0 is no limit."}
