@@ -26,7 +26,9 @@ _TABLES = f"""
            EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indimmediate AND
                    CASE c.relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END),
            array(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0
-                    AND NOT attisdropped AND attgenerated = '' ORDER BY attname COLLATE "C")
+                    AND NOT attisdropped AND attgenerated = '' ORDER BY attname COLLATE "C"),
+           array(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0
+                    AND NOT attisdropped AND attgenerated = 's' ORDER BY attname COLLATE "C")
       FROM {RELATIONS} AND c.relkind = 'r' ORDER BY 2, 3"""
 _HAS_OBJECTS = f"""
     SELECT EXISTS (SELECT FROM {RELATIONS} AND x.oid IS NULL) OR EXISTS (SELECT FROM pg_largeobject_metadata)
@@ -47,6 +49,7 @@ class Table:
     identity: str  # pg_class.relreplident
     has_key: bool  # one that logical replication can use
     columns: list[str]  # without generated ones
+    generated: list[str]  # the stored ones, which each side computes for itself
 
     def __str__(self) -> str:
         return f"{self.schema}.{self.name}"
@@ -61,9 +64,10 @@ class Table:
 
     @property
     def checksum(self) -> str:
-        """A query for the number of rows and the sum of their hashes."""
-        hashed = f'hashtextextended(ROW({self.column_list})::text COLLATE "C", 0)'
-        return f"SELECT count(*), sum({hashed}) FROM ONLY {self.quoted}"
+        """A query for the number of rows, the sum of their hashes, and that of their generated columns."""
+        hashed = 'hashtextextended(ROW({})::text COLLATE "C", 0)'.format
+        generated = hashed(", ".join(map(name, self.generated))) if self.generated else "0::bigint"
+        return f"SELECT count(*), sum({hashed(self.column_list)}), sum({generated}) FROM ONLY {self.quoted}"
 
     @property
     def needs_identity(self) -> bool:
@@ -95,6 +99,30 @@ def operator_path(session: Session) -> str:
     return f"SET search_path = {', '.join(['pg_catalog', *sorted(session.column(query))])};"
 
 
+def holding(types: str) -> str:
+    """Return a subquery for the types that a condition on pg_type selects, and all that contain one."""
+    return f"""(
+        WITH RECURSIVE parts (whole, part) AS (
+          SELECT oid, greatest(typbasetype, typelem) FROM pg_type
+          UNION ALL SELECT rngtypid, rngsubtype FROM pg_range
+          UNION ALL SELECT reltype, atttypid FROM pg_class JOIN pg_attribute ON attrelid = oid AND attnum > 0
+                     WHERE oid > 16383),
+        holding (oid) AS (
+          SELECT oid FROM pg_type WHERE {types} UNION SELECT whole FROM parts JOIN holding ON oid = part)
+        TABLE holding)"""
+
+
+def columns_holding(session: Session, *types: str) -> list[str]:
+    """Return the tables' columns with values of these built-in types."""
+    return session.column(
+        f"""SELECT concat_ws('.', nspname, relname, attname) FROM pg_attribute JOIN (
+              SELECT c.oid, nspname, relname FROM {RELATIONS} AND c.relkind IN ('r', 'p')
+                 AND NOT c.relispartition) t ON t.oid = attrelid
+             WHERE attnum > 0 AND atttypid IN {holding("oid < 16384 AND typname = ANY ($1)")} ORDER BY 1""",
+        list(types),
+    )
+
+
 def has_objects(session: Session) -> bool:
     return bool(session.value(_HAS_OBJECTS))
 
@@ -115,9 +143,9 @@ def shape(session: Session) -> str:
 
 
 def databases(server: Server) -> list[str]:
-    """Return what "all databases" means: no templates, not RDS's own, and `postgres` only if it is used."""
+    """Return what "all databases" means: neither initdb's templates nor RDS's own, and `postgres` if used."""
     found = server.session().column("""
-        SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate
+        SELECT datname FROM pg_database WHERE datallowconn AND datname !~ '^template[01]$'
            AND datconnlimit <> -2 AND datname <> 'rdsadmin' ORDER BY 1""")
     return [one for one in found if one != "postgres" or has_objects(server.session(one))]
 

@@ -2,19 +2,33 @@
 
 from __future__ import annotations
 
+import contextlib
 import shutil
 from collections.abc import Iterator
 from dataclasses import replace
 
-from failover_agent.migration import catalog, check_objects, clients, replication, roles
+from failover_agent.migration import (
+    catalog,
+    check_objects,
+    clients,
+    rehearsal,
+    replication,
+    role_copy,
+    roles,
+    settings,
+)
 from failover_agent.migration.errors import MigrationFailed
 from failover_agent.migration.server import OLDEST, Server, Session, name
-from failover_agent.migration.state import Options
+from failover_agent.migration.state import Database, Migration, Options
 from failover_agent.migration.work import Node
 from failover_agent.upgrade.findings import Finding, listed, refusal, warning
 
-# Their errors rest on an estimate or on what other programs do. The others would lose rows or break clients.
-IGNORABLE = ("wal_kept", "disk", "passwords", "sessions", "publications", "triggers", "constraints")
+# Their errors rest on an estimate or on what other programs do, or name a difference that the operator can
+# judge. The others would lose rows or break clients.
+IGNORABLE = (
+    *("wal_kept", "disk", "passwords", "sessions", "publications", "triggers", "constraints"),
+    *("shared_roles", "superusers", "column_order", "built_in", "definitions", "databases"),
+)
 MIB = 2**20
 _LOCALE = "SELECT to_jsonb(d), pg_encoding_to_char(encoding) FROM pg_database d WHERE datname = $1"
 
@@ -31,10 +45,24 @@ def check(node: Node, options: Options) -> tuple[list[str], list[Finding]]:
     try:
         names = list(dict.fromkeys(options.databases)) or catalog.databases(source)
         found = list(_findings(node, options, source, target, names))
+        if all(one.severity == "warning" or one.check in options.ignore for one in found):
+            found += _rehearsed(node, options, names)  # it would only repeat those errors
     finally:
         for server in (source, target or source):
             server.close()
     return names, [replace(one, severity="warning") if one.check in options.ignore else one for one in found]
+
+
+def _dry_work(node: Node, options: Options, names: list[str]) -> rehearsal.DryWork:
+    state = Migration(options, [Database(one, "") for one in names], 0.0)
+    return rehearsal.DryWork(node, node.target(), state)
+
+
+def _rehearsed(node: Node, options: Options, names: list[str]) -> Iterator[Finding]:
+    with contextlib.closing(_dry_work(node, options, names)) as work:
+        work.state.roles = role_copy.survey(work)
+        yield from role_copy.findings(work)
+        yield from rehearsal.findings(work, work.target)
 
 
 def _findings(
@@ -64,14 +92,50 @@ def _findings(
         yield from _connections(session, len(names))
         if target:
             yield from _connections(target.session(), len(names))
-            for role, database, setting in roles.unknown_settings(session, target.session(), names):
+            for role, _, setting, database in roles.unknown_settings(session, target.session(), names):
                 scope = name(role) if role else "ALL"
                 scope += f" IN DATABASE {name(database)}" if database else ""
                 hint = f"ALTER ROLE {scope} RESET {setting};"
                 yield refusal("settings", f"{setting} of role {scope}", "does not exist on the target", hint)
             yield from _room(node, source, target, names)
+        yield from _left_behind(source, names, options)
         for database in names:
             yield from check_objects.findings(source.session(database), target.session() if target else None)
+
+
+def _left_behind(source: Server, names: list[str], options: Options) -> Iterator[Finding]:
+    """Yield the databases and the jobs that stay. The old generation is retired with them."""
+    session, report = source.session(), refusal if options.generation else warning
+    query = """SELECT datname, datallowconn AND has_database_privilege(oid, 'CONNECT') FROM pg_database
+                WHERE datname <> ALL ($1) AND datname NOT IN ('template0', 'rdsadmin')
+                  AND datconnlimit <> -2"""
+    others = dict(session.rows(query, names))
+    for database, is_open in sorted(others.items()):
+        if database in ("postgres", "template1") and not (is_open and _has_objects(source, database)):
+            continue
+        hint = "To move it too, add it with --database."
+        if not options.databases:
+            hint = "It does not allow connections. Allow them to move it."
+        if database == "template1":
+            hint = "Create its objects in the cluster's template1 yourself."
+        yield report("databases", f'database "{database}"', "is left behind", hint)
+    for template in session.column("SELECT datname FROM pg_database WHERE datistemplate"):
+        if template in names:
+            value = "is a template, and CREATE DATABASE cannot copy it while it is replicated"
+            yield warning("databases", f'database "{template}"', value, "Create none from it until `finish`.")
+    home = session.value("SELECT setting FROM pg_settings WHERE name = 'cron.database_name'") or "postgres"
+    if others.get(home):
+        with contextlib.suppress(MigrationFailed):  # pg_hba.conf may admit the role only to what moves
+            yield from check_objects.jobs(source.session(home), names)
+
+
+def _has_objects(source: Server, database: str) -> bool:
+    try:
+        return catalog.has_objects(source.session(database, "look"))
+    except MigrationFailed:  # pg_hba.conf, as above
+        return False
+    finally:
+        source.close_session(database, "look")  # or CREATE DATABASE could not copy it
 
 
 def _setting(session: Session, setting: str) -> int:
@@ -174,6 +238,14 @@ def _privileges(source: Server, names: list[str], options: Options) -> Iterator[
     if options.freeze_schema and not replication.is_administrator(session):
         hint = "Leave --freeze-schema out. `verify` and `switch` still find every change of the schema."
         yield refusal("privileges", f"role {me}", "cannot create event triggers", hint)
+    for database in names if options.reverse else ():
+        there = source.session(database)
+        query = """SELECT pg_get_userbyid(proowner) FROM pg_proc
+                    WHERE pronamespace = to_regnamespace('primacy_subscriber')"""
+        for setting in settings.disturbing(there, owner) if (owner := there.value(query)) else ():
+            remedy = f"ALTER ROLE {name(owner)} IN DATABASE {name(database)} SET {setting}"
+            hint = f"Add --no-reverse, or have a superuser run: {remedy} = '{settings.OF_WORKERS[setting]}'"
+            yield refusal("reverse", f'the setting {setting} of "{database}"', "would stop `back`", hint)
     if options.reverse and not replication.is_administrator(session, "pg_create_subscription"):
         lacking = [one for one in names if not replication.has_helper(source.session(one))]
         if lacking:
@@ -190,11 +262,13 @@ def _logins(source: Session, target: Session, names: list[str]) -> Iterator[Find
     query += " UNION SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = ANY ($1)"
     in_use, me = set(source.column(query, names)), source.value("SELECT session_user")
     present = target.column("SELECT rolname FROM pg_authid WHERE rolcanlogin")
-    for role, found in roles.read(source).items():
-        if "SUPERUSER" in found.attributes and role != me:
-            hint = "If it needs that, run ALTER ROLE … SUPERUSER on the cluster after `finish`."
+    facts, superusers = roles.read(source), target.column("SELECT rolname FROM pg_roles WHERE rolsuper")
+    for role in sorted(roles.names(facts) - {me}):
+        has = {facts.get(roles.Fact(role, "attribute", word)) for word in ("SUPERUSER", "LOGIN")}
+        if "SUPERUSER" in has and role not in superusers:
+            hint = "If it needs that, create it as a superuser on the cluster, or run ALTER ROLE there later."
             yield warning("roles", f"role {role}", "arrives without SUPERUSER", hint)
-        if "LOGIN" in found.attributes and not found.verifier and role not in (*present, me):
+        if "LOGIN" in has and roles.Fact(role, "password") not in facts and role not in present:
             hint = "Declare it with its password in postgresql_roles, and run site.yml."
             value = "would arrive without a password, which is unreadable or not SCRAM"
             yield (refusal if role in in_use else warning)("passwords", f"role {role}", value, hint)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Literal, NamedTuple
 
-from failover_agent.migration import catalog
+from failover_agent.migration import catalog, keyless, replication
 from failover_agent.migration.catalog import RELATIONS
 from failover_agent.migration.errors import MigrationFailed
 from failover_agent.migration.replication import NAME
@@ -13,6 +13,18 @@ from failover_agent.migration.server import Session
 from failover_agent.upgrade.findings import Finding, refusal, warning
 
 _RELATION = f"SELECT n.nspname || '.' || c.relname FROM {RELATIONS}"
+
+_CURRENT_ID = "'txid_current|pg_current_(xact_id|snapshot)'"
+_OF_OIDS = catalog.holding("typtype = 'e' OR oid < 16384 AND typname ~ '^reg'")
+_IDS_HINT = "If a program compares stored ones with new ones, reset its position when the clients move."
+# Code of a table that runs for each of its rows.
+_WITH_CODE = f"""
+    {_RELATION} AND c.relkind = 'r' AND c.relowner NOT IN (SELECT oid FROM pg_roles WHERE rolsuper)
+    AND c.oid IN (
+      SELECT part.refobjid FROM pg_depend part JOIN pg_depend call USING (classid, objid)
+        JOIN pg_proc p ON (call.refclassid, call.refobjid) = ('pg_proc'::regclass, p.oid) AND prolang > 13
+       WHERE part.refclassid = 'pg_class'::regclass
+         AND classid IN ('pg_class'::regclass, 'pg_constraint'::regclass))"""
 
 
 class Trap(NamedTuple):
@@ -74,6 +86,53 @@ TRAPS = (
         f"{_RELATION} AND c.oid IN (SELECT tgrelid FROM pg_trigger WHERE tgenabled IN ('A', 'R'))",
         "has a trigger enabled as ALWAYS or REPLICA, which would fire again for replicated rows",
         "ALTER TABLE … ENABLE TRIGGER … makes it an ordinary one.",
+    ),
+    Trap(
+        "error",
+        "triggers",
+        "SELECT 'event trigger ' || evtname FROM pg_event_trigger WHERE evtenabled IN ('A', 'R')",
+        "is enabled as ALWAYS or REPLICA, and would fire for the migration's own commands",
+        "ALTER EVENT TRIGGER … ENABLE makes it an ordinary one.",
+    ),
+    Trap(
+        "warning",
+        "triggers",
+        """SELECT 'event trigger ' || evtname FROM pg_event_trigger
+            WHERE evtevent = 'login' AND evtenabled = 'O'""",
+        "also fires when the migration logs in to the source",
+        "If it writes to a table, let it skip the migration's role, or the sides differ after the switch.",
+    ),
+    Trap(
+        "warning",
+        "roles",
+        """SELECT what FROM (SELECT 'event trigger ' || evtname, evtowner FROM pg_event_trigger UNION ALL
+                  SELECT 'foreign-data wrapper ' || fdwname, fdwowner FROM pg_foreign_data_wrapper)
+                  o (what, who) WHERE pg_get_userbyid(who) <> 'postgres'""",
+        "needs a superuser as its owner, and will belong to postgres unless its owner is one on the cluster",
+        "Only a superuser can then alter it.",
+    ),
+    Trap(
+        "error",
+        "partitions",
+        f"""{_RELATION} AND c.oid IN (
+              SELECT partrelid FROM pg_partitioned_table WHERE partstrat = 'h' AND (
+                EXISTS (SELECT FROM pg_opclass WHERE oid = ANY (partclass) AND opcintype = 'anyenum'::regtype)
+                OR EXISTS (SELECT FROM pg_attribute WHERE attrelid = partrelid AND attnum = ANY (partattrs)
+                   AND atttypid IN {_OF_OIDS})))""",
+        "is partitioned by the hash of an enum or an OID, so the target would expect its rows elsewhere",
+        "Partition it by LIST, or by the hash of another column.",
+    ),
+    Trap(
+        "warning",
+        "transaction_ids",
+        f"""SELECT 'the default of ' || adrelid::regclass || '.' || attname
+              FROM pg_attrdef JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum)
+             WHERE pg_get_expr(adbin, adrelid) ~ {_CURRENT_ID}
+            UNION ALL SELECT 'function ' || p.oid::regprocedure
+              FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace
+             WHERE {catalog.USER_SCHEMA} AND prosrc ~* {_CURRENT_ID}""",
+        "uses transaction IDs, which are unrelated on the target, and probably lower",
+        _IDS_HINT,
     ),
     Trap(
         "error",
@@ -158,7 +217,9 @@ TRAPS = (
         "warning",
         "tablespaces",
         f"""SELECT 'tablespace ' || spcname FROM pg_tablespace
-             WHERE oid IN (SELECT c.reltablespace FROM {RELATIONS})""",
+             WHERE spcname !~ '^pg_' AND (oid IN (SELECT c.reltablespace FROM {RELATIONS})
+                OR oid IN (SELECT dattablespace FROM pg_database WHERE datname = current_database())
+                OR strpos(current_setting('temp_tablespaces'), spcname) > 0)""",
         "is left behind",
         "Its tables and indexes arrive on the data volume.",
     ),
@@ -179,6 +240,13 @@ TRAPS = (
     ),
     Trap(
         "warning",
+        "origins",
+        "SELECT 'replication origin ' || roname FROM pg_replication_origin WHERE roname !~ '^pg_'",
+        "is left behind",
+        "Create it on the target, and set its position with pg_replication_origin_advance.",
+    ),
+    Trap(
+        "warning",
         "slots",
         "SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE database = current_database()",
         "is left behind",
@@ -189,13 +257,30 @@ TRAPS = (
 
 def findings(source: Session, target: Session | None) -> Iterator[Finding]:
     place = f' in "{source.database}"'
+    if unreadable := list(_unreadable_names(source)):
+        for found in unreadable:
+            yield refusal("locale", found + place, "has a name that is not valid UTF-8", "Rename it.")
+        return
     for trap in TRAPS:
         for found in source.column(trap.query):
             yield Finding(trap.severity, trap.check, found + place, trap.value, trap.hint)
     for table in catalog.replicated(source):
         yield from identity(source, table, (target or source).version)
+    for table in keyless.ambiguous(source):
+        value = "has no key, and values that are equal without being the same, such as 1.0 and 1.00"
+        hint = "Add a primary key. Otherwise a switch compares it while the clients are stopped."
+        yield warning("equal_values", f"{table}{place}", value, hint)
+    for column in catalog.columns_holding(source, "xid", "xid8", "pg_snapshot", "txid_snapshot", "pg_lsn"):
+        value = (
+            "holds transaction IDs or WAL positions, which are unrelated on the target, and probably lower"
+        )
+        yield warning("transaction_ids", column + place, value, _IDS_HINT)
     if target is None:
         return
+    if target.version < 16 or source.value(replication.FORCED_POLICIES):
+        for table in source.column(_WITH_CODE):
+            value = "has functions in constraints or indexes, which logical replication runs as a superuser"
+            yield warning("owners_code", table + place, value, "Read them, unless you trust their owner.")
     available = dict(target.rows("SELECT name, default_version FROM pg_available_extensions"))
     for extension, version in source.rows("SELECT extname, extversion FROM pg_extension ORDER BY 1"):
         what = f"extension {extension}{place}"
@@ -212,6 +297,31 @@ def findings(source: Session, target: Session | None) -> Iterator[Finding]:
     for collation in set(source.column(query)) - set(target.column("SELECT collname FROM pg_collation")):
         hint = "Use an ICU collation, or one made with CREATE COLLATION whose locale the nodes have."
         yield refusal("locale", f"collation {collation}{place}", "does not exist on the target", hint)
+
+
+def _unreadable_names(source: Session) -> Iterator[str]:
+    query = """SELECT DISTINCT convert_to(name, 'SQL_ASCII') FROM (
+                 SELECT nspname FROM pg_namespace UNION ALL SELECT relname FROM pg_class
+                 UNION ALL SELECT attname FROM pg_attribute UNION ALL SELECT proname FROM pg_proc) n (name)"""
+    for name in source.column(query) if source.encoding == "SQL_ASCII" else ():
+        if (shown := name.decode(errors="backslashreplace")).encode() != name:
+            yield shown
+
+
+def jobs(home: Session, databases: list[str]) -> Iterator[Finding]:
+    """Yield pg_cron's jobs for the databases that move, from its own database, which does not."""
+    if home.value("SELECT true FROM pg_extension WHERE extname = 'pg_cron'"):
+        query = """SELECT 'job ' || coalesce(to_jsonb(j) ->> 'jobname', jobid::text) FROM cron.job j
+                    WHERE database = ANY ($1) ORDER BY jobid"""
+        try:
+            found = home.column(query, databases)
+        except MigrationFailed as error:
+            if error.code != "InsufficientPrivilege":
+                raise
+            found = ["any job"]
+        hint = "After the switch, schedule it on the cluster, and unschedule it on the source."
+        for job in found:
+            yield warning("jobs", f'{job} of pg_cron in "{home.database}"', "is left behind", hint)
 
 
 def identity(session: Session, table: catalog.Table, newest: int) -> Iterator[Finding]:

@@ -119,6 +119,8 @@ class ConnectGate:
                 for grantee in database.grantees.keys() & known:
                     option = "WITH GRANT OPTION" if database.grantees[grantee] else ""
                     session.run(f"GRANT {on} TO {name(grantee) if grantee else 'PUBLIC'} {option}")
+                if session.user not in database.grantees:
+                    session.run(f"REVOKE {on} FROM SESSION_USER")  # see `refuse_clients`
 
     def admitted(self, databases: list[str]) -> list[str]:
         """Return the clients' roles that may connect, superusers aside."""

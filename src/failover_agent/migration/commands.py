@@ -57,7 +57,7 @@ def start(node: Node, options: Options) -> Json:
         if answer["ok"]:
             system = target.identity("postgres").partition("/")[0]
             databases = [Database(one, f"{NAME}_{system}_{n}") for n, one in enumerate(answer["databases"])]
-            Store(target).create(Migration(options, databases, time.time()))
+            Store(target).create(Migration(options, databases, time.time(), is_undoable=True))
             standbys_have_all(target.session(), TIMEOUT_S)  # or a failover could orphan the source's slots
         return answer
 

@@ -9,17 +9,30 @@ from __future__ import annotations
 
 import secrets
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from failover_agent.adapters.linux.systemd import looks
-from failover_agent.migration import catalog, replication, roles, schema
+from failover_agent.migration import (
+    catalog,
+    databases,
+    keyless,
+    omitted,
+    owners_code,
+    rehearsal,
+    replication,
+    role_copy,
+    roles,
+    schema,
+)
+from failover_agent.migration.definitions import differences, reading
 from failover_agent.migration.errors import MigrationFailed
 from failover_agent.migration.replication import LAGGING, Subscription
 from failover_agent.migration.server import LOCK_WAIT_MS, POLL_S, Session
 from failover_agent.migration.state import Comparison, Database, Difference
 from failover_agent.migration.work import Work
 
+Sums = tuple[int, ...]
 FRESH_S = 3600.0
 CATCH_UP_S = 60.0
 LONGEST_LAG_S = 3600.0
@@ -38,16 +51,18 @@ _LOCK_WAIT_MS = f"""
 def compare(work: Work, accept_definitions: bool) -> Comparison:
     """Compare roles, schemas and all replicated rows, and record the result."""
     identities, shapes = work.identities(), work.shapes()
+    counts = [keyless.changed_rows(work.publisher.session(name)) for name in work.state.names]
     work.save("comparing roles and schemas")
     found = list(definitions(work, accept_definitions))
     for database in work.state.databases:
         if not any(one.database == database.name and one.repair == "database" for one in found):
             catch_up(work, database)
             skipped = {one.table for one in found if one.database == database.name}
-            found += _rows(work, database, skipped)
+            found += _rows(work, database, skipped, accept_definitions)
             for server in (work.source, work.target):
                 server.close_session(database.name, "snapshot")
-    work.state.comparison = Comparison(time.time(), identities, shapes, tuple(found))
+    changed_rows = {table: count for one in counts for table, count in one.items()}
+    work.state.comparison = Comparison(time.time(), identities, shapes, tuple(found), changed_rows)
     work.save()
     return work.state.comparison
 
@@ -70,7 +85,9 @@ def why_stale(work: Work) -> str:
 
 def definitions(work: Work, accept: bool = False) -> Iterator[Difference]:
     """Yield every difference that can be found without reading rows."""
-    yield from roles.differences(work)
+    if any(database.accepted is None for database in work.state.databases):
+        _adopt(work)
+    yield from role_copy.differences(work)
     options = work.state.options
     for name in () if options.databases else catalog.databases(work.publisher):
         is_left_behind = name not in work.state.names and (
@@ -81,7 +98,8 @@ def definitions(work: Work, accept: bool = False) -> Iterator[Difference]:
     for database in work.state.databases:
         publisher = work.publisher.session(database.name)
         require_slot(work, database)
-        yield from schema.differences(work, database, accept)
+        yield from databases.differences(work, database.name)
+        yield from _objects(work, database, accept)
         if publisher.value("SELECT EXISTS (SELECT FROM pg_largeobject_metadata)"):
             yield Difference(database.name, "large objects", "are not replicated", "manual")
         published = replication.published(publisher)
@@ -89,6 +107,47 @@ def definitions(work: Work, accept: bool = False) -> Iterator[Difference]:
         for table in catalog.replicated(publisher):
             if table.quoted not in published or states.get(table.quoted) != "r":
                 yield Difference(database.name, f"table {table}", "is not replicated", "table", table.quoted)
+
+
+def _objects(work: Work, database: Database, accept: bool) -> Iterator[Difference]:
+    """Yield the objects that differ. With `accept`, the operator accepts those that both sides have."""
+    assert database.accepted is not None
+    found = differences.between(work.source.session(database.name), work.target.session(database.name))
+    if accept:
+        database.accepted |= {one.key: one.digest for one in found if one.aspect != differences.EXISTENCE}
+    found = [one for one in found if database.accepted.get(one.key) != one.digest]
+    for first, value in differences.summaries(found):
+        is_dumped = first.kind not in ("built_in", "uncertain")
+        yield Difference(database.name, first.object, value, "database" if is_dumped else "manual")
+
+
+def _adopt(work: Work) -> None:
+    """Continue the move of a release that compared dumps: add what it omitted, and learn what to expect."""
+    work.save("rehearsing the copy, to learn how the target prints the source's definitions")
+    role_copy.copy(work, (), {"comment", "label", "privilege"})
+    with rehearsal.on_scratch(work, work.target) as dry:
+        for database in (one for one in work.state.databases if one.accepted is None):
+            omitted.add(work.source.session(database.name), work.target.session(database.name))
+            schema.copy(dry, trial := Database(database.name, database.slot), lambda: None)
+            database.accepted = trial.accepted
+    work.save()
+
+
+def stamp(work: Work) -> Callable[[], object]:
+    """Return a quick function whose result changes with every definition, role and setting of both sides."""
+    names, servers = work.state.names, (work.source, work.target)
+    oldest = min(server.session().version for server in servers)
+    queries = {server: reading.stamp_query(server.session(), oldest) for server in servers}
+    every = "SELECT datname FROM pg_database ORDER BY 1"
+    return lambda: [
+        (
+            roles.read(server.session(), names),
+            server.session().column(every),
+            [databases.properties(work, server.session(), name) for name in names],
+            [server.session(name).value(query) for name in names],
+        )
+        for server, query in queries.items()
+    ]
 
 
 def require_slot(work: Work, database: Database) -> replication.Slot:
@@ -114,7 +173,7 @@ def catch_up(work: Work, database: Database, within_s: float = 5.0) -> None:
     raise MigrationFailed("Lagging", f"{subscriber} stays more than {within_s:g} s behind", LAGGING)
 
 
-def _rows(work: Work, database: Database, skipped: set[str]) -> Iterator[Difference]:
+def _rows(work: Work, database: Database, skipped: set[str], accept: bool) -> Iterator[Difference]:
     tables = catalog.replicated(work.publisher.session(database.name))
     reported_at = 0.0
     for number, table in enumerate(tables, 1):
@@ -126,6 +185,14 @@ def _rows(work: Work, database: Database, skipped: set[str]) -> Iterator[Differe
         sums, is_exact = _sums(work, database, table)
         if sums["source"] == sums["target"]:
             continue
+        if sums["source"][:2] == sums["target"][:2]:
+            assert database.accepted is not None
+            key = f"table {table}: generated values"
+            database.accepted |= {key: ""} if accept else {}
+            if key not in database.accepted:
+                value = f"has equal rows, but other values in the generated {', '.join(table.generated)}"
+                yield Difference(database.name, f"table {table}", value, "manual")
+            continue
         if not is_exact:
             hint = "End the long transaction that writes to it, or wait for it, and run this again."
             message = f'{table} in "{database.name}" could not be locked within {LOCK_TRIES_S:g} s'
@@ -136,22 +203,22 @@ def _rows(work: Work, database: Database, skipped: set[str]) -> Iterator[Differe
         yield Difference(database.name, f"table {table}", value, "table", table.quoted)
 
 
-def _sums(work: Work, database: Database, table: catalog.Table) -> tuple[dict[str, tuple[int, int]], bool]:
-    """Return each side's row count and sum of hashes, and whether the publisher's table could be locked."""
+def _sums(work: Work, database: Database, table: catalog.Table) -> tuple[dict[str, Sums], bool]:
+    """Return each side's `Table.checksum`, and whether the publisher's table could be locked."""
     publisher, subscriber = (server.session(database.name) for server in (work.publisher, work.subscriber))
     old, new = (server.session(database.name, "snapshot") for server in (work.publisher, work.subscriber))
     begin = f"BEGIN ISOLATION LEVEL REPEATABLE READ; LOCK TABLE ONLY {table.quoted} IN ACCESS SHARE MODE"
-    query = table.checksum
+    old_query, new_query = (owners_code.checksum(session, table) for session in (old, new))
     token = secrets.randbits(62) + 1
     subscriber.run("SELECT pg_advisory_lock($1::bigint)", token)
     old.run(begin)  # the lock keeps TRUNCATE out, which would show the snapshot an empty table
     is_exact = _mark_with_snapshot(publisher, old, table, token)
     with ThreadPoolExecutor(1) as pool:
-        there = pool.submit(old.rows, query)
+        there = pool.submit(old.rows, old_query)
         _wait_until_held(subscriber, token)
         new.run(f"{begin}; SELECT 1")
         subscriber.run("SELECT pg_advisory_unlock($1::bigint)", token)
-        sums: dict[str, tuple[int, int]] = {new.side: new.rows(query)[0], old.side: there.result()[0]}
+        sums: dict[str, Sums] = {new.side: new.rows(new_query)[0], old.side: there.result()[0]}
     for session in (old, new):
         session.run("COMMIT")
     return sums, is_exact

@@ -11,7 +11,18 @@ from psycopg.conninfo import make_conninfo
 from failover_agent import session_options
 from failover_agent.adapters.postgres.access.scram import scram_verifier
 from failover_agent.killpoints import crash_point
-from failover_agent.migration import catalog, check_objects, clients, replication, roles, schema, unreplicated
+from failover_agent.migration import (
+    catalog,
+    check_objects,
+    clients,
+    databases,
+    omitted,
+    replication,
+    role_copy,
+    schema,
+    settings,
+    views,
+)
 from failover_agent.migration.errors import MigrationFailed
 from failover_agent.migration.replication import MARKER, NAME, Subscription
 from failover_agent.migration.server import Session, literal, name
@@ -20,18 +31,27 @@ from failover_agent.migration.work import Work
 
 _DEFERRED = f"{NAME}.deferred_index"
 # Indexes that nothing depends on, and that their definition describes completely. They are faster to build
-# afterwards. Dropping them and noting that is one transaction.
+# afterwards. Dropping them and noting that is one transaction. Parsing a constant that contains a domain
+# would run the domain's functions as the superuser.
 _DEFER = f"""
     CREATE TABLE {_DEFERRED} AS
     SELECT indexrelid::regclass::text AS name, pg_get_indexdef(indexrelid) AS definition
       FROM pg_index JOIN pg_class i ON i.oid = indexrelid
      WHERE indrelid IN (SELECT prrelid FROM pg_publication_rel) AND indisvalid AND NOT i.relispartition
        AND i.relkind = 'i' AND NOT (indisunique OR indisexclusion OR indisclustered)
+       AND NOT EXISTS (SELECT FROM regexp_matches(concat(indexprs, indpred), ':consttype (\\d+)', 'g') m
+                        WHERE m[1]::oid IN {catalog.holding("typtype = 'd'")})
        AND obj_description(indexrelid, 'pg_class') IS NULL
        AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = indexrelid AND attstattarget >= 0);
     DO $$ DECLARE one text; BEGIN
       FOR one IN SELECT name FROM {_DEFERRED} LOOP EXECUTE 'DROP INDEX ' || one; END LOOP;
     END $$"""
+
+_BUILD = f"""
+    DECLARE statement text; BEGIN
+      DELETE FROM {_DEFERRED} WHERE name = {{index}} RETURNING definition INTO statement;
+      IF FOUND THEN EXECUTE {{path}}; SET transform_null_equals = off; EXECUTE statement; END IF;
+    END"""
 
 
 def advance(work: Work) -> None:
@@ -39,7 +59,7 @@ def advance(work: Work) -> None:
     state = work.state
     if any(database.stage == "new" for database in state.databases):
         work.save("copying roles")
-        roles.copy(work)
+        role_copy.copy(work, ())
     for database in state.databases:
         if database.stage == "new":
             _subscribe(work, database)
@@ -52,8 +72,7 @@ def advance(work: Work) -> None:
         if database.stage == "subscribed" and not database.again and _is_copied(work, database):
             _complete(work, database)
     if all(database.stage == "ready" for database in state.databases):
-        roles.copy(work)
-        roles.copy_settings(work)
+        role_copy.copy(work, state.names)
         if state.options.reverse:
             _prepare_reverse(work)
         state.phase = "replicating"
@@ -100,14 +119,7 @@ def _subscribe(work: Work, database: Database) -> None:
     """Begin a database's copy from nothing, whatever an earlier attempt has left."""
     options = work.state.options
     work.source.end_leftovers([database.name])
-    if catalog.exists(work.target, database.name):
-        target = work.target.session(database.name)
-        if not database.is_copy and catalog.has_objects(target):
-            hint = "Drop or rename that database, or run `primacy migrate abort`."
-            raise MigrationFailed("TargetNotEmpty", f"{target} is no longer empty", hint)
-        Subscription(target).drop()
-        replication.drop_slots(target, database.slot)
-        replication.uninstall(target)
+    _make_way(work, database)
     source = work.source.session(database.name)
     Subscription(source).drop()
     replication.drop_slots(source, database.slot)
@@ -117,8 +129,9 @@ def _subscribe(work: Work, database: Database) -> None:
     _give_identities(work, database, source, tables)
     work.save(f'copying the schema of "{database.name}"')
     schema.copy(work, database, lambda: clients.lock_out(work, [database.name]))
+    role_copy.copy(work, [database.name])  # the settings with which the rows are read
     target = work.target.session(database.name)
-    target.run("SET session_replication_role = replica")  # the users' event triggers must not fire
+    settings.shield_workers(target)
     for session in (source, target):
         replication.install(session, [table.quoted for table in tables], options.freeze_schema)
     source.run(clients.CREATE_TURN)
@@ -128,10 +141,30 @@ def _subscribe(work: Work, database: Database) -> None:
     crash_point("slot-before-subscription")
     replication.survive_failover(work.source, database.name, database.slot)
     subscription = Subscription(target)
-    subscription.create(work.source.conninfo(database.name, source.version), database.slot, copy_data=True)
+    sender = settings.for_sender(work.source, work.target, database.name)
+    subscription.create(work.source.conninfo(database.name, source.version, sender), database.slot, True)
     subscription.enable()
     database.stage = "subscribed"
     work.save("copying tables")
+
+
+def _make_way(work: Work, database: Database) -> None:
+    """Stop an earlier copy from replicating, or set the cluster's own empty database aside."""
+    if (database.is_copy or not database.is_set_aside) and catalog.exists(work.target, database.name):
+        target = work.target.session(database.name)
+        if not database.is_copy and catalog.has_objects(target):
+            hint = "Drop or rename that database, or run `primacy migrate abort`."
+            raise MigrationFailed("TargetNotEmpty", f"{target} is no longer empty", hint)
+        Subscription(target).drop()
+        replication.drop_slots(target, database.slot)
+        replication.uninstall(target)
+        if not database.is_copy and not work.state.options.generation:
+            database.aws_s3_grants = omitted.aws_s3_grants(target)
+            database.is_set_aside = database.name != "postgres"
+            work.save(work.state.step)
+    if database.is_set_aside and not database.is_copy:
+        databases.set_aside(work.target, database)
+        crash_point("aside-before-copy")
 
 
 def _give_identities(work: Work, database: Database, session: Session, tables: list[catalog.Table]) -> None:
@@ -164,7 +197,6 @@ def _without_slot(work: Work, database: Database) -> list[str]:
 
 def _resubscribe_tables(work: Work, database: Database) -> None:
     source, target = (server.session(database.name) for server in (work.source, work.target))
-    target.run("SET session_replication_role = replica")  # nor foreign keys and triggers
     labels = {table.quoted: str(table) for table in catalog.replicated(source)}
     labels[name(*MARKER.split("."))] = MARKER
     for session in (source, target):
@@ -194,18 +226,16 @@ def _complete(work: Work, database: Database) -> None:
     search_path = catalog.operator_path(target)
 
     def build(index: str) -> None:
+        """PostgreSQL evaluates its expressions as the table's owner."""
         with work.target.plain_session(database.name) as session, session.transaction():
-            session.run(f"SET LOCAL session_replication_role = replica; {search_path}")
-            for definition in session.column(
-                f"DELETE FROM {_DEFERRED} WHERE name = $1 RETURNING definition", index
-            ):
-                session.run(definition)
+            session.run(f"""DO {literal(_BUILD.format(index=literal(index), path=literal(search_path)))}""")
 
     with ThreadPoolExecutor(min(os.cpu_count() or 1, 8)) as pool:
         list(pool.map(build, target.column(f"SELECT name FROM {_DEFERRED}")))
     work.save(f'analyzing "{database.name}"')
     target.run("ANALYZE")
-    unreplicated.refresh_views(work.source.session(database.name), work.target)
+    early = [view for view in views.populated(work.source.session(database.name)) if not view.is_late]
+    views.refresh(work.target, database.name, early)
     database.stage = "ready"
     work.save()
 
@@ -220,6 +250,8 @@ def _prepare_reverse(work: Work) -> None:
     for database in state.databases:
         source = work.source.session(database.name)
         target.run(f"GRANT CONNECT ON DATABASE {name(database.name)} TO {NAME}")
+        settings.shield_workers(source)
+        sender = settings.for_sender(work.target, work.source, database.name)
         address = make_conninfo(
             work.node.address(state.options),
             dbname=database.name,
@@ -227,7 +259,7 @@ def _prepare_reverse(work: Work) -> None:
             password=state.password,
             target_session_attrs="read-write",
             connect_timeout=2,
-            options=session_options.options({"extra_float_digits": 3, "client_encoding": None}),
+            options=session_options.options({"extra_float_digits": 3, "client_encoding": None, **sender}),
         )
         if source.version >= 13 and "sslmode=require" in address:
             address += " channel_binding=require"  # authenticates the node, without a file on the source

@@ -1,11 +1,13 @@
-"""`finish` and `abort`: removes all that the migration has created, except the copied databases."""
+"""`finish` and `abort`: removes all that the migration has created. `finish` keeps the copies."""
 
 from __future__ import annotations
 
-import time
+import contextlib
+
+from psycopg.conninfo import conninfo_to_dict
 
 from failover_agent.killpoints import crash_point
-from failover_agent.migration import catalog, clients, comparison, replication
+from failover_agent.migration import catalog, clients, comparison, databases, replication, role_copy, settings
 from failover_agent.migration.errors import MigrationFailed
 from failover_agent.migration.replication import NAME, Subscription
 from failover_agent.migration.server import Server, Session, name
@@ -15,18 +17,16 @@ from failover_agent.migration.work import Work
 
 def require_equal(work: Work) -> None:
     """Refuse to finish if the source has rows of its own: no privilege stops a superuser's job there."""
-    state, last = work.state, work.state.comparison
-    if state.phase != "replicating" or not work.is_replicating:
+    if work.state.phase != "replicating" or not work.is_replicating:
         return
     try:
-        if not last or last.differences or last.at < max(state.turned_at, time.time() - comparison.FRESH_S):
-            last = comparison.compare(work, False)
+        last = comparison.compare(work, False)
     except MigrationFailed as error:
         if error.code == "ReverseSlotLost":
             return
         error.hint += " To finish without a comparison, add --no-verify."
         raise
-    for first in last.differences[:1]:
+    for first in (one for one in last.differences if one.value != role_copy.NEW_ROLE):  # that is not lost
         hint = (
             "`primacy migrate status` lists all differences. Unless the source has rows that you need,"
             " finish with --no-verify."
@@ -39,7 +39,7 @@ def end(work: Work, source_is_gone: bool) -> list[str]:
     state = work.state
     state.phase = "ending"
     work.save("removing the subscriptions, slots and publications")
-    servers = [work.target] if source_is_gone else [work.target, work.source]
+    servers = [work.target] if source_is_gone or state.is_source_clean else [work.target, work.source]
     for server in servers:
         server.end_leftovers(state.names)
     pairs = [(database, session) for database in state.databases for session in _sessions(servers, database)]
@@ -51,10 +51,49 @@ def end(work: Work, source_is_gone: bool) -> list[str]:
     target = work.target.session()
     if target.value("SELECT to_regrole($1)", NAME):
         target.run(f"DROP OWNED BY {NAME}; DROP ROLE {NAME}")
-    state.databases = [database for database, session in pairs if session.side == "target"]
-    if state.clients_on == "target" and not state.options.generation:  # an abandoned copy stays closed
+    if state.options.generation:  # the other generation is retired as a whole
+        return _notes(work, source_is_gone, [])
+    if state.clients_on == "source" and state.is_undoable and not source_is_gone:
+        return _undo(work)
+    copies = [database for database, session in pairs if session.side == "target"]
+    for database in state.databases:
+        if database in copies:
+            databases.drop(work.target, database.slot)
+        else:
+            databases.discard_copy(work, database)
+    state.databases = copies
+    if state.clients_on == "target":  # an abandoned copy stays closed
         clients.ConnectGate(work, "target").open()
-    return _notes(work, source_is_gone)
+        if not source_is_gone:
+            _leave_source(work)
+    return _notes(work, source_is_gone, state.names)
+
+
+def _undo(work: Work) -> list[str]:
+    """Leave the target as it was. A copy is kept unless the source still has its database."""
+    kept = []
+    for database in work.state.databases:
+        if database.is_copy and (
+            database.name == "postgres" or not catalog.exists(work.source, database.name)
+        ):
+            kept.append(database.name)
+            databases.drop(work.target, database.slot)
+        else:
+            databases.discard_copy(work, database)
+    crash_point("discarded-before-roles")
+    notes = _notes(work, False, kept)
+    if work.state.roles and (left := role_copy.restore(work)):
+        notes.append(f"These roles remain on the cluster, because objects depend on them: {', '.join(left)}.")
+    return notes
+
+
+def _leave_source(work: Work) -> None:
+    """Give up the CONNECT that the switch has kept for the migration's role, so that it can be dropped."""
+    is_repeated, work.state.is_source_clean = work.state.is_source_clean, True
+    work.save(work.state.step)
+    with contextlib.suppress(*[MigrationFailed] if is_repeated else []):  # it may be locked out already
+        listed = ", ".join(map(name, work.state.names))
+        work.source.session().run(f"REVOKE CONNECT ON DATABASE {listed} FROM SESSION_USER")
 
 
 def _sessions(servers: list[Server], database: Database) -> list[Session]:
@@ -66,28 +105,30 @@ def _sessions(servers: list[Server], database: Database) -> list[Session]:
 def _remove(session: Session, database: Database) -> None:
     replication.drop_slots(session, database.slot)
     replication.uninstall(session)
+    settings.unshield_workers(session)
     session.run("DROP SCHEMA IF EXISTS primacy_subscriber CASCADE")
     for table in catalog.tables(session):
         if table.identity == "f" and (before := database.identities.get(table.quoted)):
             session.run_gently(f"ALTER TABLE {table.quoted} REPLICA IDENTITY {before}")
 
 
-def _notes(work: Work, source_is_gone: bool) -> list[str]:
+def _notes(work: Work, source_is_gone: bool, copies: list[str]) -> list[str]:
     state, notes = work.state, []
     if source_is_gone:
         notes.append(
             f"If the source returns, keep its clients away, and drop its slots, and in each database the"
             f" subscription, publication and schema {NAME}: the slots retain WAL."
         )
-    if state.options.generation or not state.databases:
+    if state.options.generation:
         return notes
-    admit = f"To admit one: GRANT CONNECT ON DATABASE {name(state.names[0])} TO …"
-    if state.clients_on == "source":
-        copies = f"The copies of {', '.join(state.names)} remain here, and prevent another start."
-        notes.append(f"{copies} They refuse clients, so that none writes to them. {admit}")
-    elif not source_is_gone:
+    admit = f"To admit one: GRANT CONNECT ON DATABASE {name(copies[0])} TO …" if copies else ""
+    if state.clients_on == "source" and copies:
+        remain = f"The copies of {', '.join(copies)} remain here, and prevent another start."
+        notes.append(f"{remain} They refuse clients, so that none writes to them. {admit}")
+    elif copies and not source_is_gone:
         notes.append(f"The source keeps refusing clients, so that none writes there. {admit}")
     if not source_is_gone:
-        role = work.source.session().value("SELECT session_user")
-        notes.append(f"If the role {role} served only this migration, drop it on both sides.")
+        role = conninfo_to_dict(state.options.source).get("user")
+        where = "both sides" if copies else "the source"
+        notes.append(f"If the role {role} served only this migration, drop it on {where}.")
     return notes

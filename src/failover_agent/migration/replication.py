@@ -35,6 +35,7 @@ _KEYLESS = f"""
      WHERE pubname = '{NAME}' AND relreplident <> 'f' AND NOT EXISTS (
            SELECT FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indimmediate
               AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END)"""
+FORCED_POLICIES = "SELECT true FROM pg_class WHERE relrowsecurity AND relforcerowsecurity"
 _BATCH = 50
 _VACUUM_YIELDS_MS = 3000  # autovacuum is canceled after deadlock_timeout; reads and writes do not queue
 # Indexes are exempt: their concurrent commands have committed by the time that a trigger could refuse them.
@@ -202,8 +203,7 @@ class Subscription:
         options = f"slot_name = {slot_name}, create_slot = false, enabled = false, copy_data = {copy_data}"
         if self._session.version >= 14:
             options += ", streaming = off"  # parallel apply would not stop at the marker
-        forced = "SELECT true FROM pg_class WHERE relrowsecurity AND relforcerowsecurity"
-        if self._session.version >= 16 and self._session.value(forced):
+        if self._session.version >= 16 and self._session.value(FORCED_POLICIES):
             options += ", run_as_owner = true"  # the tables' owners are subject to the policies
         statement = f"CREATE SUBSCRIPTION {NAME} CONNECTION {literal(address)} PUBLICATION {NAME}"
         with self._session.secret_transaction():

@@ -1,29 +1,30 @@
-"""Copies and compares the definitions of a database's objects, with the target's pg_dump."""
+"""Copies the definitions of a database's objects, with the target's pg_dump."""
 
 from __future__ import annotations
 
-import hashlib
 import os
 import re
 import subprocess
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from failover_agent.migration import catalog
+from failover_agent.migration import catalog, databases, omitted, owners_code
+from failover_agent.migration.definitions import differences, reading
 from failover_agent.migration.errors import MigrationFailed
-from failover_agent.migration.server import Server, name
-from failover_agent.migration.state import Database, Difference
+from failover_agent.migration.server import Server, Session, name
+from failover_agent.migration.state import Database
 from failover_agent.migration.work import Work
 
-_ENTRY = re.compile(rb"^--\n-- Name: (.*); Type: (.*); Schema: (.*); Owner: .*\n--\n", re.MULTILINE)
 _OF_DATABASE = re.compile(rb"\d+; \d+ \d+ (DATABASE|[A-Z ]+ - DATABASE) ")
-_ALL_BEFORE_17 = b"GRANT SELECT,INSERT,REFERENCES,DELETE,TRIGGER,TRUNCATE,UPDATE ON"  # without MAINTAIN
-# A newer version of an extension may lack a function on which the source has grants.
-_GONE_FUNCTION = re.compile(rb"ERROR:  function .* does not exist.*\n.*STATEMENT:  (GRANT|REVOKE) ")
+# A newer version of an extension may lack a function on which the source has grants. An event trigger or a
+# foreign-data wrapper needs a superuser as its owner, and so stays with the cluster's.
+_HARMLESS = re.compile(
+    rb"ERROR:  function .* does not exist.*\n.*STATEMENT:  (GRANT|REVOKE) "
+    rb"|ERROR:  permission denied to change owner of (event trigger|foreign-data wrapper) "
+)
 _EMPTY_PATH = b"SELECT pg_catalog.set_config('search_path', '', false);"
-_NOISE = re.compile(rb"^(--.*|SET default_\w+ = .*|\\unrestrict \w+|)\n", re.MULTILINE)
 _NAME = rb'(?:"[^"]*")+'
 # Quoted text and comments match too, so that a statement inside them does not. pg_dump quotes every
 # identifier here, and doubles a quotation mark instead of escaping it.
@@ -35,21 +36,30 @@ _COLUMN_OPTIONS = re.compile(
 )
 
 
-def copy(work: Work, database: Database, close: Callable[[], None]) -> None:
-    """Replace the target's database by an empty one with the source's schema, locale and settings.
+class SchemaFailed(MigrationFailed):
+    def __init__(self, *errors: bytes) -> None:
+        self.errors = [" ".join(one.decode(errors="replace").split())[:600] for one in errors]
+        hint = "Change or drop the object on the source, or install what it needs on the target."
+        super().__init__("SchemaFailed", " ".join(self.errors)[:2000], hint)
+
+
+def copy(work: Work, database: Database, close: Callable[[], None]) -> list[differences.Unequal]:
+    """Replace the target's database by an empty one with the source's schema, and return what differs.
 
     `close` is called before any table exists: clients that already try the cluster would write to it.
     """
-    archive = _dump(work, work.source, database.name)
-    work.target.close()
+    source = work.source.session(database.name)
+    # Before the dump, so that a change in between is a difference, and not taken for a version's own.
+    there = reading.read(source, min(source.version, work.target.session().version))
+    archive = _dump(work, source)
     if database.name == "postgres":  # the agent needs it, so it is emptied instead
         how = ["--clean", "--if-exists"]
         query = "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = 'postgres'"
-        owner = name(work.source.session().value(query))
-        work.target.session().run(f"ALTER DATABASE postgres OWNER TO {owner}")
+        work.target.close()
+        work.target.session().run(f"ALTER DATABASE postgres OWNER TO {name(source.value(query))}")
     else:
         how = []
-        work.target.session().run(f"DROP DATABASE IF EXISTS {name(database.name)} WITH (FORCE)")
+        databases.drop(work.target, database.name)
         entries = _run(work, "pg_restore", ["--create", "--list"], stdin=archive).stdout.splitlines(True)
         with tempfile.NamedTemporaryFile() as listed:
             listed.writelines(filter(_OF_DATABASE.match, entries))
@@ -57,53 +67,36 @@ def copy(work: Work, database: Database, close: Callable[[], None]) -> None:
             words = ["--no-tablespaces", "--create", f"--use-list={listed.name}"]
             _run(work, "pg_restore", words, work.target, "postgres", archive)
     close()
-    script = _script(work, archive, *how)
-    search_path = catalog.operator_path(work.source.session(database.name))
-    _restore(work, database.name, script.replace(_EMPTY_PATH, search_path.encode(), 1))
-    there = _definitions(work, archive)
-    here = _definitions(work, _dump(work, work.target, database.name))
-    database.equivalent = dict(_unequal(there, here))
+    script = _script(work, archive, *how).replace(_EMPTY_PATH, catalog.operator_path(source).encode(), 1)
+    _restore(work, database.name, owners_code.BEFORE_RESTORE + script + owners_code.AFTER_RESTORE)
+    target = work.target.session(database.name)
+    omitted.add(source, target)
+    omitted.search_mappings(source, target)
+    for grants in (omitted.aws_s3_grants(source), database.aws_s3_grants):
+        omitted.grant_aws_s3(target, grants)
+    found = differences.between(source, target, there)
+    for one in found:  # a function on the operators' path has replaced a built-in one, and must not run
+        if one.aspect == reading.CALLS and one.kind == "definitions":
+            raise SchemaFailed(f"{one.object} {one}".encode())
+    tolerated = ("expected", "uncertain", *work.state.options.ignore)
+    database.accepted = {one.key: one.digest for one in found if one.kind in tolerated}
+    return found
 
 
 def _restore(work: Work, database: str, script: bytes) -> None:
     words = ["--no-psqlrc", "--quiet", "--echo-errors", "--set=VERBOSITY=terse", "--file=-"]
-    said = _GONE_FUNCTION.sub(b"", _run(work, "psql", words, work.target, database, script).stderr)
-    if error := re.search(rb"(?:ERROR|error): .*", said, re.DOTALL):
-        raise _failed(error[0])
+    said = _run(work, "psql", words, work.target, database, script).stderr
+    messages = re.split(rb"(?m)^(?:psql:\S* )?(?=(?:ERROR|error|FATAL|WARNING|NOTICE): )", said)
+    errors = [one for one in messages if re.match(rb"ERROR|error|FATAL", one) and not _HARMLESS.match(one)]
+    if errors:
+        raise SchemaFailed(*(re.sub(rb"psql:\S* STATEMENT:", b"in:", one) for one in errors))
 
 
-def _failed(said: bytes) -> MigrationFailed:
-    hint = "Change or drop the object on the source, or install what it needs on the target."
-    return MigrationFailed("SchemaFailed", " ".join(said.decode(errors="replace").split())[:2000], hint)
-
-
-def differences(work: Work, database: Database, accept: bool = False) -> Iterator[Difference]:
-    """Yield the objects that were created, changed or dropped on only one side since the copy.
-
-    Two versions may print the same definition differently. With `accept`, the operator accepts those.
-    """
-    there, here = (
-        _definitions(work, _dump(work, side, database.name)) for side in (work.source, work.target)
-    )
-    for key, digests in _unequal(there, here):
-        if accept and key in there and key in here:
-            database.equivalent[key] = digests
-        if database.equivalent.get(key) != digests:
-            missing = "source" if key not in there else "target" if key not in here else ""
-            value = f"is missing on the {missing}" if missing else "is defined differently on the two sides"
-            yield Difference(database.name, key, value, "database")
-
-
-def _unequal(there: dict[str, str], here: dict[str, str]) -> Iterator[tuple[str, str]]:
-    for key in sorted(there.keys() | here.keys()):
-        if there.get(key) != here.get(key):
-            yield key, f"{there.get(key)} {here.get(key)}"
-
-
-def _dump(work: Work, server: Server, database: str) -> bytes:
+def _dump(work: Work, source: Session) -> bytes:
     words = ["--format=custom", "--schema-only", "--no-subscriptions", "--quote-all-identifiers"]
     words += [f"--exclude-schema={schema}" for schema in catalog.OWN_SCHEMAS]
-    return _run(work, "pg_dump", words, server, database).stdout
+    words += ["--encoding=SQL_ASCII"] if source.encoding == "SQL_ASCII" else []  # its bytes may be anything
+    return _run(work, "pg_dump", words, work.source, source.database).stdout
 
 
 def _script(work: Work, archive: bytes, *how: str) -> bytes:
@@ -127,18 +120,6 @@ def without_internal_options(script: bytes) -> bytes:
     return _COLUMN_OPTIONS.sub(cleaned, script) if re.search(rb" SET \(.*pg_", script) else script
 
 
-def _definitions(work: Work, archive: bytes) -> dict[str, str]:
-    """Return a digest of each object's statements."""
-    parts = _ENTRY.split(_script(work, archive))[1:]
-    found: dict[str, bytes] = {}
-    for object_name, kind, schema, body in zip(*[iter(parts)] * 4, strict=True):
-        if not object_name.startswith(b"primacy_migration"):  # our publication and event triggers
-            qualified = object_name if schema == b"-" else schema + b"." + object_name
-            key = (kind.lower() + b" " + qualified).decode(errors="replace")
-            found[key] = found.get(key, b"") + _NOISE.sub(b"", body).replace(_ALL_BEFORE_17, b"GRANT ALL ON")
-    return {key: hashlib.sha256(body).hexdigest()[:16] for key, body in found.items()}
-
-
 def _run(
     work: Work,
     program: str,
@@ -158,5 +139,5 @@ def _run(
         [work.node.bin_dir / program, *words], input=stdin, capture_output=True, env=environment
     )
     if done.returncode:
-        raise _failed(done.stderr)
+        raise SchemaFailed(done.stderr)
     return done

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any, Literal
 
 import psycopg
@@ -21,6 +21,16 @@ OLDEST = 12
 POLL_S = 0.002
 LOCK_WAIT_MS = 100  # clients queue behind a waiting lock request, so it gives up soon and tries again
 LOCK_TRIES_S = 60.0
+# A database's settings must not change how our statements are read, or how definitions are printed.
+_SYNTAX = {
+    "array_nulls": "on",
+    "transform_null_equals": "off",
+    "xmloption": "content",
+    "quote_all_identifiers": "off",
+    "exit_on_error": "off",
+    "jit": "off",  # it only slows queries of the catalogs down
+    "primacy.allow_ddl": "on",
+}
 # Values must have the same text on both sides. With row_security off, a policy raises an error instead of
 # hiding rows.
 _SETTINGS = {
@@ -28,17 +38,31 @@ _SETTINGS = {
     "extra_float_digits": "3",
     "lc_monetary": "C",
     "TimeZone": "UTC0",  # needs no time zone files
-    "primacy.allow_ddl": "on",
+    **_SYNTAX,
 }
+# They decide what a value or a statement means.
+MEANING = frozenset(
+    (
+        *("TimeZone", "timezone_abbreviations", "DateStyle", "IntervalStyle", "extra_float_digits"),
+        *("lc_monetary", "lc_numeric", "lc_time", "default_text_search_config", "search_path"),
+        *("bytea_output", "xmlbinary", "xmloption", "array_nulls", "transform_null_equals"),
+        *("standard_conforming_strings", "backslash_quote", "default_transaction_isolation"),
+    )
+)
 _TCP: dict[str, Any] = {
     "connect_timeout": 5,
     "keepalives_idle": 5,
     "keepalives_interval": 2,
     "keepalives_count": 3,
 }
-# A view or an index is computed as its owner, and its functions may rely on the database's own path.
-_PLAIN = session_options.options(
-    dict.fromkeys(("search_path", "TimeZone", "DateStyle", "IntervalStyle", "bytea_output"))
+# The users' triggers and event triggers must not fire for what the migration does.
+_REPLICA = {"session_replication_role": "replica"}
+_MAY_BE_REPLICA = """
+    SELECT bool_or(rolname IN ('rds_superuser', 'supabase_privileged_role') AND pg_has_role(oid, 'USAGE'))
+      FROM pg_roles"""
+_PINNED_IN_PLAIN = (
+    *("search_path", "standard_conforming_strings", "default_transaction_isolation"),
+    *("array_nulls", "row_security"),
 )
 _UNLOGGED = {
     "log_statement": "none",
@@ -78,11 +102,24 @@ class Session:
                 **more,
             )
         self.version = self.connection.info.server_version // 10000
+        status = self.connection.info.parameter_status
+        self.user, self.encoding = self.connection.info.user, status("server_encoding")
+        self.is_superuser, self.is_replica = status("is_superuser") == "on", False
+        self.inherited: dict[str, tuple[str, str]] = {}  # see `Server.plain_session`
         if not more:
-            self.run("SET synchronous_commit = local")
-            for since, setting in ((14, "idle_session_timeout"), (17, "transaction_timeout")):
-                if self.version >= since:
-                    self.run(f"SET {setting} = 0")
+            self.prepare()
+
+    def prepare(self) -> None:
+        """Set what cannot be a connection option, because it depends on the version or on privileges."""
+        self.run("SET synchronous_commit = local")
+        for since, setting in ((14, "idle_session_timeout"), (17, "transaction_timeout")):
+            if self.version >= since:
+                self.run(f"SET {setting} = 0")
+        granted = "SELECT has_parameter_privilege('session_replication_role', 'SET')"
+        if self.is_superuser or self.value(_MAY_BE_REPLICA) or (self.version >= 15 and self.value(granted)):
+            with contextlib.suppress(psycopg.errors.InsufficientPrivilege):
+                self.connection.execute("SET session_replication_role = replica")
+                self.is_replica = True
 
     def __str__(self) -> str:
         return f'database "{self.database}" on the {self.side}'
@@ -120,7 +157,7 @@ class Session:
     def secret_transaction(self) -> Iterator[None]:
         """A transaction whose statements hold passwords. Only a superuser can keep them out of the log."""
         with self.transaction():
-            if self.connection.info.parameter_status("is_superuser") == "on":
+            if self.is_superuser:
                 self.run("; ".join(f"SET LOCAL {key} = {literal(value)}" for key, value in _UNLOGGED.items()))
             yield
 
@@ -143,9 +180,10 @@ class Server:
         self.home = str(conninfo_to_dict(address).get("dbname") or "postgres")
         self._sessions: dict[tuple[str, str], Session] = {}
 
-    def conninfo(self, database: str, version: int = OLDEST) -> str:
+    def conninfo(self, database: str, version: int = OLDEST, more: Mapping[str, object] | None = None) -> str:
         given = conninfo_to_dict(self._address)
-        options = f"{given.get('options', '')} {session.unprivileged(version, _SETTINGS)}".strip()
+        own = {**_SETTINGS, **(_REPLICA if self.side == "target" else {}), **(more or {})}
+        options = f"{given.get('options', '')} {session.unprivileged(version, own)}".strip()
         several = {"target_session_attrs": "read-write"} if "," in str(given.get("host")) else {}
         fixed = {"dbname": database, "application_name": APPLICATION, "options": options}
         return make_conninfo(**_TCP | several | given | fixed)
@@ -158,13 +196,18 @@ class Server:
 
     @contextlib.contextmanager
     def plain_session(self, database: str) -> Iterator[Session]:
-        """A session with the database's own time zone and styles, for values that depend on them.
+        """A session with the database's own time zone, locales and styles, for values that depend on them.
 
-        It also has the database's search_path, so its statements must qualify every name, or set the path.
+        Its `inherited` has the value and the origin of each setting in MEANING, before any was pinned.
         """
-        options = f"{conninfo_to_dict(self._address).get('options', '')} {_PLAIN}"
-        plain = Session(self, database, options=options)
+        unpinned = self.conninfo(database, more=dict.fromkeys((*MEANING, "row_security")))
+        plain = Session(self, database, options=conninfo_to_dict(unpinned)["options"])
         with plain.connection:
+            rows = plain.rows("SELECT name, setting, source FROM pg_catalog.pg_settings")
+            plain.inherited = {key: (value, origin) for key, value, origin in rows if key in MEANING}
+            pinned = session_options.settings(_SYNTAX)
+            plain.run("; ".join(f"SET {key} = {literal(pinned[key])}" for key in _PINNED_IN_PLAIN))
+            plain.prepare()
             yield plain
 
     def close_session(self, database: str, purpose: str) -> None:

@@ -37,11 +37,23 @@ class Database:
     is_copy: bool = False  # the target's database of this name is ours to replace
     # Tables that were given REPLICA IDENTITY FULL, by quoted name, with the identity that they had.
     identities: dict[str, str] = field(default_factory=dict)
-    # Objects whose definitions read differently on the two versions, with both digests (`schema`).
-    equivalent: dict[str, str] = field(default_factory=dict)
+    is_set_aside: bool = False  # the target had an empty database of this name, which `abort` brings back
+    aws_s3_grants: dict[str, list[str]] = field(default_factory=dict)  # in that database
+    # Differences that do not count, such as the text of a view in two versions, with a digest of both values.
+    # None until the schema is copied, and in the state of a release that compared dumps.
+    accepted: dict[str, str] | None = None
     # Who may connect to the side that has the clients, and whether with grant option. "" is PUBLIC.
     grantees: dict[str, bool] = field(default_factory=dict)
     again: list[str] = field(default_factory=list)  # tables to copy again, by quoted name
+
+
+@dataclass(slots=True)
+class Roles:
+    """The target's roles before the migration. Facts are given by `roles.Fact.key`."""
+
+    shared: dict[str, bool]  # those that can use its other databases, and whether they evidently do
+    own: list[str]  # facts that only the target had
+    undo: dict[str, str | None] = field(default_factory=dict)  # the earlier value of each fact that changed
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +71,7 @@ class Comparison:
     identities: dict[str, str]  # `Server.identity` of each side
     shapes: dict[str, str]  # `catalog.shape` of each side's databases
     differences: tuple[Difference, ...]
+    changed_rows: dict[str, int] = field(default_factory=dict)  # see `keyless`
 
 
 @dataclass(slots=True)
@@ -74,6 +87,9 @@ class Migration:
     comparison: Comparison | None = None
     step: str = ""
     problem: dict[str, str] | None = None
+    roles: Roles | None = None
+    is_undoable: bool = False  # earlier releases did not record what they replaced on the target
+    is_source_clean: bool = False  # at the end, before the migration's role gives up its CONNECT there
 
     @property
     def names(self) -> list[str]:

@@ -12,13 +12,25 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from dataclasses import replace
+from typing import NamedTuple
 
 from failover_agent.killpoints import crash_point
-from failover_agent.migration import catalog, clients, comparison, replication, unreplicated
+from failover_agent.migration import (
+    catalog,
+    clients,
+    comparison,
+    keyless,
+    replication,
+    role_copy,
+    unreplicated,
+    views,
+)
 from failover_agent.migration.errors import MigrationFailed
 from failover_agent.migration.replication import LAGGING, MARKER, Subscription
 from failover_agent.migration.server import standbys_have_all
+from failover_agent.migration.state import Difference
 from failover_agent.migration.work import Work, other
 
 SMALL_LAG_S = 0.5
@@ -27,14 +39,24 @@ FOREIGN_STANDBYS_S = 0.3  # they may be slow read replicas, which must not preve
 VERIFY = "Run `primacy migrate verify`, then this command again."
 
 
+class _Left(NamedTuple):
+    """The work on one database that waits until its clients have stopped."""
+
+    rest: unreplicated.Rest
+    late_views: list[views.View]
+    ambiguous: list[catalog.Table]
+
+
 def switch(work: Work, timeout_s: float) -> float:
     """Return for how many seconds the clients were stopped. After an error, call `settle`."""
     state, gates = work.state, clients.gates(work)
     for server in (work.source, work.target):  # from here on, a failover breaks these sessions
         for database in ("", *state.names):
             server.session(database)
+    stamp = comparison.stamp(work)
+    compared = stamp()
     _refuse_if_unsafe(work)
-    rest = _prepare(work)
+    left = _prepare(work)
     state.phase = "switching"
     work.save("switching")
     for server in (work.source, work.target):
@@ -43,7 +65,7 @@ def switch(work: Work, timeout_s: float) -> float:
     began = time.monotonic()
     gates[state.clients_on].close()
     crash_point("clients-stopped")
-    _bring_over(work, rest, began + timeout_s)
+    _bring_over(work, left, lambda: stamp() != compared, began + timeout_s)
     crash_point("ready-before-give")
     gates[state.clients_on].give()
     crash_point("given-before-open")
@@ -90,16 +112,20 @@ def _refuse_if_unsafe(work: Work) -> None:
         work.save("comparing roles and schemas")
         found = tuple(comparison.definitions(work))
         state.comparison = replace(state.comparison, differences=found)
-    if found := state.comparison.differences:
-        first = found[0]
-        more = f", and {len(found) - 1} more differences" if found[1:] else ""
-        raise MigrationFailed("Differs", f"{first.object} {first.value}{more}", hint_for_differences(work))
+    _refuse_differences(work, state.comparison.differences)
     _refuse_prepared(work)
     is_foreign = work.publisher is work.source and not state.options.generation
     if is_foreign and (roles := clients.unstoppable(work.source.session(), state.names)):
         message = f"sessions of {', '.join(roles)} could come back to the source and write"
         hint = "Superusers and the migration's own role cannot be locked out. Stop these clients first."
         raise MigrationFailed("WritersNotStopped", message, hint)
+
+
+def _refuse_differences(work: Work, found: tuple[Difference, ...]) -> None:
+    if found:
+        first = found[0]
+        more = f", and {len(found) - 1} more differences" if found[1:] else ""
+        raise MigrationFailed("Differs", f"{first.object} {first.value}{more}", hint_for_differences(work))
 
 
 def hint_for_differences(work: Work) -> str:
@@ -119,16 +145,17 @@ def _reverses(work: Work) -> bool:
     return work.state.options.reverse or work.subscriber is work.source
 
 
-def _prepare(work: Work) -> dict[str, unreplicated.Rest]:
+def _prepare(work: Work) -> dict[str, _Left]:
     """Do all that is possible while clients write, and return what to copy once they have stopped."""
-    rest = {}
+    left = {}
     for database in work.state.databases:
         old, new = (server.session(database.name) for server in (work.publisher, work.subscriber))
         work.save(f'refreshing the materialized views of "{database.name}"')
         comparison.catch_up(work, database)
-        unreplicated.refresh_views(old, work.subscriber)
-        rest[database.name] = unreplicated.Rest(old, new)
-        database.grantees = clients.grantees(old, database.name)
+        populated = views.populated(old)
+        views.refresh(work.subscriber, database.name, [view for view in populated if not view.is_late])
+        late = [view for view in populated if view.is_late]
+        left[database.name] = _Left(unreplicated.Rest(old, new), late, keyless.ambiguous(old))
     work.save(f"waiting for open transactions on the {work.subscriber.side}, and for a small lag")
     for database in work.state.databases if _reverses(work) else ():
         work.subscriber.session(database.name).run(
@@ -137,10 +164,13 @@ def _prepare(work: Work) -> dict[str, unreplicated.Rest]:
         )
     for database in work.state.databases:
         comparison.catch_up(work, database, SMALL_LAG_S)
-    return rest
+        database.grantees = clients.grantees(work.publisher.session(), database.name)
+    if work.subscriber is work.target:
+        role_copy.note_own_roles(work)
+    return left
 
 
-def _bring_over(work: Work, rest: dict[str, unreplicated.Rest], end: float) -> None:
+def _bring_over(work: Work, left: dict[str, _Left], has_changed: Callable[[], bool], end: float) -> None:
     """Make the new side equal to the stopped one, and durable."""
     state = work.state
     assert state.comparison is not None
@@ -149,14 +179,20 @@ def _bring_over(work: Work, rest: dict[str, unreplicated.Rest], end: float) -> N
     )
     _refuse_prepared(work)
     tokens = {name: replication.mark(work.publisher.session(name)) for name in state.names}
+    if has_changed():  # this takes longer, but a change on both sides, or a REINDEX, is no reason to refuse
+        state.comparison = replace(state.comparison, differences=tuple(comparison.definitions(work)))
+        _refuse_differences(work, state.comparison.differences)
     for database in state.databases:
         old, new = (server.session(database.name) for server in (work.publisher, work.subscriber))
+        rest, late_views, ambiguous = left[database.name]
         if catalog.shape(old) != state.comparison.shapes[str(old)]:
             raise MigrationFailed("MustCompare", f"the tables of {old} have just changed", VERIFY)
-        rest[database.name].copy_sequences()
+        rest.copy_sequences()
         if not replication.arrives(new, tokens[database.name], end - time.monotonic()):
             raise MigrationFailed("Lagging", f"the last commit has not reached {new} in time", LAGGING)
-        rest[database.name].copy_tables()
+        keyless.require_equal(old, new, ambiguous, state.comparison.changed_rows)
+        rest.copy_tables()
+        views.refresh(work.subscriber, database.name, late_views, max(end - time.monotonic(), 0.01))
         new.run(f"UPDATE {MARKER} SET at = at")  # flushes the WAL, which the apply worker does not wait for
         if _reverses(work):
             # Creating the slot now would wait for transactions in other databases. An advanced slot moves

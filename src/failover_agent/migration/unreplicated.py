@@ -1,12 +1,11 @@
-"""Copies what is not replicated: sequences, materialized views, unlogged and extensions' tables."""
+"""Copies what is not replicated: sequences, unlogged tables, and those of extensions."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from failover_agent.migration import catalog
-from failover_agent.migration.errors import MigrationFailed
-from failover_agent.migration.server import Server, Session, literal, name
+from failover_agent.migration import catalog, owners_code
+from failover_agent.migration.server import Session, literal, name
 
 _BATCH = 200
 _TRIGGERS = """
@@ -56,73 +55,69 @@ class Rest:
         old, new = self._old, self._new
         wanted = [one for one in self._tables if not one.condition or _sum(old, one) != _sum(new, one)]
         _copy_tables(old, new, wanted)
+        if any(str(table) == "cron.job" for table in wanted):
+            _update_jobs(new, "false")
 
 
-def _sum(session: Session, table: catalog.Table) -> list[tuple[int, int]]:
-    return session.rows(f"{table.checksum} {table.condition}")
+def _sum(session: Session, table: catalog.Table) -> list[tuple[int, ...]]:
+    return session.rows(owners_code.checksum(session, table, table.condition))
 
 
 def suspend_jobs(session: Session) -> None:
     """Deactivate pg_cron's jobs on the side without the clients. A switch copies their table again."""
+    _update_jobs(session, "active")
+
+
+def _update_jobs(session: Session, condition: str) -> None:
+    """Deactivate some jobs, and let the table's trigger tell the scheduler to read it again."""
     query = """SELECT has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'UPDATE')
                  FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
                  JOIN pg_extension ON extname = 'pg_cron'
                 WHERE (nspname, relname) = ('cron', 'job')"""
     if session.value(query):
-        session.run("UPDATE cron.job SET active = false WHERE active")
+        origin = "SET LOCAL session_replication_role = origin;" if session.is_replica else ""
+        session.run(f"{origin} UPDATE cron.job SET active = false WHERE {condition}")
 
 
 def _copy_tables(old: Session, new: Session, tables: list[catalog.Table]) -> None:
     """Replace the rows of tables that are not replicated. For foreign keys, one statement empties all."""
     if not tables:
         return
-    encoding = f"(ENCODING {literal(old.value('SHOW server_encoding'))})"
     with new.transaction():
-        triggers = []
-        if new.value("SHOW is_superuser") == "on":
-            new.run("SET LOCAL session_replication_role = replica")
-        else:
-            triggers = new.rows(_TRIGGERS, [table.quoted for table in tables])
+        triggers = [] if new.is_replica else new.rows(_TRIGGERS, [table.quoted for table in tables])
         for owner, trigger in triggers:
             new.run(f"ALTER TABLE {owner} DISABLE TRIGGER {name(trigger)}")
-        deletes = (f"d{n} AS (DELETE FROM ONLY {one.quoted} {one.condition})" for n, one in enumerate(tables))
-        new.run(f"WITH {', '.join(deletes)} SELECT")
+        deletes = (
+            f"d{n} AS (DELETE FROM ONLY {one.quoted} {one.condition})"
+            for n, one in enumerate(tables)
+            if not owners_code.owner_of(new, one)
+        )
+        new.run(f"WITH {', '.join(['nothing AS (SELECT)', *deletes])} SELECT")
         for table in tables:
-            rows = f"SELECT {table.column_list} FROM ONLY {table.quoted} {table.condition}"
-            into = f"COPY {table.quoted} ({table.column_list}) FROM STDIN {encoding}"
-            with new.connection.cursor().copy(into) as writing:
-                for block in _blocks(old, f"COPY ({rows}) TO STDOUT {encoding}"):
-                    writing.write(block)
+            copy_rows(old, new, table, table.condition)
         for owner, trigger in triggers:
             new.run(f"SET CONSTRAINTS ALL IMMEDIATE; ALTER TABLE {owner} ENABLE TRIGGER {name(trigger)}")
+
+
+def copy_rows(old: Session, new: Session, table: catalog.Table, clause: str) -> None:
+    """Copy the rows that a clause selects, in the open transaction of `new`."""
+    encoding = f"(ENCODING {literal(str(old.encoding))})"
+
+    def copy(columns: str, into: str) -> None:
+        reading = f"COPY (SELECT {columns} FROM ONLY {table.quoted} {clause}) TO STDOUT {encoding}"
+        with new.errors(), new.connection.cursor().copy(f"COPY {into} FROM STDIN {encoding}") as writing:
+            for block in _blocks(old, reading):
+                writing.write(block)
+
+    if owner := owners_code.owner_of(new, table):
+        query = "SELECT attname FROM pg_attribute WHERE attrelid = $1::regclass AND attnum > 0"
+        ordered = new.column(f"{query} AND NOT attisdropped ORDER BY attnum", table.quoted)
+        with owners_code.staged_rows(new, table, owner) as stage:
+            copy(f"ROW({', '.join(map(name, ordered))})", stage)
+    else:
+        copy(table.column_list, f"{table.quoted} ({table.column_list})")
 
 
 def _blocks(session: Session, copy: str) -> Iterator[bytes]:
     with session.errors(), session.connection.cursor().copy(copy) as reading:
         yield from map(bytes, reading)
-
-
-def refresh_views(old: Session, new: Server) -> None:
-    """Refresh the materialized views that are populated on the old side, each after those that it reads."""
-    query = f"SELECT n.nspname, c.relname FROM {catalog.RELATIONS} AND c.relkind = 'm' AND c.relispopulated"
-    views = [name(*row) for row in old.rows(query)]
-    for view in sorted(views, key=lambda view: len(_reads(new.session(old.database), view))):
-        try:
-            with new.plain_session(old.database) as session:
-                session.run(f"REFRESH MATERIALIZED VIEW {view}")
-        except MigrationFailed as error:
-            error.message = f"refreshing {view}: {error.message}"
-            raise
-
-
-def _reads(session: Session, view: str) -> list[int]:
-    """Return the relations that a view reads, also through other views. It has more than each of them."""
-    return session.column(
-        """WITH RECURSIVE reads (oid) AS (
-             SELECT $1::regclass::oid UNION
-             SELECT refobjid FROM reads JOIN pg_rewrite r ON ev_class = reads.oid
-               JOIN pg_depend ON objid = r.oid
-              WHERE (classid, refclassid) = ('pg_rewrite'::regclass, 'pg_class'::regclass))
-           SELECT oid FROM reads""",
-        view,
-    )

@@ -68,6 +68,8 @@ def ending(verb: str, seen: Json, is_generation: bool, source_is_gone: bool) -> 
     if seen["phase"] != "none":
         sides = "the target only" if source_is_gone else "both sides"
         yield f"Would stop replicating, and drop the migration's slots, publications and triggers on {sides}."
+        if verb == "abort" and not (is_generation or source_is_gone):
+            yield "Would drop the copies on the target, and undo the changes to its roles."
     yield "Would disable failover-migration.service."
     if is_generation:
         yield f"Would stop the {'old' if verb == 'finish' else 'new'} generation, and run site.yml."

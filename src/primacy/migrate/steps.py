@@ -32,7 +32,7 @@ def target_of(cluster: Cluster, say: Say) -> Iterator[Target]:
 def check(cluster: Cluster, options: Json, say: Say) -> Json:
     """Check a foreign source, or else the cluster itself as the source of its next generation."""
     _require_no_partner(cluster)
-    say("Checking the source")
+    say("Checking the source, and rehearsing the copy")
     return Target(cluster, say).ask("check", given=options, timeout_s=CHECK_S)
 
 

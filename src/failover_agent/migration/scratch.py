@@ -1,0 +1,114 @@
+"""An empty server like the cluster's, which only this process can reach. It ends with this process."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import pwd
+import shutil
+import signal
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import TextIO
+
+from psycopg.conninfo import make_conninfo
+
+from failover_agent.adapters.linux import programs
+from failover_agent.adapters.linux.systemd import looks
+from failover_agent.adapters.postgres.plan import SUPERUSER
+from failover_agent.adapters.postgres.upgrade.tools import EXPENDABLE, PORT
+from failover_agent.migration.errors import MigrationFailed
+from failover_agent.migration.server import MEANING, Server
+from failover_agent.upgrade.scratch import ASIDE, START_S, complaints
+
+PARENT, PREFIX = Path("/var/tmp"), "primacy-migration-check-"  # noqa: S108 (mkdtemp; /tmp may be in memory)
+# Settings that decide whether a schema can be restored. Those of extensions have a dot in their names.
+_INHERITED = """
+    SELECT name, setting FROM pg_settings WHERE source <> 'default' AND (name ~ '[.]' OR name IN (
+           'shared_preload_libraries', 'session_preload_libraries', 'dynamic_library_path',
+           'extension_control_path', 'max_locks_per_transaction', 'max_connections'))"""
+_OWN = {"autovacuum": "off", "max_wal_size": "64MB", "min_wal_size": "32MB", "full_page_writes": "off"}
+# Its standard input closes when this process ends, however that happens.
+_REMOVE = 'read _; for _ in $(seq 100); do rm -rf -- "$0"; sleep 0.2; [ -e "$0" ] || exit; done'
+
+
+@contextlib.contextmanager
+def server(bin_dir: Path, like: Server) -> Iterator[str]:
+    """Yield the superuser's connection string."""
+    query = """SELECT datcollate, datctype, pg_encoding_to_char(encoding) FROM pg_database
+                WHERE datname = 'postgres'"""
+    collate, ctype, encoding = like.session().rows(query)[0]
+    with like.plain_session("postgres") as plain:
+        inherited = {key: plain.inherited[key][0] for key in MEANING} | dict(plain.rows(_INHERITED))
+    with _directory() as root, (root / "log").open("w") as log:
+        data = root / "data"
+        locale = (f"--lc-collate={collate}", f"--lc-ctype={ctype}", f"--encoding={encoding}")
+        initdb = _start(log, bin_dir / "initdb", "--no-sync", "--auth=trust", f"-U{SUPERUSER}", *locale, data)
+        if initdb.wait():
+            raise _failed((root / "log").read_text(errors="replace").splitlines()[-3:])
+        own = {**inherited, **ASIDE, **_OWN, "unix_socket_directories": str(root), "port": str(PORT)}
+        with (data / "postgresql.conf").open("a") as file:
+            for key, value in own.items():
+                print(key, "= '{}'".format(value.replace("\\", "\\\\").replace("'", "''")), file=file)
+        postgres = _start(log, bin_dir / "postgres", "-D", data)
+        try:
+            if not any(postgres.poll() is not None or _is_ready(data) for _ in looks(START_S, 0.02)) or (
+                postgres.poll() is not None
+            ):
+                raise _failed(complaints((root / "log").read_text(errors="replace"), "LOG|FATAL|PANIC"))
+            yield make_conninfo(host=str(root), port=PORT, user=SUPERUSER)
+        finally:
+            postgres.send_signal(signal.SIGQUIT)
+            postgres.wait()
+
+
+def _start(log: TextIO, *words: object) -> subprocess.Popen[bytes]:
+    argv = (*programs.become(SUPERUSER), *EXPENDABLE, "setpriv", "--pdeathsig=QUIT", "--", *map(str, words))
+    kept = {key: value for key, value in os.environ.items() if key in ("PATH", "LOCPATH")}
+    return subprocess.Popen(
+        argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd="/", env={**kept, "LC_ALL": "C.UTF-8"}
+    )
+
+
+def _is_ready(data: Path) -> bool:
+    with contextlib.suppress(OSError):
+        return (data / "postmaster.pid").read_text().rstrip().endswith("ready")
+    return False
+
+
+def _failed(said: list[str]) -> MigrationFailed:
+    hint = f"It needs about 200 MB in {PARENT} on the primary. Remove the cause, and run this again."
+    return MigrationFailed("RehearsalFailed", f"a scratch server does not start: {'; '.join(said)}", hint)
+
+
+@contextlib.contextmanager
+def _directory() -> Iterator[Path]:
+    """Yield a private directory. Those that a power failure has left are removed first."""
+    user = pwd.getpwnam(SUPERUSER)
+    for old in PARENT.glob(f"{PREFIX}*/in-use"):
+        with contextlib.suppress(OSError), old.open() as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            if old.parent.lstat().st_uid == user.pw_uid:
+                shutil.rmtree(old.parent)
+    root = Path(tempfile.mkdtemp(prefix=PREFIX, dir=PARENT))
+    nothing = subprocess.DEVNULL
+    remover = subprocess.Popen(
+        ("sh", "-c", _REMOVE, root),
+        stdin=subprocess.PIPE,
+        stdout=nothing,
+        stderr=nothing,
+        start_new_session=True,
+    )
+    try:
+        with (root / "new").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            (root / "new").rename(root / "in-use")
+            os.chown(root, user.pw_uid, user.pw_gid)
+            yield root
+    finally:
+        shutil.rmtree(root, ignore_errors=True)
+        remover.kill()
+        remover.communicate()
