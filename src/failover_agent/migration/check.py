@@ -45,11 +45,11 @@ def check(node: Node, options: Options) -> tuple[list[str], list[Finding]]:
     try:
         names = list(dict.fromkeys(options.databases)) or catalog.databases(source)
         found = list(_findings(node, options, source, target, names))
-        if all(one.severity == "warning" or one.check in options.ignore for one in found):
-            found += _rehearsed(node, options, names)  # it would only repeat those errors
     finally:
         for server in (source, target or source):
             server.close()
+    if all(one.severity == "warning" or one.check in options.ignore for one in found):
+        found += _rehearsed(node, options, names)  # or it would repeat those errors
     return names, [replace(one, severity="warning") if one.check in options.ignore else one for one in found]
 
 

@@ -338,7 +338,8 @@ def identity(session: Session, table: catalog.Table, newest: int) -> Iterator[Fi
         if session.value(query, table.oid):
             return  # the subscriber finds rows by the primary key
         try:
-            session.run(f"SELECT DISTINCT {table.column_list or 1} FROM ONLY {table.quoted} LIMIT 0")
+            distinct = f"SELECT DISTINCT {table.column_list or 1} FROM ONLY {table.quoted}"
+            session.run(f"PREPARE trial AS {distinct}; DEALLOCATE trial")  # planning could run functions
         except MigrationFailed as error:
             if error.code == "UndefinedFunction":
                 yield refusal(

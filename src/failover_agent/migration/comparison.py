@@ -127,7 +127,7 @@ def _adopt(work: Work) -> None:
     role_copy.copy(work, (), {"comment", "label", "privilege"})
     with rehearsal.on_scratch(work, work.target) as dry:
         for database in (one for one in work.state.databases if one.accepted is None):
-            omitted.add(work.source.session(database.name), work.target.session(database.name))
+            omitted.extension_owners(work.source.session(database.name), work.target.session(database.name))
             schema.copy(dry, trial := Database(database.name, database.slot), lambda: None)
             database.accepted = trial.accepted
     work.save()
@@ -208,17 +208,16 @@ def _sums(work: Work, database: Database, table: catalog.Table) -> tuple[dict[st
     publisher, subscriber = (server.session(database.name) for server in (work.publisher, work.subscriber))
     old, new = (server.session(database.name, "snapshot") for server in (work.publisher, work.subscriber))
     begin = f"BEGIN ISOLATION LEVEL REPEATABLE READ; LOCK TABLE ONLY {table.quoted} IN ACCESS SHARE MODE"
-    old_query, new_query = (owners_code.checksum(session, table) for session in (old, new))
     token = secrets.randbits(62) + 1
     subscriber.run("SELECT pg_advisory_lock($1::bigint)", token)
     old.run(begin)  # the lock keeps TRUNCATE out, which would show the snapshot an empty table
     is_exact = _mark_with_snapshot(publisher, old, table, token)
     with ThreadPoolExecutor(1) as pool:
-        there = pool.submit(old.rows, old_query)
+        there = pool.submit(owners_code.checksum, old, table)
         _wait_until_held(subscriber, token)
         new.run(f"{begin}; SELECT 1")
         subscriber.run("SELECT pg_advisory_unlock($1::bigint)", token)
-        sums: dict[str, Sums] = {new.side: new.rows(new_query)[0], old.side: there.result()[0]}
+        sums: dict[str, Sums] = {new.side: owners_code.checksum(new, table), old.side: there.result()}
     for session in (old, new):
         session.run("COMMIT")
     return sums, is_exact

@@ -17,6 +17,7 @@ from failover_agent.migration import (
     clients,
     databases,
     omitted,
+    owners_code,
     replication,
     role_copy,
     schema,
@@ -198,6 +199,7 @@ def _without_slot(work: Work, database: Database) -> list[str]:
 def _resubscribe_tables(work: Work, database: Database) -> None:
     source, target = (server.session(database.name) for server in (work.source, work.target))
     labels = {table.quoted: str(table) for table in catalog.replicated(source)}
+    copies = {table.quoted: table for table in catalog.replicated(target)}
     labels[name(*MARKER.split("."))] = MARKER
     for session in (source, target):
         own = [table for table in catalog.replicated(session) if table.quoted in database.again]
@@ -207,7 +209,10 @@ def _resubscribe_tables(work: Work, database: Database) -> None:
     Subscription(target).refresh()
     for table in sorted(labels.keys() & database.again):
         work.save(f"emptying the copy of {labels[table]}")
-        target.run(f"LOCK TABLE ONLY {table} IN EXCLUSIVE MODE; DELETE FROM ONLY {table}")
+        if table in copies:
+            owners_code.empty(target, copies[table])
+        else:
+            target.run(f"DELETE FROM ONLY {table}")
         for session in (source, target):
             session.run(f"ALTER PUBLICATION {NAME} ADD TABLE ONLY {table}")
     Subscription(target).refresh()

@@ -49,7 +49,7 @@ def require_equal(old: Session, new: Session, tables: list[catalog.Table], count
     for table in tables:
         if table in large and old.value(_CHANGED, table.oid) == counted.get(_key(old, table), -1):
             continue
-        there, here = (session.rows(owners_code.checksum(session, table))[0] for session in (old, new))
+        there, here = (owners_code.checksum(session, table) for session in (old, new))
         if there[:2] != here[:2]:
             message = (
                 f'table {table} in "{old.database}" has no key, and another row has changed on each side'

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 
 from failover_agent.migration.server import Session, literal, name
@@ -27,14 +28,45 @@ _PUBLIC = """
              FROM aclexplode(coalesce(nspacl, acldefault('n', nspowner)))
              LEFT JOIN pg_roles r ON r.oid = grantee ORDER BY 1)
       FROM pg_namespace WHERE nspname = 'public'"""
+# Child tables whose columns are not in the order of their parents' and then their own.
+# Parents must agree on a column's storage and generation, so `check` refuses a table that has either.
+_REORDERED = """
+    SELECT nspname, relname, string_agg(format('%I %s', attname, format_type(atttypid, atttypmod))
+           || coalesce((SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname)
+                          FROM pg_collation WHERE oid = attcollation), ''), ', ' ORDER BY attnum)
+      FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+      JOIN pg_attribute a ON attrelid = c.oid AND attnum > 0 AND NOT attisdropped
+      JOIN pg_type t ON t.oid = atttypid
+      LEFT JOIN LATERAL (
+        SELECT min(ARRAY[inhseqno, p.attnum]) AS inherited FROM pg_inherits
+          JOIN pg_attribute p ON p.attrelid = inhparent AND p.attname = a.attname
+         WHERE inhrelid = c.oid) i ON true
+     WHERE relkind = 'r' AND NOT relispartition AND c.oid IN (SELECT inhrelid FROM pg_inherits) GROUP BY 1, 2
+    HAVING array_agg(attnum ORDER BY attnum) <> array_agg(attnum ORDER BY inherited, attnum)
+       AND bool_and(attgenerated = '' AND attstorage = typstorage)"""
 _S3_FUNCTIONS = "pg_proc p WHERE pronamespace = to_regnamespace('aws_s3')"
 
 
-def add(source: Session, target: Session) -> None:
+def with_column_order(source: Session, script: bytes) -> bytes:
+    """Keep the order of a child table's columns, where pg_dump would put the inherited ones first.
+
+    For the time of the restore, such a table gets a first parent with all its columns in the right order.
+    """
+    after = ""
+    for number, (schema, table, columns) in enumerate(source.rows(_REORDERED)):
+        child, parent = name(schema, table), name(schema, f"primacy_migration_order_{number}")
+        header = re.escape(f"TABLE {child} (".encode())
+        if found := re.search(rb"(?ms)^--\n\n(CREATE (?:UNLOGGED )?%b.*?^\)\nINHERITS \()" % header, script):
+            statements = f"CREATE TABLE {parent} ({columns});\n".encode() + found[1] + f"{parent}, ".encode()
+            script = script[: found.start(1)] + statements + script[found.end(1) :]
+            after += f"ALTER TABLE {child} NO INHERIT {parent}; DROP TABLE {parent};\n"
+    return script + after.encode()
+
+
+def extension_owners(source: Session, target: Session) -> None:
     query = "SELECT extname, pg_get_userbyid(extowner) FROM pg_extension WHERE extname <> 'plpgsql'"
     for extension, owner in source.rows(query):
         target.run(_GIVE_EXTENSION, extension, owner)
-    _public_schema(source, target)
 
 
 def search_mappings(source: Session, target: Session) -> None:
@@ -51,7 +83,7 @@ def search_mappings(source: Session, target: Session) -> None:
                 target.run(f"{alter} ADD MAPPING FOR {name(token)} WITH {', '.join(wanted)}")
 
 
-def _public_schema(source: Session, target: Session) -> None:
+def public_schema(source: Session, target: Session) -> None:
     """pg_dump assumes that it exists. Before version 15, it also assumes that it is as initdb created it."""
     there, here = source.rows(_PUBLIC), target.rows(_PUBLIC)
     if here and not there:

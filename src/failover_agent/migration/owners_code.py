@@ -1,7 +1,8 @@
 """Keeps the functions of a database's users from running with the rights of our superuser.
 
 PostgreSQL evaluates them while it restores a schema, plans a query or stores a row. SET ROLE is no
-protection, because a function can undo it. SECURITY DEFINER and PostgreSQL's restricted operations are.
+protection, because a function can undo it. SECURITY DEFINER is one only in a transaction that is rolled back,
+with the settings and the deferred triggers that the function has left.
 """
 
 from __future__ import annotations
@@ -12,20 +13,23 @@ from collections.abc import Iterator
 from failover_agent.migration.catalog import Table
 from failover_agent.migration.server import Session, literal, name
 
-# Around the script of a restore. Meanwhile, immutable functions run as their owners, for PostgreSQL evaluates
-# those with constant arguments. A domain's constraints are suspended, for an array's literal would run them.
+# Around the script of a restore. Meanwhile, immutable functions do nothing, because PostgreSQL evaluates
+# those with constant arguments. Constraints of domains are suspended, because array literals run them.
 BEFORE_RESTORE = b"""
     CREATE DOMAIN pg_temp.primacy_true AS int CHECK (true);
-    CREATE TEMP TABLE primacy_functions (oid oid);
+    CREATE TEMP TABLE primacy_functions (oid oid, prolang oid, prosrc text);
     CREATE TEMP TABLE primacy_domains AS SELECT oid, conbin FROM pg_constraint
      WHERE contypid = 'pg_temp.primacy_true'::regtype;
     CREATE FUNCTION pg_temp.primacy_guard() RETURNS event_trigger LANGUAGE plpgsql
     SET search_path = pg_catalog, pg_temp AS $$ BEGIN
-      WITH changed AS (
-        UPDATE pg_proc p SET prosecdef = true FROM pg_event_trigger_ddl_commands()
-         WHERE (classid, objid) = ('pg_proc'::regclass, p.oid) AND provolatile = 'i' AND NOT prosecdef
-           AND NOT in_extension AND prolang NOT IN (12, 13) RETURNING p.oid)
-      INSERT INTO pg_temp.primacy_functions TABLE changed;
+      WITH found AS (
+        INSERT INTO pg_temp.primacy_functions
+        SELECT p.oid, prolang, prosrc FROM pg_proc p, pg_event_trigger_ddl_commands()
+         WHERE (classid, objid) = ('pg_proc'::regclass, p.oid) AND provolatile = 'i' AND prolang > 13
+           AND NOT in_extension AND p.oid NOT IN (SELECT oid FROM pg_temp.primacy_functions) RETURNING oid)
+      UPDATE pg_proc SET prolang = (SELECT oid FROM pg_language WHERE lanname = 'plpgsql'),
+             prosrc = CASE WHEN proargmodes && '{o,b}' THEN 'BEGIN END' ELSE 'BEGIN RETURN NULL; END' END
+       WHERE oid IN (TABLE found);
       WITH found AS (
         INSERT INTO pg_temp.primacy_domains
         SELECT c.oid, conbin FROM pg_constraint c, pg_event_trigger_ddl_commands()
@@ -43,7 +47,8 @@ BEFORE_RESTORE = b"""
 AFTER_RESTORE = b"""
     SET search_path = pg_catalog;
     DROP EVENT TRIGGER primacy_migration_guard;
-    UPDATE pg_proc SET prosecdef = false WHERE oid IN (TABLE pg_temp.primacy_functions);
+    UPDATE pg_proc p SET prolang = f.prolang, prosrc = f.prosrc
+      FROM pg_temp.primacy_functions f WHERE f.oid = p.oid;
     UPDATE pg_constraint c SET conbin = d.conbin FROM pg_temp.primacy_domains d WHERE d.oid = c.oid;
     DISCARD TEMP;
 """
@@ -69,7 +74,8 @@ _PLANNED_BY = """
 
 def owner_of(session: Session, table: Table) -> tuple[str, bool] | None:
     """Return who must write to the table in our place, and whether its policies apply to that role."""
-    return next(iter(session.rows(_OWNER, table.quoted)), None) if session.is_superuser else None
+    is_possible = session.is_superuser and table.columns
+    return next(iter(session.rows(_OWNER, table.quoted)), None) if is_possible else None
 
 
 @contextlib.contextmanager
@@ -100,15 +106,37 @@ def staged_rows(session: Session, table: Table, owner: tuple[str, bool]) -> Iter
         DROP SCHEMA {_SCHEMA} CASCADE""")
 
 
-def checksum(session: Session, table: Table, condition: str = "") -> str:
-    """Return the query for a table's checksums, in a function of its owner if planning could run code."""
-    query = f"{table.checksum} {condition}"
+def _as_owner(session: Session, table: Table, returns: str, query: str) -> str | None:
+    """Return a call that runs the query as the table's owner, or None if that is not necessary."""
     if not session.is_superuser or not (owner := session.value(_PLANNED_BY, table.quoted)):
-        return query
+        return None
+    body = literal(f"BEGIN RETURN QUERY EXECUTE {literal(query)}; END")
     session.run(f"""
-        DROP FUNCTION IF EXISTS pg_temp.primacy_checksum;
-        CREATE FUNCTION pg_temp.primacy_checksum(OUT bigint, OUT numeric, OUT numeric) LANGUAGE plpgsql
-        SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-        AS {literal(f"BEGIN EXECUTE {literal(query)} INTO $1, $2, $3; END")};
-        ALTER FUNCTION pg_temp.primacy_checksum OWNER TO {name(owner)}""")
-    return "SELECT * FROM pg_temp.primacy_checksum()"
+        CREATE FUNCTION pg_temp.primacy_read() RETURNS {returns} LANGUAGE plpgsql SECURITY DEFINER AS {body};
+        ALTER FUNCTION pg_temp.primacy_read OWNER TO {name(owner)}""")
+    return "pg_temp.primacy_read()"
+
+
+@contextlib.contextmanager
+def readable(session: Session, table: Table, clause: str) -> Iterator[str]:
+    """Yield what to select from, for the table's rows that a clause selects."""
+    rows = f"ONLY {table.quoted} {clause}"
+    with session.errors(), session.connection.transaction(force_rollback=True):
+        yield _as_owner(session, table, f"SETOF {table.quoted}", f"SELECT * FROM {rows}") or rows
+
+
+def checksum(session: Session, table: Table, condition: str = "") -> tuple[int, ...]:
+    """Return the result of `Table.checksum`."""
+    query = f"{table.checksum} {condition}"
+    with session.errors(), session.connection.transaction(force_rollback=True):
+        call = _as_owner(session, table, "TABLE (a bigint, b numeric, c numeric)", query)
+        return tuple(session.rows(f"SELECT * FROM {call}" if call else query)[0])
+
+
+def empty(session: Session, table: Table) -> None:
+    with session.transaction():
+        session.run(f"LOCK TABLE ONLY {table.quoted} IN EXCLUSIVE MODE")
+        if owner := owner_of(session, table):
+            with staged_rows(session, table, owner):
+                return
+        session.run(f"DELETE FROM ONLY {table.quoted}")

@@ -28,6 +28,7 @@ from failover_agent.migration.work import Work
 from failover_agent.upgrade.findings import Finding, refusal, warning
 
 SAMPLE_ROWS = 20
+RELATION_BYTES = 32 * 1024  # its first pages, and its rows in the catalogs
 STATEMENT_S = 30
 SHOWN = 20  # findings of one step
 # SQLSTATE classes: a name, a privilege or a library is missing. A sample of the rows cannot be the reason.
@@ -91,6 +92,8 @@ def findings(work: Work, like: Server) -> Iterator[Finding]:
 
 def _database(work: Work, database: Database) -> Iterator[Finding]:
     place = f'in "{database.name}"'
+    relations = work.source.session(database.name).value("SELECT count(*) FROM pg_class")
+    scratch.require_room(relations * RELATION_BYTES)
     try:
         unequal = schema.copy(work, database, lambda: None)
     except schema.SchemaFailed as error:
@@ -135,6 +138,7 @@ def _rows(source: Session, target: Session) -> Iterator[Finding]:
     """Copy a sample, so that the functions of constraints, indexes and views run."""
     for table in catalog.tables(source) if source.value(_HAS_FUNCTIONS) else ():
         if table.columns and not table.condition:
+            scratch.require_room(0)
             try:
                 with target.transaction():
                     unreplicated.copy_rows(source, target, table, f"LIMIT {SAMPLE_ROWS}")

@@ -40,13 +40,30 @@ NEW_ROLE = "has been created on the target since the switch, and is missing on t
 
 def survey(work: Work) -> Roles:
     """Return what the cluster has before anything is copied."""
-    there, here = _read(work, work.state.names, shared := _shared(work))
+    shared = _shared(work)
+    groups = _closure(
+        set(shared), {(one.role, one.name) for one in _memberships(roles.read(work.target.session()))}
+    )
+    shared = {group: False for group in sorted(groups) if not group.startswith("pg_")} | shared
+    there, here = _read(work, work.state.names, shared)
+    members = {(one.name, one.role) for one in _memberships(there) if one not in here}
+    wide = _closure({*shared, *(group for group, _ in members if group.startswith("pg_"))}, members)
     own = [
         fact
         for fact in here.keys() - there.keys()
         if fact.kind != "membership" or fact.role in shared or not _is_common(fact.name, there)
     ]
-    return Roles(shared, sorted(fact.key for fact in own))
+    return Roles(shared, sorted(fact.key for fact in own), sorted(wide))
+
+
+def _memberships(facts: Facts) -> list[Fact]:
+    return [fact for fact in facts if fact.kind == "membership"]
+
+
+def _closure(found: set[str], steps: set[tuple[str, str]]) -> set[str]:
+    while more := {to for start, to in steps if start in found} - found:
+        found = found | more
+    return found
 
 
 def _shared(work: Work) -> dict[str, bool]:
@@ -112,7 +129,7 @@ def _unequal(work: Work, databases: Collection[str]) -> dict[Fact, tuple[str | N
 def _is_conflict(fact: Fact, record: Roles) -> bool:
     """True if copying the fact would change what a role can do in another database."""
     if fact.kind == "membership":
-        return fact.role in record.shared and (fact.name in record.shared or fact.name.startswith("pg_"))
+        return fact.role in record.shared and (fact.name in record.wide_groups or fact.name.startswith("pg_"))
     if fact.kind == "privilege" and not fact.role:
         return bool(record.shared)
     return fact.role in record.shared and fact.kind in ("attribute", "privilege")

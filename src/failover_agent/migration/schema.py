@@ -68,17 +68,19 @@ def copy(work: Work, database: Database, close: Callable[[], None]) -> list[diff
             _run(work, "pg_restore", words, work.target, "postgres", archive)
     close()
     script = _script(work, archive, *how).replace(_EMPTY_PATH, catalog.operator_path(source).encode(), 1)
+    script = omitted.with_column_order(source, script)
     _restore(work, database.name, owners_code.BEFORE_RESTORE + script + owners_code.AFTER_RESTORE)
     target = work.target.session(database.name)
-    omitted.add(source, target)
+    omitted.extension_owners(source, target)
+    omitted.public_schema(source, target)
     omitted.search_mappings(source, target)
     for grants in (omitted.aws_s3_grants(source), database.aws_s3_grants):
         omitted.grant_aws_s3(target, grants)
     found = differences.between(source, target, there)
-    for one in found:  # a function on the operators' path has replaced a built-in one, and must not run
-        if one.aspect == reading.CALLS and one.kind == "definitions":
-            raise SchemaFailed(f"{one.object} {one}".encode())
     tolerated = ("expected", "uncertain", *work.state.options.ignore)
+    for one in found:  # a function on the operators' path has replaced a built-in one, and must not run
+        if one.aspect == reading.CALLS and one.kind == "definitions" and one.kind not in tolerated:
+            raise SchemaFailed(f"{one.object} {one}".encode())
     database.accepted = {one.key: one.digest for one in found if one.kind in tolerated}
     return found
 

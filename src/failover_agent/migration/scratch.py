@@ -24,7 +24,8 @@ from failover_agent.migration.errors import MigrationFailed
 from failover_agent.migration.server import MEANING, Server
 from failover_agent.upgrade.scratch import ASIDE, START_S, complaints
 
-PARENT, PREFIX = Path("/var/tmp"), "primacy-migration-check-"  # noqa: S108 (mkdtemp; /tmp may be in memory)
+PREFIX = "primacy-migration-check-"
+RESERVE_BYTES = 256 * 2**20  # for an empty server and its WAL, and for the node itself
 # Settings that decide whether a schema can be restored. Those of extensions have a dot in their names.
 _INHERITED = """
     SELECT name, setting FROM pg_settings WHERE source <> 'default' AND (name ~ '[.]' OR name IN (
@@ -41,6 +42,7 @@ def server(bin_dir: Path, like: Server) -> Iterator[str]:
     query = """SELECT datcollate, datctype, pg_encoding_to_char(encoding) FROM pg_database
                 WHERE datname = 'postgres'"""
     collate, ctype, encoding = like.session().rows(query)[0]
+    require_room(0)
     with like.plain_session("postgres") as plain:
         inherited = {key: plain.inherited[key][0] for key in MEANING} | dict(plain.rows(_INHERITED))
     with _directory() as root, (root / "log").open("w") as log:
@@ -80,20 +82,34 @@ def _is_ready(data: Path) -> bool:
 
 
 def _failed(said: list[str]) -> MigrationFailed:
-    hint = f"It needs about 200 MB in {PARENT} on the primary. Remove the cause, and run this again."
+    hint = "It has the cluster's locale and preloaded libraries. Remove the cause, and run this again."
     return MigrationFailed("RehearsalFailed", f"a scratch server does not start: {'; '.join(said)}", hint)
+
+
+def require_room(needed_bytes: int) -> None:
+    """Raise MigrationFailed if the rehearsal could fill the node's root volume."""
+    if (free := shutil.disk_usage(_parent()).free) < needed_bytes + RESERVE_BYTES:
+        message = f"the rehearsal needs {(needed_bytes + RESERVE_BYTES) >> 20} MB in {_parent()}, which has {free >> 20}"
+        raise MigrationFailed(
+            "RehearsalFailed", message, "Make room there on the primary, and run this again."
+        )
+
+
+def _parent() -> Path:
+    given = os.environ.get("TMPDIR", "")
+    return Path(given if os.access(given, os.W_OK) else "/var/tmp")  # noqa: S108 (/tmp may be in memory)
 
 
 @contextlib.contextmanager
 def _directory() -> Iterator[Path]:
     """Yield a private directory. Those that a power failure has left are removed first."""
     user = pwd.getpwnam(SUPERUSER)
-    for old in PARENT.glob(f"{PREFIX}*/in-use"):
+    for old in _parent().glob(f"{PREFIX}*/in-use"):
         with contextlib.suppress(OSError), old.open() as lock:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             if old.parent.lstat().st_uid == user.pw_uid:
                 shutil.rmtree(old.parent)
-    root = Path(tempfile.mkdtemp(prefix=PREFIX, dir=PARENT))
+    root = Path(tempfile.mkdtemp(prefix=PREFIX, dir=_parent()))
     nothing = subprocess.DEVNULL
     remover = subprocess.Popen(
         ("sh", "-c", _REMOVE, root),

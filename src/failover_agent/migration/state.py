@@ -53,6 +53,7 @@ class Roles:
 
     shared: dict[str, bool]  # those that can use its other databases, and whether they evidently do
     own: list[str]  # facts that only the target had
+    wide_groups: list[str]  # the source's roles whose members have rights in other databases too
     undo: dict[str, str | None] = field(default_factory=dict)  # the earlier value of each fact that changed
 
 

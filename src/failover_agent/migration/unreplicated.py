@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import contextlib
+from collections.abc import Generator
 
 from failover_agent.migration import catalog, owners_code
 from failover_agent.migration.server import Session, literal, name
@@ -59,8 +60,8 @@ class Rest:
             _update_jobs(new, "false")
 
 
-def _sum(session: Session, table: catalog.Table) -> list[tuple[int, ...]]:
-    return session.rows(owners_code.checksum(session, table, table.condition))
+def _sum(session: Session, table: catalog.Table) -> tuple[int, ...]:
+    return owners_code.checksum(session, table, table.condition)
 
 
 def suspend_jobs(session: Session) -> None:
@@ -104,9 +105,15 @@ def copy_rows(old: Session, new: Session, table: catalog.Table, clause: str) -> 
     encoding = f"(ENCODING {literal(str(old.encoding))})"
 
     def copy(columns: str, into: str) -> None:
-        reading = f"COPY (SELECT {columns} FROM ONLY {table.quoted} {clause}) TO STDOUT {encoding}"
-        with new.errors(), new.connection.cursor().copy(f"COPY {into} FROM STDIN {encoding}") as writing:
-            for block in _blocks(old, reading):
+        with (
+            owners_code.readable(old, table, clause) as rows,
+            new.errors(),
+            new.connection.cursor().copy(f"COPY {into} FROM STDIN {encoding}") as writing,
+            contextlib.closing(
+                _blocks(old, f"COPY (SELECT {columns} FROM {rows}) TO STDOUT {encoding}")
+            ) as read,
+        ):
+            for block in read:
                 writing.write(block)
 
     if owner := owners_code.owner_of(new, table):
@@ -118,6 +125,6 @@ def copy_rows(old: Session, new: Session, table: catalog.Table, clause: str) -> 
         copy(table.column_list, f"{table.quoted} ({table.column_list})")
 
 
-def _blocks(session: Session, copy: str) -> Iterator[bytes]:
+def _blocks(session: Session, copy: str) -> Generator[bytes, None, None]:
     with session.errors(), session.connection.cursor().copy(copy) as reading:
         yield from map(bytes, reading)

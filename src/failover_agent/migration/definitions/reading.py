@@ -30,15 +30,16 @@ _CHANGED_TOO = {
     "pg_ts_config": "true",
     "pg_class": "oid IN (SELECT attrelid FROM pg_attribute WHERE attacl IS NOT NULL)",
 }
+# Before PostgreSQL 15, a generated column itself depends on its functions, and does so automatically.
 _DEPENDENCIES = f"""
     SELECT CASE WHEN a.oid IS NOT NULL OR r.oid IS NOT NULL THEN 'pg_class' ELSE classid::regclass::text END,
-           coalesce(adrelid, ev_class, objid), refclassid::regclass::text, refobjid, deptype::text,
-           d.xmin::text::bigint
+           coalesce(adrelid, ev_class, objid), refclassid::regclass::text, refobjid,
+           CASE objsubid WHEN 0 THEN deptype::text ELSE 'n' END, d.xmin::text::bigint
       FROM pg_depend d LEFT JOIN pg_attrdef a ON (classid, objid) = ('pg_attrdef'::regclass, a.oid)
       LEFT JOIN pg_rewrite r ON (classid, objid) = ('pg_rewrite'::regclass, r.oid)
      WHERE refobjid >= {FIRST_USER_OID} AND (deptype IN ('e', 'x')
-        OR deptype IN ('a', 'i') AND a.oid IS NULL AND r.oid IS NULL
-        OR deptype = 'n' AND refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass))"""
+        OR deptype IN ('a', 'i') AND a.oid IS NULL AND r.oid IS NULL AND objsubid = 0
+        OR (deptype = 'n' OR objsubid > 0) AND refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass))"""
 _WITH_EXPRESSIONS = ("pg_class", "pg_constraint", "pg_policy", "pg_trigger", "pg_proc", "pg_statistic_ext")
 _INITIAL = """SELECT classoid::regclass::text AS catalog, objoid::bigint AS id, initprivs AS acl, coalesce((
                 SELECT 'column ' || attname FROM pg_attribute
