@@ -82,6 +82,9 @@ def copy(work: Work, database: Database, close: Callable[[], None]) -> list[diff
         if one.aspect == reading.CALLS and one.kind == "definitions" and one.kind not in tolerated:
             raise SchemaFailed(f"{one.object} {one}".encode())
     database.accepted = {one.key: one.digest for one in found if one.kind in tolerated}
+    if database.name == "postgres":  # the cluster may have extensions of its own there
+        own = (one for one in found if one.aspect == differences.EXISTENCE and one.here)
+        database.accepted |= {one.key: one.digest for one in own}
     return found
 
 

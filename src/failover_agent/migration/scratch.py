@@ -89,7 +89,8 @@ def _failed(said: list[str]) -> MigrationFailed:
 def require_room(needed_bytes: int) -> None:
     """Raise MigrationFailed if the rehearsal could fill the node's root volume."""
     if (free := shutil.disk_usage(_parent()).free) < needed_bytes + RESERVE_BYTES:
-        message = f"the rehearsal needs {(needed_bytes + RESERVE_BYTES) >> 20} MB in {_parent()}, which has {free >> 20}"
+        needed_mb = (needed_bytes + RESERVE_BYTES) >> 20
+        message = f"the rehearsal needs {needed_mb} MB in {_parent()}, which has {free >> 20} MB free"
         raise MigrationFailed(
             "RehearsalFailed", message, "Make room there on the primary, and run this again."
         )

@@ -79,7 +79,6 @@ def test_all_databases_move_with_their_locales_and_named_ones_alone(move_of):
     assert move.source.admits(database="a=b 'c'")
     move.succeed("back", "abort")
     assert move.writable() == ["source"]
-    move.target.sql("DROP DATABASE shop", database="postgres")
     move.copy()
     move.succeed("switch", "finish")
     locale = (

@@ -76,7 +76,7 @@ def test_tables_without_a_usable_key_stay_updatable_on_both_sides(move_of):
     move.source.sql(changes, user="app")
     move.succeed("verify", "switch")
     move.target.sql(changes, user="app")
-    move.succeed("verify", "back", "abort")
+    move.succeed("verify", "back", "switch", "finish")
     assert move.source.sql("TABLE keyless ORDER BY 1") == [(3,), (3,), (4,)]
     identities = "SELECT relreplident FROM pg_class WHERE relname IN ('keyless', 'nothing') ORDER BY relname"
     assert move.source.sql(identities) == move.target.sql(identities) == [("d",), ("n",)]
@@ -136,7 +136,7 @@ def test_an_extensions_jobs_reach_the_target_only_with_the_switch(move_of):
     ("change", "found"),
     [
         (f"{PARTITION}; INSERT INTO parts VALUES (1)", "table public.parts_1"),
-        ("GRANT SELECT ON ledger TO PUBLIC", 'acl public.TABLE "ledger"'),
+        ("GRANT SELECT ON ledger TO PUBLIC", "table public.ledger"),
         ("ALTER ROLE app CREATEDB", "role app"),
         ("ALTER DATABASE shop SET work_mem = '5MB'", "role ALL"),
     ],

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from failover_agent.migration import commands
 from tests.support.postgres_versions import bin_dir
 
 from .servers import as_postgres, until
@@ -97,9 +98,14 @@ def test_definitions_keep_their_operators_and_values_the_databases_time_zone(mov
     assert found == [(True, "2024-01-02")]
 
 
-def test_a_definition_that_the_target_rejects_is_the_problem(move_of):
-    move = move_of("CREATE VIEW old AS SELECT datlastsysoid FROM pg_database", old=12, new=18)
-    move.start()
+def test_a_definition_that_the_target_rejects_is_refused_or_later_the_problem(move_of):
+    view = "CREATE VIEW old AS SELECT datlastsysoid FROM pg_database"
+    move = move_of(view, old=12, new=18)
+    assert list(move.check()["error"]) == ["schema"]
+    move.source.sql("DROP VIEW old")
+    assert commands.start(move.node, move.options())["ok"]
+    move.source.sql(view, user="app")
+    move.serve()
     move.wait_for_problem("SchemaFailed")
     move.source.sql("DROP VIEW old")
     move.wait_until_replicating()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from rehearsal.clients.recorder import Recorder
-from rehearsal.migration import DIGESTS, TRACES, Move, turn_since
+from rehearsal.migration import DATABASE, DIGESTS, TRACES, Move, turn_since
 from rehearsal.waiting import wait_for
 from tests.lab import clusters
 from tests.support.unsafe import Unsafe
@@ -31,8 +31,8 @@ def assert_equal_rows(move: Move) -> None:
     wait_for("equal rows", lambda: move.on_source(DIGESTS) == move.on_target(DIGESTS), 120, every_s=2)
 
 
-def assert_no_traces(move: Move) -> None:
-    assert (move.on_source(TRACES), move.on_target(TRACES)) == ("", "")
+def assert_no_traces(move: Move, on_target: str = DATABASE) -> None:
+    assert (move.on_source(TRACES), move.on_target(TRACES, database=on_target)) == ("", "")
     for node in move.cluster.nodes():
         words = ("systemctl", "show", "-P", "UnitFileState,ActiveState", "failover-migration")
         assert sorted(move.cluster.lab.execute(node, *words).split()) == ["disabled", "inactive"], node

@@ -99,9 +99,9 @@ def test_an_abort_during_the_copy_leaves_nothing(move: Move, recorder: Recorder)
 
     move.migrate("abort", "--yes")
 
-    assert_no_traces(move)
+    assert_no_traces(move, on_target="postgres")
+    assert DATABASE not in move.on_target("SELECT datname FROM pg_database", database="postgres").split()
     assert_safe_turn(recorder, began, "source")
-    move.drop_copy()
 
 
 def test_during_the_copy(move: Move, recorder: Recorder) -> None:

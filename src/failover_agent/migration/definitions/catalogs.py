@@ -247,7 +247,8 @@ COMPARED = {
          "indexes are built again with the target's library": "collversion"},
         "collnamespace <> 'pg_catalog'::regnamespace", "collnamespace"),
     "pg_conversion": Catalog(
-        "conowner>pg_authid conforencoding contoencoding conproc>pg_proc condefault",
+        "conowner>pg_authid conforencoding contoencoding condefault",
+        {"conproc": "conproc::text"},  # its arguments depend on the version
         left_out={KEY: "conname"}, schema="connamespace"),
     "pg_ts_config": Catalog(
         "cfgowner>pg_authid cfgparser>pg_ts_parser", left_out={KEY: "cfgname"}, schema="cfgnamespace"),

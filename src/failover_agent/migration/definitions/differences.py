@@ -86,8 +86,8 @@ def _of_object(
     present = [one for one in (old, new) if one]
     provider = next((one.provider for one in present if one.provider), "")
     kind: Kind = "definitions"
-    if provider == BUILT_IN:  # a GRANT changes the row too
-        is_granted = any(one.regranted for one in present) and len({one.version for one in present}) > 1
+    if provider == BUILT_IN:
+        is_granted = any(one.has_acl for one in present) and len({one.version for one in present}) > 1
         kind = "uncertain" if is_granted else "built_in"
     elif provider:
         versions = [side[provider].values["", "extversion"] for side in (there, here) if provider in side]

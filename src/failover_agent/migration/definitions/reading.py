@@ -39,7 +39,8 @@ _DEPENDENCIES = f"""
       LEFT JOIN pg_rewrite r ON (classid, objid) = ('pg_rewrite'::regclass, r.oid)
      WHERE refobjid >= {FIRST_USER_OID} AND (deptype IN ('e', 'x')
         OR deptype IN ('a', 'i') AND a.oid IS NULL AND r.oid IS NULL AND objsubid = 0
-        OR (deptype = 'n' OR objsubid > 0) AND refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass))"""
+        OR (deptype = 'n' OR objsubid > 0)
+           AND refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass))"""
 _WITH_EXPRESSIONS = ("pg_class", "pg_constraint", "pg_policy", "pg_trigger", "pg_proc", "pg_statistic_ext")
 _INITIAL = """SELECT classoid::regclass::text AS catalog, objoid::bigint AS id, initprivs AS acl, coalesce((
                 SELECT 'column ' || attname FROM pg_attribute
@@ -66,6 +67,7 @@ class Definition:
     version: str = ""  # the provider's
     is_added: bool = False  # to the provider's objects, by a user
     is_altered: bool = False
+    has_acl: bool = False  # so a GRANT or a REVOKE may be all that has altered it
     regranted: set[str] = field(default_factory=set)  # privileges that a user has granted or revoked
 
 
@@ -233,19 +235,21 @@ class _Reader:
         for rows in self._rows.values():
             for catalog, row in rows:
                 wanted.update(one for _, found in self._references(catalog, row) for one in found if one[1])
-        rows = self._fetch(_NAMES, *map(list, zip(*wanted, strict=True)))
+        named = self._fetch(_NAMES, *map(list, zip(*wanted, strict=True)))
         return {
             (row["catalog"], row["id"]): (row["type"], _plain(row["identity"]))
-            for row in rows
+            for row in named
             if row["identity"]  # or it has just been dropped
         }
 
-    def _fill(self, address: Address, names: dict[Address, tuple[str, str]], initial: dict[Any, Any]) -> None:
+    def _fill(
+        self, address: Address, names: dict[Address, tuple[str, str]], initial: dict[Any, list[str]]
+    ) -> None:
         one = self._objects[address]
         for catalog, row in self._rows[address]:
             part = row["part"].encode(errors="backslashreplace").decode()
             keys = [re.split("[>@]", word)[0] for word in catalog.columns.split()]
-            values = {key: row.get(key) for key in (*keys, *catalog.computed, *catalog.printed)}
+            values: Row = {key: row.get(key) for key in (*keys, *catalog.computed, *catalog.printed)}
             for column, found in self._references(catalog, row):
                 named = (names.get(other, ("", "-"))[1].removeprefix("pg_catalog.") for other in found)
                 values[column] = ", ".join(named)
@@ -257,7 +261,9 @@ class _Reader:
                     one.printed.update([(part, key)] if key in catalog.printed else [])
             if catalog.acl:
                 has = self._privileges(one, row, row["default_acl"] if row["acl"] is None else row["acl"])
-                had = self._privileges(one, row, initial.get((*address, row["part"]), row["default_acl"]))
+                first: list[str] = initial.get((*address, row["part"])) or row["default_acl"]
+                had = self._privileges(one, row, first)
+                one.has_acl |= row["acl"] is not None
                 one.privileges |= has
                 one.regranted |= has ^ had
         # A newer version of an extension may have given its function more arguments.
