@@ -31,7 +31,9 @@ _TABLES = f"""
                     AND NOT attisdropped AND attgenerated = 's' ORDER BY attname COLLATE "C")
       FROM {RELATIONS} AND c.relkind = 'r' ORDER BY 2, 3"""
 _HAS_OBJECTS = f"""
-    SELECT EXISTS (SELECT FROM {RELATIONS} AND x.oid IS NULL) OR EXISTS (SELECT FROM pg_largeobject_metadata)
+    SELECT EXISTS (SELECT FROM {RELATIONS} AND x.oid IS NULL AND c.reltype NOT IN (
+               SELECT objid FROM pg_depend WHERE classid = 'pg_type'::regclass AND deptype = 'e'))
+        OR EXISTS (SELECT FROM pg_largeobject_metadata)
         OR EXISTS (SELECT FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace WHERE {USER_SCHEMA}
            AND p.oid NOT IN (
                SELECT objid FROM pg_depend WHERE classid = 'pg_proc'::regclass AND deptype = 'e'))"""

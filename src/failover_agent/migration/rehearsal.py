@@ -64,6 +64,7 @@ def on_scratch(work: Work, like: Server) -> Iterator[Work]:
         node = replace(work.node, local=address)
         record = work.state.roles and replace(work.state.roles, undo={})
         dry = DryWork(node, node.target(), replace(work.state, clients_on="source", roles=record))
+        dry.source = work.node.source(work.state.options)  # which may be this node's own server
         with contextlib.closing(dry):
             query = "SELECT rolname FROM pg_roles WHERE rolname ~ $1 AND rolname <> 'postgres'"
             for role in like.session().column(query, roles.OWN):

@@ -94,7 +94,7 @@ def described(body: Body) -> Body:
 @subcommand
 @described
 def check(cluster: Cluster, **given: Any) -> Outcome:
-    """Name everything that would not arrive complete, with its remedy. Changes nothing."""
+    """Rehearse the copy, and name all that would not arrive complete, with its remedy. Changes nothing."""
     if not (options := _options(**given)):
         raise click.UsageError("Give --from or --to-version.")
     answer = steps.check(cluster, options, _say)
@@ -183,7 +183,7 @@ def finish(cluster: Cluster, yes: bool, source_is_gone: bool, remove_old: bool, 
 @with_yes
 @without_source
 def abort(cluster: Cluster, yes: bool, source_is_gone: bool) -> Outcome:
-    """End the migration with the clients on the source, and remove everything that it created there."""
+    """End the migration with the clients on the source, and remove what it created, including the copies."""
     answer = steps.end(cluster, "abort", yes, source_is_gone, _say)
     return answer, _told(answer, "The migration is aborted.")
 

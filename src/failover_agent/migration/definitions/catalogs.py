@@ -24,7 +24,7 @@ SUPERUSERS = "only a superuser can be the owner; `check` names one that changes"
 
 @dataclass(frozen=True, slots=True)
 class Catalog:
-    """How a catalog is compared. Its rows are objects, or with `part_of` they describe another's objects."""
+    """The rules for comparing a catalog. Its rows are objects, or with `part_of` parts of objects."""
 
     # Columns that are compared as they are. `a>b`: by the name of the object in catalog b. `a@b`: by the
     # names of the columns of relation b.

@@ -41,6 +41,15 @@ _DEPENDENCIES = f"""
         OR deptype IN ('a', 'i') AND a.oid IS NULL AND r.oid IS NULL AND objsubid = 0
         OR (deptype = 'n' OR objsubid > 0)
            AND refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass))"""
+# Rows that the table of catalogs reads only for another object: memberships of extensions, the columns that
+# own sequences, the options of TOAST tables, and the statistics targets of indexes.
+_STAMPED_TOO = (
+    f"""SELECT sum(hashtext(d.xmin::text)) FROM pg_depend d WHERE deptype IN ('e', 'x') OR deptype = 'a'
+           AND objid IN (SELECT oid FROM pg_class WHERE relkind = 'S' AND relnamespace IN {SCHEMAS})""",
+    """SELECT sum(hashtext((relname, reloptions)::text)) FROM pg_class
+        WHERE relnamespace = 'pg_toast'::regnamespace AND reloptions IS NOT NULL""",
+    "SELECT sum(hashtext(xmin::text)) FROM pg_attribute WHERE attstattarget >= 0 AND attnum > 0",
+)
 _WITH_EXPRESSIONS = ("pg_class", "pg_constraint", "pg_policy", "pg_trigger", "pg_proc", "pg_statistic_ext")
 _INITIAL = """SELECT classoid::regclass::text AS catalog, objoid::bigint AS id, initprivs AS acl, coalesce((
                 SELECT 'column ' || attname FROM pg_attribute
@@ -88,10 +97,7 @@ def stamp_query(session: Session, oldest: int) -> str:
             ignored = " ".join(COMPARED[name].left_out.values()).split()
             version = f"ROW({', '.join(one for one in columns[name] if one not in ignored)}, relname)"
         sums.append(f"SELECT sum(hashtext({version}::text)) {_rows_of(name, oldest)}")
-    sums.append(f"""
-        SELECT sum(hashtext(d.xmin::text)) FROM pg_depend d WHERE deptype IN ('e', 'x') OR deptype = 'a'
-           AND objid IN (SELECT oid FROM pg_class WHERE relkind = 'S' AND relnamespace IN {SCHEMAS})""")
-    return f"SELECT ARRAY[{', '.join(f'({one})' for one in sums)}]::text"
+    return f"SELECT ARRAY[{', '.join(f'({one})' for one in (*sums, *_STAMPED_TOO))}]::text"
 
 
 def _rows_of(name: str, oldest: int) -> str:
