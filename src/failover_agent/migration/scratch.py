@@ -127,5 +127,6 @@ def _directory() -> Iterator[Path]:
             yield root
     finally:
         shutil.rmtree(root, ignore_errors=True)
-        remover.kill()
+        if not root.exists():  # or an interrupted initdb still writes there, and the remover tries again
+            remover.kill()
         remover.communicate()
