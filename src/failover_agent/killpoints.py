@@ -116,6 +116,7 @@ POINTS = {
 }
 # The same for failover-migration.service, which the simulation does not run.
 OF_MIGRATION = {
+    "aside-before-copy": "the cluster's empty database has another name, no copy is recorded",
     "slot-before-subscription": "the source has a publication and a slot, nothing subscribes",
     "clients-stopped": "the old side refuses clients, the new one may lack their last commits",
     "ready-before-give": "the sides are equal, the reverse slots exist, nothing is decided",
@@ -123,6 +124,7 @@ OF_MIGRATION = {
     "opened-before-reverse": "the new side serves, changes do not flow back yet",
     "reversed-before-enable": "the forward slot is gone, the reverse subscription is disabled",
     "unsubscribed-before-slots": "the migration is ending, its slots and publications remain",
+    "discarded-before-roles": "`abort` has dropped the copies, the roles are still the source's",
 }
 
 
