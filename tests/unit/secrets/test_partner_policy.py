@@ -1,4 +1,4 @@
-"""A partner's nodes may read the logins of rotated roles, and no others while IAM has room for their names."""
+"""A partner's nodes may read the logins of rotated roles, and no others while their names fit."""
 
 from __future__ import annotations
 
