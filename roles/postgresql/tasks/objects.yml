@@ -72,7 +72,7 @@
     cascade: "{{ item.name == 'aws_s3' }}"
   environment:
     PGOPTIONS: >-
-      {{ {'session_replication_role': 'replica' if item.database in postgresql__with_triggers else none}
+      {{ {'session_replication_role': 'replica' if item.database in postgresql__with_triggers | list else none}
       | primacy.primacy.session_options(postgresql__server.query_result[0].version) }}
   vars:
     postgresql__with_triggers: >-
