@@ -40,6 +40,7 @@ ONCE_WRONG = (3000123, 3000154, 3001849, 3003912, 3004409, 3006456)  # each show
             id="any command",
             marks=pytest.mark.slow,
         ),
+        pytest.param((3500945, 3501037, 3501317), id="detached at a bad time", marks=pytest.mark.slow),
     ],
 )
 def test_pairs_show_no_anomaly(seeds) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from itertools import pairwise
 from typing import Any
 
 from failover_agent.core.model import Fork
@@ -57,9 +58,15 @@ def _as_one(h: PairHistory) -> History:
 
 
 def no_two_regions_write(h: PairHistory) -> list[str]:
-    """No two nodes of the pair can acknowledge at once, nor an older line after a newer one (X1, X2)."""
+    """No two nodes of the pair can acknowledge at once, nor an older line after a newer one (X1, X2).
+
+    A writer that detaches alone goes on with its line: the operator gave up that of an unseen takeover (X6).
+    """
     both = _as_one(h)
-    return checkers.no_two_writers(both) + checkers.acknowledgements_of_one_line_never_mix(both)[:1]
+    ends = [-math.inf, *sorted(at for at, as_writer in h.alone.values() if as_writer), math.inf]
+    parts = (replace(both, acks=[x for x in both.acks if a <= x.at < b]) for a, b in pairwise(ends))
+    mixed = [found for part in parts for found in checkers.acknowledgements_of_one_line_never_mix(part)]
+    return checkers.no_two_writers(both) + mixed[:1]
 
 
 def a_region_switchover_loses_nothing(h: PairHistory) -> list[str]:

@@ -45,7 +45,7 @@ def phases(pair: Pair) -> None:
             return
     for _ in range(1 if dice.random() < 0.75 else 2):
         _under_faults(pair, dice)
-        if not heals(pair) or not _is_paired(pair.roles()[0]):
+        if not heals(pair) or not all(map(_is_paired, pair.clusters)):
             return
     quiet = dice.choice((None, None, _switchover, _switchover, _one_is_lost, _takeover, _detach))
     if quiet is not None:
@@ -110,6 +110,9 @@ class _Operator:
             lend_a_hand(cluster)
             if (item := cluster.item()) and item.follows and not _is_paired(cluster.partner):
                 self._order(cluster, "detach", independent_copy=True)
+            elif _reports(cluster, DetachIncomplete):
+                if not self._awaits_detach(cluster):
+                    self._order(cluster, "detach", partner_is_gone=True)
             elif (
                 item
                 and item.pairing
@@ -117,8 +120,6 @@ class _Operator:
                 and _has_lost_its_data(cluster.partner)
             ):
                 self._order(cluster, "takeover", accept_loss=True)
-            elif _reports(cluster, DetachIncomplete) and not self._awaits_detach(cluster):
-                self._order(cluster, "detach", partner_is_gone=True)
         return is_whole(self._pair)
 
 
