@@ -29,7 +29,7 @@ from failover_agent.rotation import logins
 from failover_agent.rotation.settings import Role, Settings
 from failover_agent.upgrade import extensions
 from tests.contract.databases.owned_server import Owned, owned, planted
-from tests.contract.logins.test_ldap_sync import HAS_TOOLS, LIBRARIES
+from tests.contract.logins.test_ldap_sync import LIBRARIES
 from tests.contract.postgres_nodes import until
 from tests.support.postgres_plan import PLAN
 
@@ -125,7 +125,6 @@ def test_the_update_of_extensions_after_a_major_upgrade(owned: Owned, plan: Post
     assert [(one.name, one.error) for one in extensions.update(plan)] == [("pg_trgm", "")]
 
 
-@pytest.mark.skipif(not HAS_TOOLS, reason="needs python3-ldap")
 def test_the_ldap_sync(owned: Owned) -> None:
     settings = {
         "socket": str(owned.place),
