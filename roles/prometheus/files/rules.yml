@@ -640,6 +640,26 @@ groups:
       summary: A migration's replication slot has little of max_slot_wal_keep_size left
       description: Raise max_slot_wal_keep_size on the side that serves the clients.
       runbook: docs/how-to/runbook.md#a-migration-is-stalled
+  - alert: PrimacyDetachIncomplete
+    expr: max by (cluster, node) (last_over_time(primacy_alert{name="detach-incomplete"}[5m])) == 1
+    labels:
+      name: detach-incomplete
+      severity: critical
+      source: monitor
+    annotations:
+      summary: A detach from a lost partner was interrupted, and neither cluster accepts writes
+      description: Run `failoverctl region detach --partner-is-gone` again.
+      runbook: docs/how-to/runbook.md#the-partner-or-the-witness-is-unreachable
+  - alert: PrimacySlotGivenUp
+    expr: max by (cluster, node) (last_over_time(primacy_alert{name="slot-given-up"}[5m])) == 1
+    labels:
+      name: slot-given-up
+      severity: warning
+      source: monitor
+    annotations:
+      summary: A replication slot was given up to protect the volume, and its consumer may have to start over
+      description: Run `failoverctl status` on that node. Bring the consumer back, or grow the volumes.
+      runbook: docs/how-to/runbook.md#the-standby-cluster-lags
   - alert: PrimacyWriterDnsFailing
     expr: max by (cluster, node) (last_over_time(primacy_alert{name="writer-dns-failing"}[5m])) == 1
     labels:

@@ -151,6 +151,8 @@ CASES: list[tuple[str, Seen, Seen]] = [
     ("standby-not-streaming", *(member("db2", follows(leader=n), state="stopped") for n in ("db1", "db2"))),
     ("drill-overdue", drilled(99, 16), follows(drilled(99, 16))),
     ("no-write-permission", paired("writer", permission_s=0), paired("writer", permission_s=0.1)),
+    ("detach-incomplete", problem("DetachIncomplete"), problem("PartnerDetached")),
+    ("slot-given-up", problem("SlotGivenUp"), problem("PartnerDetached")),
     ("writer-unreachable", paired("standby", reachable=False), paired("writer", reachable=False)),
     ("partner-unreachable", paired("writer", reachable=False), paired("detached", reachable=False)),
     ("witness-unreachable", paired("standby", witness="unreachable"), paired("standby", witness="none")),

@@ -99,7 +99,35 @@ def _writer_dns_failing(seen: Seen, problem: str, _: float) -> Findings:
     return [Finding(seen.me, problem)] if problem else []
 
 
+def _reported(error: str) -> Condition:
+    """Return a condition that holds while this node's agent reports the error."""
+
+    @needs("status")
+    def condition(seen: Seen, status: Json, _: float) -> Findings:
+        found = (problem for problem in status["problems"] if problem["error"] == error)
+        return [Finding(seen.me, f"{p['object']}: {p['value']}", p["object"]) for p in found]
+
+    return condition
+
+
 ALERTS = (
+    Alert(
+        "detach-incomplete",
+        "critical",
+        "A detach from a lost partner was interrupted, and neither cluster accepts writes",
+        "Run `failoverctl region detach --partner-is-gone` again.",
+        "the-partner-or-the-witness-is-unreachable",
+        _reported("DetachIncomplete"),
+        for_s=60,  # longer than the command takes
+    ),
+    Alert(
+        "slot-given-up",
+        "warning",
+        "A replication slot was given up to protect the volume, and its consumer may have to start over",
+        "Run `failoverctl status` on that node. Bring the consumer back, or grow the volumes.",
+        "the-standby-cluster-lags",
+        _reported("SlotGivenUp"),
+    ),
     Alert(
         "writer-dns-failing",
         "warning",
