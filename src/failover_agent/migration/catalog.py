@@ -30,6 +30,7 @@ _TABLES = f"""
            array(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0
                     AND NOT attisdropped AND attgenerated = 's' ORDER BY attname COLLATE "C")
       FROM {RELATIONS} AND c.relkind = 'r' ORDER BY 2, 3"""
+_HASH = 'hashtextextended(ROW({})::text COLLATE "C", 0)'
 _HAS_OBJECTS = f"""
     SELECT EXISTS (SELECT FROM {RELATIONS} AND x.oid IS NULL AND c.reltype NOT IN (
                SELECT objid FROM pg_depend WHERE classid = 'pg_type'::regclass AND deptype = 'e'))
@@ -65,11 +66,14 @@ class Table:
         return ", ".join(map(name, self.columns))
 
     @property
+    def row_hash(self) -> str:
+        return _HASH.format(self.column_list)
+
+    @property
     def checksum(self) -> str:
         """A query for the number of rows, the sum of their hashes, and that of their generated columns."""
-        hashed = 'hashtextextended(ROW({})::text COLLATE "C", 0)'.format
-        generated = hashed(", ".join(map(name, self.generated))) if self.generated else "0::bigint"
-        return f"SELECT count(*), sum({hashed(self.column_list)}), sum({generated}) FROM ONLY {self.quoted}"
+        generated = _HASH.format(", ".join(map(name, self.generated))) if self.generated else "0::bigint"
+        return f"SELECT count(*), sum({self.row_hash}), sum({generated}) FROM ONLY {self.quoted}"
 
     @property
     def needs_identity(self) -> bool:
@@ -129,6 +133,12 @@ def has_objects(session: Session) -> bool:
     return bool(session.value(_HAS_OBJECTS))
 
 
+def has_rows(session: Session) -> bool:
+    """True also for the users' rows in an extension's table, such as pg_cron's jobs."""
+    query = "SELECT EXISTS (SELECT FROM ONLY {0.quoted} {0.condition})"
+    return any(session.value(query.format(table)) for table in tables(session))
+
+
 def shape(session: Session) -> str:
     """Return a digest that changes with every table, column, sequence and large object.
 
@@ -152,5 +162,11 @@ def databases(server: Server) -> list[str]:
     return [one for one in found if one != "postgres" or has_objects(server.session(one))]
 
 
+def oid_of(server: Server, database: str) -> int:
+    """Return 0 if it is missing, or invalid after an interrupted DROP DATABASE."""
+    query = "SELECT oid FROM pg_database WHERE datname = $1 AND datconnlimit <> -2"
+    return int(server.session().value(query, database) or 0)
+
+
 def exists(server: Server, database: str) -> bool:
-    return bool(server.session().value("SELECT true FROM pg_database WHERE datname = $1", database))
+    return bool(oid_of(server, database))

@@ -98,6 +98,7 @@ def _findings(
                 hint = f"ALTER ROLE {scope} RESET {setting};"
                 yield refusal("settings", f"{setting} of role {scope}", "does not exist on the target", hint)
             yield from _room(node, source, target, names)
+            yield from _occupied(target, names, options)
         yield from _left_behind(source, names, options)
         for database in names:
             yield from check_objects.findings(source.session(database), target.session() if target else None)
@@ -283,6 +284,16 @@ def _logins(source: Session, target: Session, names: list[str]) -> Iterator[Find
         yield refusal("sessions", f"role {role}", "is reserved on the cluster, and cannot log in there", hint)
 
 
+def _occupied(target: Server, names: list[str], options: Options) -> Iterator[Finding]:
+    for database in (one for one in names if catalog.exists(target, one)):
+        what, session = f'database "{database}"', target.session(database)
+        if catalog.has_objects(session):
+            yield refusal("target", what, "already has objects on the target", "Drop or rename it there.")
+        elif not options.generation and catalog.has_rows(session):
+            value = "has rows in an extension's table on the target, such as pg_cron's jobs"
+            yield refusal("target", what, value, "The copy would replace them. Save them, and delete them.")
+
+
 def _room(node: Node, source: Server, target: Server, names: list[str]) -> Iterator[Finding]:
     size, free = _size(source.session(), names), shutil.disk_usage(node.data_dir).free
     if free < size * 1.2:
@@ -290,8 +301,6 @@ def _room(node: Node, source: Server, target: Server, names: list[str]) -> Itera
         yield refusal("disk", "the data volume", f"has {free // MIB} MB free", hint)
     for database in names:
         what = f'database "{database}"'
-        if catalog.exists(target, database) and catalog.has_objects(target.session(database)):
-            yield refusal("target", what, "already has objects on the target", "Drop or rename it there.")
         wanted, encoding = source.session().rows(_LOCALE, database)[0]
         if encoding not in ("UTF8", "SQL_ASCII") and not database.isascii():
             value = f"has the encoding {encoding}, in which pg_dump would garble its name"

@@ -51,7 +51,8 @@ _LOCK_WAIT_MS = f"""
 def compare(work: Work, accept_definitions: bool) -> Comparison:
     """Compare roles, schemas and all replicated rows, and record the result."""
     identities, shapes = work.identities(), work.shapes()
-    counts = [keyless.changed_rows(work.publisher.session(name)) for name in work.state.names]
+    servers = (work.source, work.target)  # both, because `back` may rest on this comparison too
+    counts = [keyless.changed_rows(one.session(name)) for one in servers for name in work.state.names]
     work.save("comparing roles and schemas")
     found = list(definitions(work, accept_definitions))
     for database in work.state.databases:
@@ -59,7 +60,7 @@ def compare(work: Work, accept_definitions: bool) -> Comparison:
             catch_up(work, database)
             skipped = {one.table for one in found if one.database == database.name}
             found += _rows(work, database, skipped, accept_definitions)
-            for server in (work.source, work.target):
+            for server in servers:
                 server.close_session(database.name, "snapshot")
     changed_rows = {table: count for one in counts for table, count in one.items()}
     work.state.comparison = Comparison(time.time(), identities, shapes, tuple(found), changed_rows)

@@ -8,8 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 from psycopg.conninfo import make_conninfo
 
-from failover_agent import session_options
 from failover_agent.adapters.postgres.access.scram import scram_verifier
+from failover_agent.adapters.postgres.access.session import unprivileged
 from failover_agent.killpoints import crash_point
 from failover_agent.migration import (
     catalog,
@@ -33,7 +33,7 @@ from failover_agent.migration.work import Work
 _DEFERRED = f"{NAME}.deferred_index"
 # Indexes that nothing depends on, and that their definition describes completely. They are faster to build
 # afterwards. Dropping them and noting that is one transaction. Parsing a constant that contains a domain
-# would run the domain's functions as the superuser.
+# would run the domain's functions as the superuser, and the text of an amount of money depends on the locale.
 _DEFER = f"""
     CREATE TABLE {_DEFERRED} AS
     SELECT indexrelid::regclass::text AS name, pg_get_indexdef(indexrelid) AS definition
@@ -41,7 +41,7 @@ _DEFER = f"""
      WHERE indrelid IN (SELECT prrelid FROM pg_publication_rel) AND indisvalid AND NOT i.relispartition
        AND i.relkind = 'i' AND NOT (indisunique OR indisexclusion OR indisclustered)
        AND NOT EXISTS (SELECT FROM regexp_matches(concat(indexprs, indpred), ':consttype (\\d+)', 'g') m
-                        WHERE m[1]::oid IN {catalog.holding("typtype = 'd'")})
+                        WHERE m[1]::oid IN {catalog.holding("typtype = 'd' OR oid = 'money'::regtype")})
        AND obj_description(indexrelid, 'pg_class') IS NULL
        AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = indexrelid AND attstattarget >= 0);
     DO $$ DECLARE one text; BEGIN
@@ -125,6 +125,7 @@ def _subscribe(work: Work, database: Database) -> None:
     Subscription(source).drop()
     replication.drop_slots(source, database.slot)
     replication.uninstall(source)
+    database.oid = database.oid if database.is_copy else 0
     database.is_copy, database.grantees = True, clients.grantees(source, database.name)
     tables = catalog.replicated(source)
     _give_identities(work, database, source, tables)
@@ -154,8 +155,7 @@ def _make_way(work: Work, database: Database) -> None:
     if (database.is_copy or not database.is_set_aside) and catalog.exists(work.target, database.name):
         target = work.target.session(database.name)
         if not database.is_copy and catalog.has_objects(target):
-            hint = "Drop or rename that database, or run `primacy migrate abort`."
-            raise MigrationFailed("TargetNotEmpty", f"{target} is no longer empty", hint)
+            raise databases.not_empty(database)
         Subscription(target).drop()
         replication.drop_slots(target, database.slot)
         replication.uninstall(target)
@@ -264,7 +264,9 @@ def _prepare_reverse(work: Work) -> None:
             password=state.password,
             target_session_attrs="read-write",
             connect_timeout=2,
-            options=session_options.options({"extra_float_digits": 3, "client_encoding": None, **sender}),
+            options=unprivileged(
+                target.version, {"extra_float_digits": 3, "client_encoding": None, **sender}
+            ),
         )
         if source.version >= 13 and "sslmode=require" in address:
             address += " channel_binding=require"  # authenticates the node, without a file on the source

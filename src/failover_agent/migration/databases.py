@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from failover_agent.migration import catalog, roles
+from failover_agent.migration.errors import MigrationFailed
 from failover_agent.migration.server import Server, Session, name
 from failover_agent.migration.state import Database, Difference
 from failover_agent.migration.work import Work
@@ -44,7 +45,20 @@ def drop(server: Server, database: str) -> None:
     server.close()
     if catalog.exists(server, database):
         server.session().run(f"ALTER DATABASE {name(database)} IS_TEMPLATE false")
-        server.session().run(f"DROP DATABASE {name(database)} WITH (FORCE)")
+    server.session().run(f"DROP DATABASE IF EXISTS {name(database)} WITH (FORCE)")
+
+
+def is_foreign(target: Server, database: Database) -> bool:
+    """True if a database with somebody else's objects has taken the name of the copy."""
+    if database.oid is None or catalog.oid_of(target, database.name) in (0, database.oid):
+        return False
+    return catalog.has_objects(target.session(database.name))
+
+
+def not_empty(database: Database) -> MigrationFailed:
+    message = f'database "{database.name}" on the target has objects that the migration has not created'
+    hint = "Drop or rename that database, or run `primacy migrate abort`."
+    return MigrationFailed("TargetNotEmpty", message, hint)
 
 
 def set_aside(target: Server, database: Database) -> None:
@@ -69,4 +83,19 @@ def discard_copy(work: Work, database: Database) -> None:
         session = work.target.session()
         if catalog.exists(work.target, database.slot):
             session.run(f"ALTER DATABASE {name(database.slot)} RENAME TO {name(database.name)}")
-        session.run(f"ALTER DATABASE {name(database.name)} ALLOW_CONNECTIONS true")
+        if catalog.exists(work.target, database.name):
+            session.run(f"ALTER DATABASE {name(database.name)} ALLOW_CONNECTIONS true")
+
+
+def retire_replaced(target: Server, database: Database, drops: bool) -> list[str]:
+    """Drop the database that was set aside if it is empty and `drops`. Otherwise rename it, and say so."""
+    if oid := catalog.oid_of(target, database.slot):
+        target.session().run(f"ALTER DATABASE {name(database.slot)} ALLOW_CONNECTIONS true")
+        replaced = target.session(database.slot)
+        if not drops or catalog.has_objects(replaced) or catalog.has_rows(replaced):
+            target.close()
+            new = f"primacy_migration_replaced_{oid}"  # the next migration has slots of the same names
+            target.session().run(f"ALTER DATABASE {name(database.slot)} RENAME TO {new}")
+            return [f'The cluster\'s earlier database "{database.name}" remains as {new}.']
+    drop(target, database.slot)
+    return []

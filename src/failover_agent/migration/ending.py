@@ -3,27 +3,44 @@
 from __future__ import annotations
 
 import contextlib
+import time
 
 from psycopg.conninfo import conninfo_to_dict
 
 from failover_agent.killpoints import crash_point
-from failover_agent.migration import catalog, clients, comparison, databases, replication, role_copy, settings
+from failover_agent.migration import (
+    catalog,
+    clients,
+    comparison,
+    databases,
+    discarding,
+    replication,
+    role_copy,
+    settings,
+)
 from failover_agent.migration.errors import MigrationFailed
 from failover_agent.migration.replication import NAME, Subscription
 from failover_agent.migration.server import Server, Session, name
 from failover_agent.migration.state import Database
 from failover_agent.migration.work import Work
 
+NOT_COMPARED = (
+    "The sides were not compared, because changes do not flow back. Check that no superuser has written to"
+    " the source since the switch."
+)
 
-def require_equal(work: Work) -> None:
+
+def require_equal(work: Work) -> list[str]:
     """Refuse to finish if the source has rows of its own: no privilege stops a superuser's job there."""
-    if work.state.phase != "replicating" or not work.is_replicating:
-        return
+    if work.state.phase != "replicating":
+        return []
+    if not work.is_replicating:
+        return [NOT_COMPARED]
     try:
         last = comparison.compare(work, False)
     except MigrationFailed as error:
         if error.code == "ReverseSlotLost":
-            return
+            return [NOT_COMPARED]
         error.hint += " To finish without a comparison, add --no-verify."
         raise
     for first in (one for one in last.differences if one.value != role_copy.NEW_ROLE):  # that is not lost
@@ -32,9 +49,10 @@ def require_equal(work: Work) -> None:
             " finish with --no-verify."
         )
         raise MigrationFailed("Differs", f"{first.object} {first.value}", hint)
+    return []
 
 
-def end(work: Work, source_is_gone: bool) -> list[str]:
+def end(work: Work, source_is_gone: bool, compares: bool) -> list[str]:
     """Return what the operator should know about what remains."""
     state = work.state
     state.phase = "ending"
@@ -42,6 +60,9 @@ def end(work: Work, source_is_gone: bool) -> list[str]:
     servers = [work.target] if source_is_gone or state.is_source_clean else [work.target, work.source]
     for server in servers:
         server.end_leftovers(state.names)
+    is_abort = state.clients_on == "source"
+    undoes = is_abort and state.is_undoable and not (source_is_gone or state.options.generation)
+    reasons = _discard_copies(work, compares) if undoes else []
     pairs = [(database, session) for database in state.databases for session in _sessions(servers, database)]
     for _, session in pairs:  # first, or they would create slots again
         Subscription(session).drop()
@@ -53,38 +74,39 @@ def end(work: Work, source_is_gone: bool) -> list[str]:
         target.run(f"DROP OWNED BY {NAME}; DROP ROLE {NAME}")
     if state.options.generation:  # the other generation is retired as a whole
         return _notes(work, source_is_gone, [])
-    if state.clients_on == "source" and state.is_undoable and not source_is_gone:
-        return _undo(work)
     copies = [database for database, session in pairs if session.side == "target"]
+    remains = []
     for database in state.databases:
         if database in copies:
-            databases.drop(work.target, database.slot)
+            remains += databases.retire_replaced(work.target, database, drops=not is_abort)
         else:
             databases.discard_copy(work, database)
-    state.databases = copies
-    if state.clients_on == "target":  # an abandoned copy stays closed
+    if undoes:
+        crash_point("discarded-before-roles")
+        if state.roles and (left := ", ".join(role_copy.restore(work))):
+            remains.append(f"These roles remain on the cluster, because objects depend on them: {left}.")
+    elif not is_abort:  # an abandoned copy stays closed
+        state.databases = copies
         clients.ConnectGate(work, "target").open()
         if not source_is_gone:
             _leave_source(work)
-    return _notes(work, source_is_gone, state.names)
+    return [*reasons, *_notes(work, source_is_gone, [database.name for database in copies]), *remains]
 
 
-def _undo(work: Work) -> list[str]:
-    """Leave the target as it was. A copy is kept unless the source still has its database."""
-    kept = []
+def _discard_copies(work: Work, compares: bool) -> list[str]:
+    """Drop each copy right after it has been judged, and return why the others are kept."""
+    reasons, end = [], time.monotonic() + discarding.LONGEST_S
     for database in work.state.databases:
-        if database.is_copy and (
-            database.name == "postgres" or not catalog.exists(work.source, database.name)
-        ):
-            kept.append(database.name)
-            databases.drop(work.target, database.slot)
-        else:
-            databases.discard_copy(work, database)
-    crash_point("discarded-before-roles")
-    notes = _notes(work, False, kept)
-    if work.state.roles and (left := role_copy.restore(work)):
-        notes.append(f"These roles remain on the cluster, because objects depend on them: {', '.join(left)}.")
-    return notes
+        if database.is_copy and catalog.exists(work.target, database.name):
+            work.save(f'checking that the source has all that the copy of "{database.name}" holds')
+            if why := discarding.why_kept(work, database, compares, end):
+                reasons.append(f'Database "{database.name}" is kept on the cluster: {why}.')
+                continue
+            Subscription(work.target.session(database.name)).drop()
+            replication.drop_slots(work.target.session(database.name), database.slot)
+        databases.discard_copy(work, database)
+    work.save("removing the subscriptions, slots and publications")
+    return reasons
 
 
 def _leave_source(work: Work) -> None:
@@ -123,7 +145,7 @@ def _notes(work: Work, source_is_gone: bool, copies: list[str]) -> list[str]:
         return notes
     admit = f"To admit one: GRANT CONNECT ON DATABASE {name(copies[0])} TO …" if copies else ""
     if state.clients_on == "source" and copies:
-        remain = f"The copies of {', '.join(copies)} remain here, and prevent another start."
+        remain = f"The copies of {', '.join(copies)} remain here, and prevent a start until you drop them."
         notes.append(f"{remain} They refuse clients, so that none writes to them. {admit}")
     elif copies and not source_is_gone:
         notes.append(f"The source keeps refusing clients, so that none writes there. {admit}")

@@ -17,7 +17,9 @@ COLLECTOR_S = 0.6  # before PostgreSQL 15, statistics are up to half a second ol
 _AMBIGUOUS = """
     SELECT DISTINCT attrelid FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
       LEFT JOIN pg_collation c ON c.oid = attcollation
-     WHERE attrelid = ANY ($1::oid[]) AND attnum > 0 AND NOT (coalesce(collisdeterministic, true) AND (
+     WHERE attrelid = ANY ($1::oid[]) AND attnum > 0
+       AND attrelid NOT IN (SELECT indrelid FROM pg_index WHERE indisprimary AND indimmediate)
+       AND NOT (coalesce(collisdeterministic, true) AND (
            typtype = 'e' OR t.oid < 16384 AND (typname IN ('numeric', 'bpchar') AND atttypmod >= 0
            OR typname IN (
            'bool', 'int2', 'int4', 'int8', 'oid', 'text', 'varchar', 'name', 'char', 'bytea', 'uuid', 'money',
@@ -27,6 +29,7 @@ _CHANGED = """SELECT pg_stat_get_tuples_updated($1::oid) + pg_stat_get_tuples_de
 
 
 def ambiguous(session: Session) -> list[catalog.Table]:
+    """Return those tables. The subscriber uses a primary key even with REPLICA IDENTITY FULL."""
     tables = {table.oid: table for table in catalog.replicated(session) if not table.has_key}
     return [tables[oid] for oid in session.column(_AMBIGUOUS, list(tables))]
 

@@ -12,6 +12,7 @@ import psycopg
 from failover_agent.migration import (
     catalog,
     databases,
+    replication,
     role_copy,
     roles,
     schema,
@@ -119,8 +120,8 @@ def _database(work: Work, database: Database) -> Iterator[Finding]:
             if _class_of(error) not in _OF_DATA and error.code != "ObjectNotInPrerequisiteState":
                 yield refusal("refresh", f"materialized view {view.quoted} {place}", _said(error), _QUALIFY)
     yield from _logins(work.target, database.name)
-    if work.state.options.reverse and not source.is_replica:
-        yield from _event_triggers(source, target)
+    if not source.is_replica:
+        yield from _event_triggers(source, target, work.state.options.reverse)
 
 
 def _class_of(error: MigrationFailed) -> str:
@@ -164,31 +165,49 @@ def _logins(target: Server, database: str) -> Iterator[Finding]:
                 yield refusal("logins", f'role {role} in "{database}"', f"could not log in: {said}", hint)
 
 
-def _event_triggers(source: Session, target: Session) -> Iterator[Finding]:
-    """Yield those that would write to the source while it subscribes, when our own commands fire them."""
-    written = "SELECT sum(n_tup_ins + n_tup_upd + n_tup_del) FROM pg_stat_xact_user_tables"
-    commands = "ALTER SUBSCRIPTION primacy_trial DISABLE;"
-    if views.populated(source):
-        commands += " REFRESH MATERIALIZED VIEW primacy_migration.trial"
+def _event_triggers(source: Session, target: Session, reverse: bool) -> Iterator[Finding]:
+    """Yield those that our commands would make fail, or write to the source while it subscribes."""
+    grant = f"GRANT SET ON PARAMETER session_replication_role TO {name(source.user)}"
+    helps = f"From PostgreSQL 15 on, this helps: {grant}"
+    refreshes = bool(views.populated(source))
     for trigger in target.column("SELECT evtname FROM pg_event_trigger WHERE evtenabled = 'O'"):
-        target.run(f"""
-            BEGIN; CREATE SCHEMA primacy_migration;
-            CREATE MATERIALIZED VIEW primacy_migration.trial AS SELECT 1;
-            CREATE SUBSCRIPTION primacy_trial CONNECTION '' PUBLICATION none
-              WITH (connect = false, slot_name = NONE);
+        what = f'event trigger {trigger} in "{source.database}"'
+        try:
+            with _firing(target, trigger):
+                replication.install(target, [], False)
+                replication.uninstall(target)
+        except MigrationFailed as error:
+            # Here it has its owner's privileges instead of our role's, and only a sample of the rows.
+            if error.code != "InsufficientPrivilege" and _class_of(error) in (*_LACKING, "P0"):
+                value = f"would keep the migration from creating its publication: it {_said(error)}"
+                yield refusal("triggers", what, value, f"{_QUALIFY} Or disable it until `finish`. {helps}")
+                continue
+        if reverse and (effect := _effect_while_subscribing(target, trigger, refreshes)):
+            value = f"{effect} after the switch, when the migration's own commands fire it"
+            yield refusal("reverse", what, value, f"Disable it until `finish`, or add --no-reverse. {helps}")
+
+
+@contextlib.contextmanager
+def _firing(target: Session, trigger: str, preparation: str = "") -> Iterator[None]:
+    """A transaction that is rolled back, in which the event trigger fires with the rights of its owner."""
+    with target.errors(), target.connection.transaction(force_rollback=True):
+        target.run(f"""{preparation};
             UPDATE pg_proc SET prosecdef = true WHERE oid IN (SELECT evtfoid FROM pg_event_trigger);
             ALTER EVENT TRIGGER {name(trigger)} ENABLE ALWAYS""")
-        before = target.value(written)
-        try:
-            target.run(commands)
-            effect = "would write to the source" if target.value(written) != before else ""
-        except MigrationFailed as error:
-            effect = f"would fail on the source ({_said(error)})"
-        target.run("ROLLBACK")
-        if effect:
-            grant = f"GRANT SET ON PARAMETER session_replication_role TO {name(source.user)}"
-            hint = (
-                f"Disable it until `finish`, or add --no-reverse. From PostgreSQL 15 on, this helps: {grant}"
-            )
-            value = f"{effect} after the switch, when the migration's own commands fire it"
-            yield refusal("reverse", f'event trigger {trigger} in "{source.database}"', value, hint)
+        yield
+
+
+def _effect_while_subscribing(target: Session, trigger: str, refreshes: bool) -> str:
+    written = "SELECT sum(n_tup_ins + n_tup_upd + n_tup_del) FROM pg_stat_xact_user_tables"
+    preparation = """
+        CREATE SCHEMA primacy_migration; CREATE MATERIALIZED VIEW primacy_migration.trial AS SELECT 1;
+        CREATE SUBSCRIPTION primacy_trial CONNECTION '' PUBLICATION none
+          WITH (connect = false, slot_name = NONE)"""
+    refresh = "REFRESH MATERIALIZED VIEW primacy_migration.trial" if refreshes else ""
+    try:
+        with _firing(target, trigger, preparation):
+            before = target.value(written)
+            target.run(f"ALTER SUBSCRIPTION primacy_trial DISABLE; {refresh}")
+            return "would write to the source" if target.value(written) != before else ""
+    except MigrationFailed as error:
+        return f"would fail on the source ({_said(error)})"

@@ -167,17 +167,19 @@ def _drop(work: Work, dropped: list[str]) -> list[str]:
 
 
 def restore(work: Work) -> list[str]:
-    """Undo every change, and return the new roles that cannot be dropped."""
+    """Undo every change, and return the new roles that cannot be dropped. Those keep working as they do."""
     undo = {Fact(*json.loads(key)): value for key, value in _record(work).undo.items()}
     present = roles.names(roles.read(work.target.session())) | {""}
+    new = roles.names(undo) & present
     changes = {
         fact: value
         for fact, value in undo.items()
         if fact.role in present
+        and (fact.role not in new or fact.kind == "privilege")  # DROP ROLE removes the rest
         and (fact.kind != "membership" or fact.name in present or fact.name.startswith("pg_"))
     }
     roles.change(work.target.session(), changes)
-    return _drop(work, sorted(roles.names(changes)))
+    return _drop(work, sorted(new))
 
 
 def note_own_roles(work: Work) -> None:

@@ -19,10 +19,12 @@ from failover_agent.migration.work import Work
 
 _OF_DATABASE = re.compile(rb"\d+; \d+ \d+ (DATABASE|[A-Z ]+ - DATABASE) ")
 # A newer version of an extension may lack a function on which the source has grants. An event trigger or a
-# foreign-data wrapper needs a superuser as its owner, and so stays with the cluster's.
+# foreign-data wrapper needs a superuser as its owner, and so stays with the cluster's. The event triggers of
+# --freeze-schema are dumped without their function.
 _HARMLESS = re.compile(
     rb"ERROR:  function .* does not exist.*\n.*STATEMENT:  (GRANT|REVOKE) "
     rb"|ERROR:  permission denied to change owner of (event trigger|foreign-data wrapper) "
+    rb'|ERROR: .*\n.*STATEMENT:  (CREATE|ALTER) EVENT TRIGGER "?primacy_migration_(ddl|drop)\b'
 )
 _EMPTY_PATH = b"SELECT pg_catalog.set_config('search_path', '', false);"
 _NAME = rb'(?:"[^"]*")+'
@@ -59,6 +61,8 @@ def copy(work: Work, database: Database, close: Callable[[], None]) -> list[diff
         work.target.session().run(f"ALTER DATABASE postgres OWNER TO {name(source.value(query))}")
     else:
         how = []
+        if databases.is_foreign(work.target, database):
+            raise databases.not_empty(database)
         databases.drop(work.target, database.name)
         entries = _run(work, "pg_restore", ["--create", "--list"], stdin=archive).stdout.splitlines(True)
         with tempfile.NamedTemporaryFile() as listed:
@@ -66,6 +70,8 @@ def copy(work: Work, database: Database, close: Callable[[], None]) -> list[diff
             listed.flush()
             words = ["--no-tablespaces", "--create", f"--use-list={listed.name}"]
             _run(work, "pg_restore", words, work.target, "postgres", archive)
+        database.oid = catalog.oid_of(work.target, database.name)
+        work.save(work.state.step)
     close()
     script = _script(work, archive, *how).replace(_EMPTY_PATH, catalog.operator_path(source).encode(), 1)
     script = omitted.with_column_order(source, script)

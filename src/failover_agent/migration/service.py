@@ -145,9 +145,9 @@ class Service:
         verb, state = request["verb"], work.state
         if verb in ("finish", "abort"):
             _require_ending(work, verb, request["source_is_gone"])
-            if verb == "finish" and not (request["waive"] or request["source_is_gone"]):
-                ending.require_equal(work)
-            return {"notes": ending.end(work, request["source_is_gone"])}
+            compares = not (request["waive"] or request["source_is_gone"])
+            notes = ending.require_equal(work) if verb == "finish" and compares else []
+            return {"notes": notes + ending.end(work, request["source_is_gone"], compares)}
         if verb == "again" and state.phase in ("copying", "replicating"):
             self._faults.clear()
             return {"notes": copying.again(work) or ["Nothing needs to be copied again."]}

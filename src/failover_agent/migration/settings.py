@@ -16,7 +16,7 @@ from failover_agent.migration.work import Work
 from failover_agent.upgrade.findings import Finding, listed, refusal, warning
 
 # Workers take the database's settings. The subscription's owner overrides these in that database.
-OF_WORKERS = {"role": "none", "array_nulls": "on", "xmloption": "content"}
+OF_WORKERS = {"role": "none", "array_nulls": "on", "xmloption": "content", "transaction_timeout": "0"}
 # Locales count as equal if they have the same effect.
 _EFFECTS = {
     "lc_monetary": "(-1234567.891)::money::text",
@@ -108,7 +108,9 @@ def for_sender(publisher: Server, subscriber: Server, database: str) -> dict[str
 
 def disturbing(session: Session, owner: str) -> list[str]:
     """Return the database's settings that a subscription's owner must override."""
-    values = dict(session.rows(_OF_DATABASE, "")) | dict(session.rows(_OF_DATABASE, owner))
+    of_server = "SELECT name, reset_val FROM pg_settings WHERE name = 'transaction_timeout'"
+    values = dict(session.rows(of_server) + session.rows(_OF_DATABASE, ""))
+    values |= dict(session.rows(_OF_DATABASE, owner))
     return [setting for setting, value in OF_WORKERS.items() if values.get(setting, value) != value]
 
 

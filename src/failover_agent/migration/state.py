@@ -35,6 +35,7 @@ class Database:
     slot: str  # the same name on whichever side publishes
     stage: Literal["new", "subscribed", "ready"] = "new"
     is_copy: bool = False  # the target's database of this name is ours to replace
+    oid: int | None = None  # of the copy; 0 until it exists, and None if an earlier release created it
     # Tables that were given REPLICA IDENTITY FULL, by quoted name, with the identity that they had.
     identities: dict[str, str] = field(default_factory=dict)
     is_set_aside: bool = False  # the target had an empty database of this name, which `abort` brings back

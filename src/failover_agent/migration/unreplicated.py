@@ -102,27 +102,26 @@ def _copy_tables(old: Session, new: Session, tables: list[catalog.Table]) -> Non
 
 def copy_rows(old: Session, new: Session, table: catalog.Table, clause: str) -> None:
     """Copy the rows that a clause selects, in the open transaction of `new`."""
-    encoding = f"(ENCODING {literal(str(old.encoding))})"
-
-    def copy(columns: str, into: str) -> None:
-        with (
-            owners_code.readable(old, table, clause) as rows,
-            new.errors(),
-            new.connection.cursor().copy(f"COPY {into} FROM STDIN {encoding}") as writing,
-            contextlib.closing(
-                _blocks(old, f"COPY (SELECT {columns} FROM {rows}) TO STDOUT {encoding}")
-            ) as read,
-        ):
-            for block in read:
-                writing.write(block)
-
     if owner := owners_code.owner_of(new, table):
         query = "SELECT attname FROM pg_attribute WHERE attrelid = $1::regclass AND attnum > 0"
         ordered = new.column(f"{query} AND NOT attisdropped ORDER BY attnum", table.quoted)
         with owners_code.staged_rows(new, table, owner) as stage:
-            copy(f"ROW({', '.join(map(name, ordered))})", stage)
+            relay(old, new, table, clause, f"ROW({', '.join(map(name, ordered))})", stage)
     else:
-        copy(table.column_list, f"{table.quoted} ({table.column_list})")
+        relay(old, new, table, clause, table.column_list, f"{table.quoted} ({table.column_list})")
+
+
+def relay(old: Session, new: Session, table: catalog.Table, clause: str, columns: str, into: str) -> None:
+    """Select `columns` from a table of `old`, and copy them `into` one of `new`."""
+    encoding = f"(ENCODING {literal(str(old.encoding))})"
+    with (
+        owners_code.readable(old, table, clause) as rows,
+        new.errors(),
+        new.connection.cursor().copy(f"COPY {into} FROM STDIN {encoding}") as writing,
+        contextlib.closing(_blocks(old, f"COPY (SELECT {columns} FROM {rows}) TO STDOUT {encoding}")) as read,
+    ):
+        for block in read:
+            writing.write(block)
 
 
 def _blocks(session: Session, copy: str) -> Generator[bytes, None, None]:

@@ -47,6 +47,7 @@ def populated(session: Session) -> list[View]:
     edges: dict[int, set[int]] = defaultdict(set)
     for reader, read in session.rows(_READS):
         edges[reader].add(read)
+    recorded = {oid: len(_reachable(edges, oid)) for oid in views}  # decides where mere words form a circle
     objects, by_name = session.rows(_NAMED), defaultdict(set)
     for number, word, _ in objects:
         by_name[_words(word.encode(errors="replace"))[0]].add(number)
@@ -54,7 +55,8 @@ def populated(session: Session) -> list[View]:
         edges[number].update(*(by_name.get(word, ()) for word in set(_words(body))))
     late = {table.oid for table in catalog.tables(session) if not table.is_replicated}
     reads = {oid: _reachable(edges, oid) for oid in views}
-    return [View(views[oid], bool(reads[oid] & late)) for oid in sorted(views, key=lambda v: len(reads[v]))]
+    ordered = sorted(views, key=lambda oid: (len(reads[oid]), recorded[oid]))
+    return [View(views[oid], bool(reads[oid] & late)) for oid in ordered]
 
 
 def _words(text: bytes) -> list[bytes]:

@@ -182,9 +182,10 @@ def finish(cluster: Cluster, yes: bool, source_is_gone: bool, remove_old: bool, 
 @subcommand
 @with_yes
 @without_source
-def abort(cluster: Cluster, yes: bool, source_is_gone: bool) -> Outcome:
-    """End the migration with the clients on the source, and remove what it created, including the copies."""
-    answer = steps.end(cluster, "abort", yes, source_is_gone, _say)
+@click.option("--no-verify", is_flag=True, help="Drop the copies, even with rows that the source lacks.")
+def abort(cluster: Cluster, yes: bool, source_is_gone: bool, no_verify: bool) -> Outcome:
+    """End the migration on the source, and remove what it created. A copy with rows of its own is kept."""
+    answer = steps.end(cluster, "abort", yes, source_is_gone, _say, no_verify)
     return answer, _told(answer, "The migration is aborted.")
 
 

@@ -63,13 +63,14 @@ def switching(seen: Json, to: str, timeout_s: float) -> Iterator[str]:
         yield "It would be refused now. Run `primacy migrate verify` first."
 
 
-def ending(verb: str, seen: Json, is_generation: bool, source_is_gone: bool) -> Iterator[str]:
+def ending(verb: str, seen: Json, is_generation: bool, source_is_gone: bool, waive: bool) -> Iterator[str]:
     """Yield what `finish` or `abort` would do."""
     if seen["phase"] != "none":
         sides = "the target only" if source_is_gone else "both sides"
         yield f"Would stop replicating, and drop the migration's slots, publications and triggers on {sides}."
         if verb == "abort" and not (is_generation or source_is_gone):
-            yield "Would drop the copies on the target, and undo the changes to its roles."
+            how = "without a comparison" if waive else "unless they hold something that the source lacks"
+            yield f"Would undo the changes to the target's roles, and drop the copies {how}."
     yield "Would disable failover-migration.service."
     if is_generation:
         yield f"Would stop the {'old' if verb == 'finish' else 'new'} generation, and run site.yml."

@@ -119,7 +119,7 @@ def end(cluster: Cluster, verb: str, yes: bool, source_is_gone: bool, say: Say, 
         elif not is_running and not target.is_enabled():
             raise Failure("no migration is under way", hint="There is nothing to end.")
         if not yes:
-            return {"plan": list(report.ending(verb, seen, is_generation, source_is_gone))}
+            return {"plan": list(report.ending(verb, seen, is_generation, source_is_gone, waive))}
         flags = [flag for flag, given in (("--source-is-gone", source_is_gone), ("--waive", waive)) if given]
         result = target.request(verb, *flags) if is_running else {}
         target.disable()

@@ -22,6 +22,7 @@ CREATE TABLE maker () INHERITS (supplier); ALTER TABLE contact ADD fax text DEFA
 INSERT INTO maker VALUES (1, 'phone', 'fax');
 CREATE TABLE sale (id int PRIMARY KEY, at timestamptz, price money, tags text[]);
 INSERT INTO sale VALUES (1, '2025-03-01 02:00+00', 5000, ARRAY[NULL]);
+CREATE INDEX ON sale (at) WHERE price > '100'::money;
 CREATE MATERIALIZED VIEW daily AS SELECT at::date::text FROM sale;
 """
 OF_SUPERUSERS = """
@@ -99,8 +100,9 @@ def test_the_grants_on_aws_s3_of_both_sides_arrive(move_of, root):
     assert move.target.sql(denied("declared")) == []
 
 
-@pytest.mark.skipif(not list(bin_dir(15).parent.glob("lib/pg_cron.so")), reason="needs postgresql-15-cron")
 def test_a_job_in_another_database_is_named(move_of):
+    if not (bin_dir(15).parent / "lib/pg_cron.so").exists():
+        pytest.skip("needs Debian's PostgreSQL 15 with pg_cron: apt-get install postgresql-15-cron")
     move = move_of(settings="shared_preload_libraries = pg_cron")
     schedule = "SELECT cron.schedule_in_database('purge', '0 3 29 2 *', 'SELECT 1', 'shop', 'app')"
     move.source.sql(f"ALTER ROLE mover SUPERUSER; CREATE EXTENSION pg_cron; {schedule}", database="postgres")

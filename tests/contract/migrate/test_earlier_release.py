@@ -17,7 +17,8 @@ from pathlib import Path
 from failover_agent.migration import commands, service, state, work
 local, programs, data, address, source = sys.argv[1:]
 node = work.Node(local, Path(programs), Path(data), Path(data), Path(data), lambda _: address, None)
-assert commands.start(node, state.Options(source))["ok"] and commands.__file__.startswith(str(Path.cwd()))
+assert commands.start(node, state.Options(source, freeze_schema=True))["ok"]
+assert commands.__file__.startswith(str(Path.cwd()))
 threading.Thread(target=service.Service(node).run, args=(threading.Event(),), daemon=True).start()
 while commands.status(node)["phase"] != "replicating":
     time.sleep(0.5)
@@ -33,7 +34,7 @@ def test_a_move_that_has_switched_can_go_back_and_finish(move_of, tmp_path):
     archive = subprocess.run(("git", "archive", "345bc99b:src"), cwd=ROOT, check=True, capture_output=True)
     subprocess.run(("tar", "-x"), cwd=tmp_path, input=archive.stdout, check=True)
     move = move_of("CREATE EXTENSION pg_trgm; CREATE VIEW ids AS SELECT l.id FROM ledger l", old=14)
-    move.source.sql("COMMENT ON ROLE app IS 'the shop'")
+    move.source.sql("COMMENT ON ROLE app IS 'the shop'; ALTER ROLE mover SUPERUSER")
     node = move.node
     given = (node.local, node.bin_dir, node.data_dir, node.address(None), move.options().source)
     subprocess.run((sys.executable, "-c", BEGIN, *given), cwd=tmp_path, check=True, timeout=300)
