@@ -7,22 +7,18 @@ import fcntl
 import os
 import pwd
 import shutil
-import signal
 import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TextIO
 
 from psycopg.conninfo import make_conninfo
 
-from failover_agent.adapters.linux import programs
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.plan import SUPERUSER
-from failover_agent.adapters.postgres.upgrade.tools import EXPENDABLE, PORT
+from failover_agent.adapters.postgres.upgrade.tools import PORT
 from failover_agent.migration.errors import MigrationFailed
 from failover_agent.migration.server import MEANING, Server
-from failover_agent.upgrade.scratch import ASIDE, START_S, complaints
+from failover_agent.upgrade.scratch import ASIDE, DidNotStart, serving, spawn
 
 PREFIX = "primacy-migration-check-"
 RESERVE_BYTES = 256 * 2**20  # for an empty server and its WAL, and for the node itself
@@ -45,40 +41,21 @@ def server(bin_dir: Path, like: Server) -> Iterator[str]:
     require_room(0)
     with like.plain_session("postgres") as plain:
         inherited = {key: plain.inherited[key][0] for key in MEANING} | dict(plain.rows(_INHERITED))
-    with _directory() as root, (root / "log").open("w") as log:
-        data = root / "data"
+    with _directory() as root:
+        data, log = root / "data", root / "log"
         locale = (f"--lc-collate={collate}", f"--lc-ctype={ctype}", f"--encoding={encoding}")
-        initdb = _start(log, bin_dir / "initdb", "--no-sync", "--auth=trust", f"-U{SUPERUSER}", *locale, data)
-        if initdb.wait():
-            raise _failed((root / "log").read_text(errors="replace").splitlines()[-3:])
+        initdb = (bin_dir / "initdb", "--no-sync", "--auth=trust", f"-U{SUPERUSER}", *locale, data)
+        if spawn(SUPERUSER, log, *initdb).wait():
+            raise _failed(log.read_text(errors="replace").splitlines()[-3:])
         own = {**inherited, **ASIDE, **_OWN, "unix_socket_directories": str(root), "port": str(PORT)}
         with (data / "postgresql.conf").open("a") as file:
             for key, value in own.items():
                 print(key, "= '{}'".format(value.replace("\\", "\\\\").replace("'", "''")), file=file)
-        postgres = _start(log, bin_dir / "postgres", "-D", data)
         try:
-            if not any(postgres.poll() is not None or _is_ready(data) for _ in looks(START_S, 0.02)) or (
-                postgres.poll() is not None
-            ):
-                raise _failed(complaints((root / "log").read_text(errors="replace"), "LOG|FATAL|PANIC"))
-            yield make_conninfo(host=str(root), port=PORT, user=SUPERUSER)
-        finally:
-            postgres.send_signal(signal.SIGQUIT)
-            postgres.wait()
-
-
-def _start(log: TextIO, *words: object) -> subprocess.Popen[bytes]:
-    argv = (*programs.become(SUPERUSER), *EXPENDABLE, "setpriv", "--pdeathsig=QUIT", "--", *map(str, words))
-    kept = {key: value for key, value in os.environ.items() if key in ("PATH", "LOCPATH")}
-    return subprocess.Popen(
-        argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd="/", env={**kept, "LC_ALL": "C.UTF-8"}
-    )
-
-
-def _is_ready(data: Path) -> bool:
-    with contextlib.suppress(OSError):
-        return (data / "postmaster.pid").read_text().rstrip().endswith("ready")
-    return False
+            with serving(SUPERUSER, log, data, bin_dir / "postgres"):
+                yield make_conninfo(host=str(root), port=PORT, user=SUPERUSER)
+        except DidNotStart as error:
+            raise _failed([error.args[0]]) from error
 
 
 def _failed(said: list[str]) -> MigrationFailed:

@@ -101,36 +101,37 @@ class Scratch:
         every = {**ASIDE, **own, "port": self.plan.port, **settings}
         return [word for name, value in every.items() for word in ("-c", f"{name}={value}")]
 
-    @contextlib.contextmanager
-    def running(self, settings: Mapping[str, object], *flags: str) -> Iterator[None]:
+    def running(self, settings: Mapping[str, object], *flags: str) -> contextlib.AbstractContextManager[None]:
         """Run the server. Raises DidNotStart."""
-        postgres = (self.plan.program("postgres"), *flags, "-D", str(self.plan.data_dir))
-        argv = (*programs.become(self.plan.user), *EXPENDABLE, "setpriv", "--pdeathsig=QUIT", "--", *postgres)
-        with self.log.open("w") as log:
-            server = subprocess.Popen(
-                (*argv, *self.options(settings)),
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                cwd="/",
-                env={"PATH": os.environ.get("PATH", os.defpath), "LC_ALL": "C.UTF-8"},
-            )
-        try:
-            for left in looks(START_S):
-                if server.poll() is not None or left <= 0:
-                    said = complaints(self.log.read_text(errors="replace"), "LOG|FATAL|PANIC")
-                    raise DidNotStart("; ".join(said) or "no answer", hint="")
-                if self._is_ready():
-                    break
-            yield
-        finally:
-            server.send_signal(signal.SIGINT)
-            server.wait(START_S)
+        postgres = (self.plan.program("postgres"), *flags, *self.options(settings))
+        return serving(self.plan.user, self.log, self.plan.data_dir, *postgres)
 
-    def _is_ready(self) -> bool:
-        with contextlib.suppress(OSError):
-            return (self.plan.data_dir / "postmaster.pid").read_text().rstrip().endswith("ready")
-        return False
+
+def spawn(user: str, log: Path, *words: object) -> subprocess.Popen[bytes]:
+    """Start a program that ends with this process."""
+    argv = (*programs.become(user), *EXPENDABLE, "setpriv", "--pdeathsig=QUIT", "--", *map(str, words))
+    kept = {key: value for key, value in os.environ.items() if key in ("PATH", "LOCPATH")}
+    env = {"PATH": os.defpath, **kept, "LC_ALL": "C.UTF-8"}
+    with log.open("w") as file:
+        return subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=file, stderr=file, cwd="/", env=env)
+
+
+@contextlib.contextmanager
+def serving(user: str, log: Path, data_dir: Path, *postgres: object) -> Iterator[None]:
+    """Run a server on this data directory. Raises DidNotStart."""
+    server = spawn(user, log, *postgres, "-D", data_dir)
+    try:
+        for left in looks(START_S):
+            if server.poll() is not None or left <= 0:
+                said = complaints(log.read_text(errors="replace"), "LOG|FATAL|PANIC")
+                raise DidNotStart("; ".join(said) or "no answer", hint="")
+            with contextlib.suppress(OSError):
+                if (data_dir / "postmaster.pid").read_text().rstrip().endswith("ready"):
+                    break
+        yield
+    finally:
+        server.send_signal(signal.SIGINT)
+        server.wait(START_S)
 
 
 # Lines of a healthy server, and lines that only repeat another error.
