@@ -75,14 +75,23 @@
   ansible.builtin.import_playbook: internal/prometheus.yml
   when: hostvars['localhost'].upgrade_plan.finishes
 
-- name: Clean up
-  hosts: db:&up
+- name: Clean up the read replicas
+  hosts: "{{ 'read*:&up' if groups['up'] | default([]) | select('match', 'read[0-9]') | list else '!all' }}"
   any_errors_fatal: true
   become: true
   gather_facts: false
   tasks:
-    - name: Remove what is no longer needed, and report the result
-      ansible.builtin.include_role: {name: upgrade, tasks_from: end}
+    - name: Remove what is no longer needed
+      ansible.builtin.include_role: {name: upgrade, tasks_from: clean_up}
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml
+
+- name: Verify the data, and clean up
+  hosts: "db:&up{{ ':!read*' if groups['db'] | default([]) | select('match', 'read[0-9]') | list else '' }}" # without replicas
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Compare the standbys with the primary, remove what is no longer needed, and report the result
+      ansible.builtin.include_role: {name: upgrade, tasks_from: end}

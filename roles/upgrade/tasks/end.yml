@@ -1,11 +1,11 @@
 ---
-- name: Remove the upgrade's files
-  ansible.builtin.include_tasks: tidy.yml
-  when: upgrade__plan.finishes and inventory_hostname in upgrade__serving
+# The comparison can take hours, so all other work precedes it. Only the plan is removed later: with it, the next run compares again.
+- name: Verify the standbys' data
+  ansible.builtin.include_tasks: verify_data.yml
+  when: upgrade__plan.finishes and inventory_hostname in upgrade__serving and upgrade__is_primary
 
-- name: Remove the old version
-  ansible.builtin.include_tasks: remove_old.yml
-  when: upgrade_remove_old | bool and not upgrade__request.check_only
+- name: Remove what is no longer needed
+  ansible.builtin.import_tasks: clean_up.yml
 
 - name: Report the result
   ansible.builtin.debug:

@@ -101,7 +101,3 @@
   loop: [[postgresql, verify], [monitor, main]]
   loop_control:
     loop_var: upgrade__step
-
-- name: Verify the standbys' data
-  ansible.builtin.include_tasks: verify_data.yml
-  when: upgrade__is_primary
