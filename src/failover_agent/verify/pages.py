@@ -20,7 +20,7 @@ _TUPLE_HINTS = 0x0F20  # committed or invalid xmin and xmax; combo command ID
 # The hints among the flags of an index page, by its last two bytes.
 _INDEX_HINTS = {0xFF80: 0x0080, 0xFF81: 0x0018, 0xF093: 0x0001}  # hash, GiST, BRIN
 _BTREE_SPECIAL, _BTREE_HINTS, _MAX_CYCLE_ID = 16, 0x0060, 0xFF7F
-_GIST = 0xFF81
+_GIST, _SP_GIST = 0xFF81, 0xFF82
 
 
 class Header(NamedTuple):
@@ -88,6 +88,8 @@ def _contents(page: bytes) -> object:
     pointers = struct.unpack_from(f"={max(0, lower - _ITEMS_AT) // 4}I", page, _ITEMS_AT)
     if special == len(page):
         return bounds, [_heap_item(page, pointer) for pointer in pointers]
+    if not pointers and struct.unpack("=H", page[-2:]) == (_SP_GIST,):
+        return _SP_GIST  # it is free; an insert may give it other flags without WAL, and then not use it
     # An index marks dead entries in the state of their line pointers.
     items = [pointer & ~(3 << 15) for pointer in pointers]
     return bounds, items, page[upper:special], _special_space(page[special:])

@@ -190,3 +190,26 @@ def test_an_orphaned_file_is_no_difference_while_the_server_has_no_connection_le
 
     orphan.unlink()
     assert (report.result, found(report)) == ("not verified", [])
+
+
+def test_a_recycled_sp_gist_page_that_stays_empty_is_no_difference(two: Servers) -> None:
+    """SP-GiST initializes a free page without WAL, and leaves it unused if its block number does not suit.
+
+    Here the build leaves free pages, which the tree of the nulls then tries. A used page is still compared.
+    """
+    two.primary.sql(
+        "CREATE TABLE recycled AS SELECT repeat(md5((n / 20)::text), 30) || n AS t"
+        " FROM generate_series(1, 3000) n; CREATE INDEX tree ON recycled USING spgist (t)"
+    )
+    two.primary.sql("VACUUM (INDEX_CLEANUP on) recycled")
+    two.primary.sql("INSERT INTO recycled SELECT NULL FROM generate_series(1, 2000)")
+    two.flush()
+    path = two.path("tree")
+    pages = [[two.read(name, path, block) for name in ("db1", "db2")] for block in range(1, 70)]
+    empty = [ours for ours, theirs in pages if ours[:8] == bytes(8) and ours[-8:] != theirs[-8:]]
+    assert empty, "no page was recycled"
+
+    assert found(two.verify()) == []
+    two.write("db2", path, 1, empty[0])
+    assert found(two.verify()) == [("db2", "missing page", "public.tree", 1)]
+    two.primary.sql("DROP TABLE recycled")
