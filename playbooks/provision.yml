@@ -15,6 +15,10 @@
       ansible.builtin.import_role:
         name: preflight
 
+    - name: Refuse foreign resources of the cluster's names, and tag its own
+      ansible.builtin.import_role:
+        name: ownership
+
     # Before any secret is generated: a standby cluster takes its partner's.
     - name: Record the partner, or its removal
       ansible.builtin.include_role:

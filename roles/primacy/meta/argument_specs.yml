@@ -44,6 +44,37 @@ argument_specs:
         description:
           - Existing route tables of other subnets, such as your clients', that also need routes to the virtual IPs.
           - Restarts the agents one at a time; PostgreSQL keeps running.
+      primacy_tags:
+        type: dict
+        default: none
+        description:
+          - Tags for every resource that the cluster creates, given in the creating call.
+          - "`site.yml` adds and changes them on existing resources, and removes none."
+      primacy_iam_prefix:
+        type: str
+        default: the cluster's name
+        description: The start of the names of the cluster's IAM roles, instance profiles and policies, which are unique in an account.
+      primacy_iam_path: {type: str, default: "`/`", description: "The path of the cluster's IAM roles, instance profiles and policies."}
+      primacy_iam_boundary: {type: str, default: empty, description: "The ARN of the permissions boundary of the cluster's IAM roles."}
+      primacy_iam_policies:
+        type: list
+        elements: str
+        default: none
+        description: ARNs of further managed policies for every instance's role, for example that of Systems Manager.
+      primacy_security_group_ids:
+        type: list
+        elements: str
+        default: none
+        description: Existing security groups that every instance gets in addition to the cluster's.
+      primacy_image_id:
+        type: str
+        default: the newest of Debian's
+        description: The ID of the AMI for new instances. It must be a Debian image.
+      primacy_app_host: {type: bool, default: "`true`", description: "Whether to launch the application host `app1`."}
+      primacy_deletion_protection:
+        type: bool
+        default: "`false`"
+        description: Whether the database nodes have termination protection, and `teardown.yml` is refused.
       primacy_node_count:
         type: int
         description:

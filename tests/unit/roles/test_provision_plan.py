@@ -17,7 +17,7 @@ ROLES = Path(__file__).parents[3] / "roles"
 PLAY = """
 - hosts: localhost
   gather_facts: false
-  vars_files: [%s]
+  vars_files: %s
   tasks:
     - ansible.builtin.copy:
         content: "{{ provision_machines | to_json }}"
@@ -52,7 +52,7 @@ def planned(
         for (nodes, zones, there), answer in zip(cases, told, strict=True)
     ]
     (place / "cases.json").write_text(json.dumps({"cases": asked, "stack": stack}))
-    (place / "play.yml").write_text(PLAY % (ROLES / "provision/vars/main.yml"))
+    (place / "play.yml").write_text(PLAY % [str(f) for f in (ROLES / "provision/vars/main").iterdir()])
     playbook = str(Path(sys.executable).parent / "ansible-playbook")
     done = subprocess.run(
         [playbook, "-i", "localhost,", "-c", "local", "-e", f"@{place}/cases.json", str(place / "play.yml")],

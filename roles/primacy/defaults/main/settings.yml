@@ -3,6 +3,16 @@
 # Networks that the nodes' security group and pg_hba.conf allow to connect to PostgreSQL.
 primacy_client_cidrs: "{{ [primacy_vpc_cidr] + ([primacy_pair.network] if primacy_pair else []) }}"
 primacy_store_table: primacy
+# Governed accounts (docs/how-to/governed-accounts.md).
+primacy_tags: {}
+primacy_iam_prefix: "{{ primacy_cluster }}"
+primacy_iam_path: /
+primacy_iam_boundary: ""
+primacy_iam_policies: []
+primacy_security_group_ids: []
+primacy_image_id: ""
+primacy_app_host: true
+primacy_deletion_protection: false
 primacy_secrets: directory
 primacy_secrets_parameters: []
 primacy_check_port: 0

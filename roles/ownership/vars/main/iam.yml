@@ -1,0 +1,3 @@
+---
+# The request to src/primacy/ownership/iam.py.
+ownership_iam: {}

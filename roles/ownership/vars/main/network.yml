@@ -1,0 +1,3 @@
+---
+# The request to src/primacy/ownership/network.py.
+ownership_network: {}

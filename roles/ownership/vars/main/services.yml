@@ -1,0 +1,3 @@
+---
+# The request to src/primacy/ownership/services.py.
+ownership_services: {}
