@@ -33,9 +33,12 @@ from ec2_lab.api import (
     console,
     endpoints,
     faults,
+    iam_resources,
     moto_patches,
     moto_state,
+    roles,
     rules,
+    s3_relay,
     seed,
     signed_for,
     simulator,
@@ -48,6 +51,7 @@ from ec2_lab.api.calls import Call
 from ec2_lab.api.faults import ApiFaults
 from ec2_lab.api.history import History
 from ec2_lab.api.iam import Authorizer
+from ec2_lab.api.keys import NewKeys
 from ec2_lab.api.monitoring.services import Monitoring
 from ec2_lab.api.quotas import Quotas
 from ec2_lab.api.region import LabRegion
@@ -59,7 +63,6 @@ from ec2_lab.image.recipe import DEBIAN
 from ec2_lab.metadata import Identities, metadata_app
 from ec2_lab.model import MONITORING_ADDRESSES, REGIONS, LabPaths
 from ec2_lab.ports import Machines, Region, Wires
-from ec2_lab.s3 import request
 
 log = logging.getLogger(__name__)
 
@@ -153,6 +156,7 @@ class ApiFrontend:
     iam: Authorizer = field(default_factory=Authorizer)
     throttle: Throttle = field(default_factory=Throttle)
     quotas: Quotas = field(default_factory=Quotas)
+    new_keys: NewKeys = field(default_factory=NewKeys)
     _past: stale_reads.PastStates = field(default_factory=stale_reads.PastStates)
     tokens: dict[str, tuple[str, Answer]] = field(default_factory=dict)
     _moto: Any = None
@@ -166,7 +170,7 @@ class ApiFrontend:
     ) -> Iterable[bytes]:
         began = time.monotonic()
         if bound_to is None and calls.is_for_s3(environ):
-            return self._forward_to_s3(environ, start_response, began)
+            return s3_relay.forward(environ, start_response, self.objects, self.iam, self.history)
         call = calls.read(environ, bound_to)
         with signed_for(call.region):
             answer = self._answer(call, environ)
@@ -177,28 +181,6 @@ class ApiFrontend:
             _hang_up()
         start_response(answer.status, answer.headers)
         return [answer.body]
-
-    def _forward_to_s3(
-        self, environ: dict[str, Any], start_response: StartResponse, began: float
-    ) -> Iterable[bytes]:
-        """Forward the request to S3, outside the lock and without reading the body."""
-        wanted = request.read(environ)
-
-        def started(status: str, headers: list[tuple[str, str]]) -> None:
-            self.history.note(
-                caller=environ.get("REMOTE_ADDR") or "unknown",
-                who=wanted.access_key,
-                service="s3",
-                action=wanted.action,
-                parameters={"Bucket": wanted.bucket, "Key": wanted.key},
-                status=int(status[:3]),
-                code=status if status[0] in "45" else "",
-                fault="",
-                took_ms=round((time.monotonic() - began) * 1000, 1),
-            )
-            start_response(status, headers)
-
-        return self.objects(environ, started)
 
     def _note(self, call: Call, answer: Answer, began: float) -> None:
         self.history.note(
@@ -236,7 +218,9 @@ class ApiFrontend:
 
     def _under_lock(self, call: Call, environ: dict[str, Any]) -> tuple[Answer, list[Future[Any]]]:
         self.throttle.take(call)
-        self.iam.check(call, self.engine.backend)
+        known = (call, self.engine.backend, self.monitoring.alarms.tags)
+        self.iam.check(call, iam_resources.requests(*known))
+        iam_resources.check_tags(*known)
         if call.service in MONITORING_ADDRESSES:
             return self.monitoring.answer(call) or self._ask_moto(environ), []
         if call.service == balancers.SERVICE:
@@ -244,8 +228,12 @@ class ApiFrontend:
         if call.service != "ec2":
             if call.service == "iam" and call.action == "SimulatePrincipalPolicy":
                 return simulator.simulate(call, self.iam.organization), []
+            if call.service == "iam":
+                roles.check(call)
+            self.new_keys.check(call)
             own = web_identity.answer(call) or self.quotas.answer(call) or secrets.answer(call)
             answer = own or self._ask_moto(environ)
+            self.new_keys.note(call, answer)
             # CloudFormation and Auto Scaling also change EC2 state, though rarely.
             changes = call.service in ("cloudformation", "autoscaling") and not call.action.startswith(_READS)
             return answer, self.engine.follow(call) if changes else []

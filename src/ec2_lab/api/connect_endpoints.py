@@ -26,13 +26,13 @@ from xml.sax.saxutils import escape
 
 from moto.ec2.exceptions import EC2ClientError
 
-from ec2_lab.api import ACCOUNT, current_region
+from ec2_lab.api import ACCOUNT, current_region, tags
 from ec2_lab.api.answers import Answer, Refused, ec2_answer
 from ec2_lab.api.calls import Call
 
 CHANGING_S, UNLISTED_S = 8.0, 1.0
 PER_REGION = 5
-_TAG_KEY = re.compile(r"TagSpecification\.\d+\.Tag\.\d+\.Key")
+KIND = "instance-connect-endpoint"
 
 
 @dataclass
@@ -40,7 +40,7 @@ class Endpoint:
     id: str
     subnet: Any
     groups: list[str]
-    tags: dict[str, str]
+    tags: dict[str, str]  # moto's own record, which CreateTags changes
     preserves_client_ip: bool
     token: str
     interface: str = ""
@@ -93,11 +93,9 @@ def _new(call: Call, backend: Any, token: str) -> Endpoint:
     if unknown := [group for group in groups if group not in known]:
         raise Refused("InvalidGroup.NotFound", f"The security group '{unknown[0]}' does not exist")
     _check_quotas(subnet, [e for e in _all(backend).values() if e.state != "delete-complete"])
-    given = call.params
-    tags = {given[key]: given.get(f"{key[:-3]}Value", "") for key in given if _TAG_KEY.fullmatch(key)}
-    made = Endpoint(
-        f"eice-{uuid.uuid4().hex[:17]}", subnet, groups, tags, call.flag("PreserveClientIp"), token
-    )
+    name = f"eice-{uuid.uuid4().hex[:17]}"
+    backend.create_tags([name], dict(tags.added(call, KIND)))
+    made = Endpoint(name, subnet, groups, backend.tags[name], call.flag("PreserveClientIp"), token)
     try:
         made.interface = backend.create_network_interface(subnet, None, group_ids=groups).id
     except EC2ClientError:
@@ -130,14 +128,16 @@ def _describe(call: Call, backend: Any) -> str:
     found = [_named(listed, name) for name in call.listed("InstanceConnectEndpointId") or listed]
     for key, name in call.params.items():
         if re.fullmatch(r"Filter\.\d+\.Name", key):
-            found = [e for e in found if _value(e, name) in call.listed(f"{key[:-4]}Value")]
+            found = [e for e in found if _values(e, name) & {*call.listed(f"{key[:-4]}Value")}]
     items = "".join(f"<item>{_xml(e)}</item>" for e in found)
     return f"<instanceConnectEndpointSet>{items}</instanceConnectEndpointSet>"
 
 
-def _value(endpoint: Endpoint, name: str) -> str | None:
+def _values(endpoint: Endpoint, name: str) -> set[str]:
+    if name == "tag-key":
+        return set(endpoint.tags)
     if name.startswith("tag:"):
-        return endpoint.tags.get(name.removeprefix("tag:"))
+        return {value for key, value in endpoint.tags.items() if name == f"tag:{key}"}
     values: dict[str, str] = {
         "instance-connect-endpoint-id": endpoint.id,
         "state": endpoint.state,
@@ -146,7 +146,7 @@ def _value(endpoint: Endpoint, name: str) -> str | None:
     }
     if name not in values:
         raise Refused("InvalidParameterValue", f"The filter '{name}' is invalid")
-    return values[name]
+    return {values[name]}
 
 
 def _delete(call: Call, backend: Any) -> str:

@@ -18,21 +18,21 @@ Simulated:
 - [documented] calls have `aws:MultiFactorAuthPresent` if their session used MFA <IAM user guide: global
   condition keys>
 - [assumed] the controller (on loopback) and callers with the lab's own key have full access
-- [not simulated] permissions boundaries, session policies, user policies, non-KMS resource policies
+- [not simulated] session policies, user policies, non-KMS resource policies
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass, replace
 from typing import Any
 
 from ec2_lab.api import ACCOUNT, current_region
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
-from ec2_lab.api.iam_resources import requests
-from ec2_lab.api.policies import Decision, Request, UnknownCondition, decide, several
+from ec2_lab.api.policies import Decision, Request, UnknownCondition, decide, several, within
+from ec2_lab.api.roles import Permissions, permissions_of
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,8 +59,8 @@ class Authorizer:
         """Grant this key full access from any address."""
         self._trusted.add(access_key)
 
-    def check(self, call: Call, ec2: Any) -> None:
-        """Raise Refused if the caller lacks permission. `ec2` is moto's EC2 backend."""
+    def check(self, call: Call, requests: Iterable[Request]) -> None:
+        """Raise Refused unless the caller is allowed all these requests."""
         if call.access_key in self._trusted or not call.access_key:
             return  # unsigned calls get this far only for public resources
         principal = principal_of(call.access_key)
@@ -68,13 +68,11 @@ class Authorizer:
             if not call.from_controller:
                 raise _unknown_key(call)
             return
-        statements = list(statements_of(principal.role))
+        permissions = permissions_of(principal.role)
         mfa = {"aws:multifactorauthpresent": ("true",)} if call.access_key in self.with_mfa else {}
-        for request in (replace(one, context={**one.context, **mfa}) for one in requests(call, ec2)):
+        for request in (replace(one, context={**one.context, **mfa}) for one in requests):
             try:
-                decision = decide(statements, request)
-                if self.organization and decision is Decision.ALLOWED:
-                    decision = decide(self.organization, request)
+                decision = within(self.organization or None, permissions.decide(request), request)
             except UnknownCondition as condition:
                 raise Refused("UnsupportedOperation", f"The lab cannot evaluate {condition}") from condition
             if decision is not Decision.ALLOWED:
@@ -85,22 +83,22 @@ class Authorizer:
         principal = principal_of(access_key)
         if access_key in self._trusted or principal is None:
             return {"trusted": access_key in self._trusted}
-        statements = list(statements_of(principal.role))
+        permissions = asdict(permissions_of(principal.role))
         who = f"{principal.session}/{principal.role}"
-        return {"who": who, "arn": principal.arn, "role": principal.role, "statements": statements}
+        return {"who": who, "arn": principal.arn, "role": principal.role, **permissions}
 
     def may_use_the_keys(self, call: Call, ec2: Any) -> bool:
         """True if the caller of StartInstances may use the KMS keys of the instances' volumes."""
         principal = None if call.access_key in self._trusted else principal_of(call.access_key)
         if principal is None:
             return True
-        statements = list(statements_of(principal.role))
+        permissions = permissions_of(principal.role)
         attached = (v for v in ec2.volumes.values() if v.attachment and v.encrypted)
         names = {v.kms_key_id for v in attached if v.attachment.instance.id in call.listed("InstanceId")}
-        return all(_may_grant(statements, name) for name in names if name)
+        return all(_may_grant(permissions, name) for name in names if name)
 
 
-def _may_grant(statements: list[dict[str, Any]], key_arn: str) -> bool:
+def _may_grant(permissions: Permissions, key_arn: str) -> bool:
     from moto.backends import get_backend
 
     key = get_backend("kms")[ACCOUNT][current_region()].keys.get(key_arn.rpartition("/")[2])
@@ -114,7 +112,7 @@ def _may_grant(statements: list[dict[str, Any]], key_arn: str) -> bool:
     own = json.loads(key.policy).get("Statement", []) if key.policy else []
     for_all = [s for s in several(own) if s.get("Principal") in ("*", {"AWS": "*"})]
     return Decision.ALLOWED in (
-        decide(statements, Request("kms:CreateGrant", key.arn, context)),
+        permissions.decide(Request("kms:CreateGrant", key.arn, context)),
         decide(for_all, Request("kms:CreateGrant", "*", context)),
     )
 
@@ -126,24 +124,6 @@ def principal_of(access_key: str) -> Principal | None:
         if assumed.access_key_id == access_key:
             return Principal(assumed.role_arn.rpartition("/")[2], assumed.session_name)
     return None
-
-
-def statements_of(role_name: str) -> Iterator[dict[str, Any]]:
-    """Yield the statements of the role's inline and managed policies; none if the role was deleted."""
-    from moto.backends import get_backend
-
-    roles = get_backend("iam")[ACCOUNT]["aws"].roles
-    for role in [role for role in list(roles.values()) if role.name == role_name]:
-        managed = (
-            version.document
-            for policy in role.managed_policies.values()
-            for version in policy.versions
-            if version.version_id == policy.default_version_id
-        )
-        documents = [*role.policies.values(), *managed]
-        for document in documents:
-            parsed = json.loads(document) if isinstance(document, str) else document
-            yield from several(parsed.get("Statement", []))
 
 
 def denied(call: Call, principal: Principal, request: Request, *, explicitly: bool) -> Refused:

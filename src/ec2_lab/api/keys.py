@@ -1,6 +1,8 @@
-"""KMS keys of EBS volumes.
+"""New KMS keys, and the keys of EBS volumes.
 
 Simulated:
+- [documented (it happens), assumed (the first two calls, within 5 s)] a new key is not there at once:
+  NotFoundException <KMS developer guide: AWS KMS eventual consistency>
 - [documented] an encrypted volume defaults to the AWS managed key `alias/aws/ebs` <EBS user guide: default
   KMS key for EBS encryption>
 - [documented] a volume reports its key as an ARN, however the key was specified <EC2 API: Volume.KmsKeyId>
@@ -12,17 +14,40 @@ Simulated:
 
 from __future__ import annotations
 
+import json
 import re
+import time
 from typing import Any
 
 from moto import backends as moto_backends
 
 from ec2_lab.api import ACCOUNT, current_region
-from ec2_lab.api.answers import Refused
+from ec2_lab.api.answers import Answer, Refused
 from ec2_lab.api.calls import Call
 
 _DEFAULT_ALIAS = "alias/aws/ebs"
 _KEY = re.compile(r"^((?:BlockDeviceMapping\.\d+\.Ebs\.)?)KmsKeyId$")
+
+
+class NewKeys:
+    """Hides each new key from the first calls that name it. Use under the lock."""
+
+    def __init__(self) -> None:
+        self.hidden_calls, self.hidden_s = 2, 5.0
+        self._created: dict[str, tuple[float, int]] = {}  # by ID: when, and the calls since
+
+    def check(self, call: Call) -> None:
+        key_id = str(call.json_body.get("KeyId") or call.json_body.get("TargetKeyId")).rpartition("/")[2]
+        if call.service == "kms" and key_id in self._created:
+            since, calls = self._created.pop(key_id)
+            if calls < self.hidden_calls and time.monotonic() - since < self.hidden_s:
+                self._created[key_id] = since, calls + 1
+                arn = f"arn:aws:kms:{current_region()}:{ACCOUNT}:key/{key_id}"
+                raise Refused("NotFoundException", f"Key '{arn}' does not exist")
+
+    def note(self, call: Call, answer: Answer) -> None:
+        if (call.service, call.action) == ("kms", "CreateKey") and answer.succeeded:
+            self._created[json.loads(answer.body)["KeyMetadata"]["KeyId"]] = time.monotonic(), 0
 
 
 def key_is_usable(call: Call, _backend: Any) -> None:

@@ -4,6 +4,8 @@ Simulated:
 - [documented] an interface created by RunInstances is deleted with its instance by default <EC2 API:
   InstanceNetworkInterfaceSpecification>
 - [documented] an instance has a root volume even if none was specified <EC2 user guide: block device mapping>
+- [documented] RunInstances sets termination protection, and tags the new interface and every new volume <EC2
+  API: RunInstances>
 - [documented] termination detaches interfaces that are not deleted <EC2 user guide: instance termination>
 - [documented] a gateway endpoint's prefix-list route is in exactly its associated route tables <VPC user
   guide: gateway endpoints>
@@ -16,7 +18,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ec2_lab.api import moto_gateways, moto_volumes, peering
+from ec2_lab.api import moto_gateways, moto_tables, moto_volumes, peering, tags
 from ec2_lab.api.calls import Call
 from ec2_lab.api.keys import name_by_arn
 
@@ -26,6 +28,14 @@ def after(call: Call, backend: Any) -> None:
     moto_gateways.after(call, backend)
     moto_volumes.after(call, backend)
     peering.after(call, backend)
+    if call.service == "cloudformation":
+        moto_tables.pass_tags_on()
+    if call.action == "DeleteKeyPair":  # moto deletes only by name
+        backend.key_pairs = {
+            n: k for n, k in backend.key_pairs.items() if k.id != call.params.get("KeyPairId")
+        }
+    if call.params.get("Attribute") == "disableApiTermination":  # moto keeps the text
+        backend.get_instance(call.params["InstanceId"]).disable_api_termination = call.flag("Value")
     if call.action == "RunInstances":
         for reservation in list(backend.reservations.values())[-1:]:
             for instance in reservation.instances:
@@ -55,8 +65,12 @@ def _complete_new_instance(call: Call, instance: Any) -> None:
         if not call.params.get(prefix + "NetworkInterfaceId"):
             told = call.params.get(prefix + "DeleteOnTermination", "true")
             eni.delete_on_termination = told.lower() == "true"
+            eni.add_tags(dict(tags.added(call, "network-interface")))
+    instance.disable_api_termination = call.flag("DisableApiTermination")
     if instance.root_device_name not in instance.block_device_mapping:
         instance.setup_defaults()
+        root = instance.block_device_mapping[instance.root_device_name].volume_id
+        instance.ec2_backend.create_tags([root], dict(tags.added(call, "volume")))
 
 
 def _endpoint_routes(backend: Any) -> None:

@@ -37,9 +37,11 @@ from moto.ec2.models.elastic_network_interfaces import NetworkInterface, Network
 from moto.ec2.models.instances import Instance
 from moto.ec2.models.network_acls import NetworkAcl
 from moto.ec2.models.route_tables import Route
+from moto.ec2.models.security_groups import SecurityGroupBackend
 from moto.ec2.models.subnets import Subnet
+from moto.iam.responses import IamResponse
 
-from ec2_lab.api import moto_gateways, moto_speed, moto_tables, moto_volumes, peering
+from ec2_lab.api import connect_endpoints, moto_gateways, moto_speed, moto_tables, moto_volumes, peering
 
 ALIVE = ("running", "stopping", "shutting-down")
 
@@ -97,6 +99,10 @@ def apply() -> None:
     moto_volumes.apply(_amend)
     peering.apply(_amend)
     _acls_are_found_by_id()
+    _amend(IamResponse, list_instance_profile_tags=_instance_profile_tags)
+    _amend(SecurityGroupBackend, _verify_group_will_respect_rule_count_limit=lambda *_, **__: None)  # quotas
+    ec2_utils.EC2_RESOURCE_TO_PREFIX[connect_endpoints.KIND] = "eice"
+    ec2_utils.EC2_PREFIX_TO_RESOURCE.update(eice=connect_endpoints.KIND, eipalloc="elastic-ip")
     ec2_utils.filter_dict_attribute_mapping.update(_INSTANCE_FILTERS)
     _amend(
         Instance,
@@ -241,6 +247,11 @@ def _look_up_once() -> None:
         modules = tuple(moto_backends.list_of_moto_modules())
         _amend(moto_backends, list_of_moto_modules=cache(lambda: modules))
         _amend(moto_responses, method_names_from_class=cache(method_names_from_class))
+
+
+def _instance_profile_tags(self: Any) -> Any:
+    profile = self.backend.get_instance_profile(self._get_param("InstanceProfileName"))
+    return moto_responses.ActionResult({"Tags": profile.tags, "IsTruncated": False})
 
 
 def _root_volume(self: Any) -> None:

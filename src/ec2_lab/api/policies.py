@@ -5,7 +5,8 @@ Simulated:
   overrides any Allow <IAM user guide: policy evaluation logic>
 - [documented] actions ignore case, resources do not; both accept * and ? <IAM user guide: Action, Resource>
 - [documented] a condition on a missing key is false, except with `IfExists`, a negated operator,
-  `ForAllValues` or `Null` <IAM user guide: condition operators>
+  `ForAllValues` or `Null`; with `ForAnyValue` it is false even if negated <IAM user guide: condition
+  operators>
 - [documented] numeric conditions compare integers and decimals <IAM user guide: condition operators>
 - [assumed] a value that is not a number matches no number
 - [not simulated] date and IP address conditions, and policy variables: the call fails with an error that
@@ -52,6 +53,12 @@ def decide(statements: Iterable[Statement], request: Request) -> Decision:
     if "Deny" in effects:
         return Decision.DENIED
     return Decision.ALLOWED if "Allow" in effects else Decision.NOT_ALLOWED
+
+
+def within(boundary: Iterable[Statement] | None, decision: Decision, request: Request) -> Decision:
+    """Limit a decision by a permissions boundary or by service control policies, if there are any."""
+    limit = Decision.ALLOWED if boundary is None else decide(boundary, request)
+    return decision if limit is Decision.ALLOWED or decision is Decision.DENIED else limit
 
 
 def several(value: Any) -> list[Any]:
@@ -126,6 +133,6 @@ def _is_met(operator: str, key: str, wanted: list[Any], context: Mapping[str, Se
     if test is None or any("${" in text for text in texts):
         raise UnknownCondition(f"{operator} of {key}: {', '.join(texts)}")
     if not found:
-        return if_exists or negated or quantity == "forallvalues"
+        return if_exists or (negated and quantity != "foranyvalue") or quantity == "forallvalues"
     met = [any(test(text, value) for text in texts) != negated for value in found]
     return any(met) if quantity == "foranyvalue" else all(met)

@@ -14,12 +14,7 @@ Simulated:
   InvalidNetworkAclID.NotFound, and nothing changes <EC2 API: error codes>
 - [documented (the limit), assumed (code)] a second gateway endpoint for a service in one route table:
   RouteAlreadyExists <VPC user guide: gateway endpoints>
-- [documented (text), assumed (interfaces and endpoints count too)] deleting a VPC that has a subnet, a
-  gateway, or a non-default network ACL, route table or security group: DependencyViolation <EC2 API:
-  DeleteVpc>
 - [documented] same ClientToken, other parameters: IdempotentParameterMismatch <EC2 API: ensuring idempotency>
-- [documented] deleting a security group that an interface uses: DependencyViolation <EC2 API:
-  DeleteSecurityGroup>
 - [documented] an instance type and an AMI of different architectures: InvalidParameterValue <EC2 user guide:
   troubleshoot instance launch issues>
 - [documented (the limit), assumed (code)] changing an instance to a type of another architecture:
@@ -36,7 +31,7 @@ from typing import Any
 
 from moto.ec2.models.instance_types import INSTANCE_TYPES
 
-from ec2_lab.api import balancers, connect_endpoints, moto_gateways, moto_volumes, peering
+from ec2_lab.api import balancers, connect_endpoints, dependencies, moto_gateways, moto_volumes, peering
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
 from ec2_lab.api.keys import key_is_usable
@@ -140,25 +135,6 @@ def _tables_reach_the_service_once(call: Call, backend: Any) -> None:
                     "RouteAlreadyExists",
                     f"route table {table} already has a route with destination-prefix-list-id {listed}",
                 )
-
-
-def _vpc_is_empty(call: Call, backend: Any) -> None:
-    vpc = call.params.get("VpcId", "")
-    holders = [
-        *(acl for acl in backend.network_acls.values() if acl.vpc_id == vpc and not acl.default),
-        *(g for g in backend.groups.get(vpc, {}).values() if g.name != "default"),
-        *(g for g in backend.internet_gateways.values() if g.vpc and g.vpc.id == vpc),
-        *(eni for eni in backend.enis.values() if eni.vpc_id == vpc),
-        *(e for e in backend.vpc_end_points.values() if e.vpc_id == vpc and e.state != "deleted"),
-    ]
-    if holders:
-        raise Refused("DependencyViolation", f"The vpc '{vpc}' has dependencies and cannot be deleted.")
-
-
-def _group_is_unused(call: Call, backend: Any) -> None:
-    group = call.params.get("GroupId", "")
-    if any(used.id == group for eni in backend.enis.values() for used in eni.group_set):
-        raise Refused("DependencyViolation", f"resource {group} has a dependent object")
 
 
 def _image_fits_the_type(call: Call, backend: Any) -> None:
@@ -282,13 +258,16 @@ _RULES: dict[str, tuple[Callable[[Call, Any], None], ...]] = {
         key_is_usable,
     ),
     "ModifyInstanceAttribute": (_type_fits_the_instance,),
-    "DeleteSecurityGroup": (_group_is_unused,),
+    "DeleteSecurityGroup": (dependencies.group_is_unused,),
+    "DeleteNetworkAcl": (dependencies.acl_is_unused,),
+    "DeleteNetworkInterface": (dependencies.interface_is_detached,),
+    "TerminateInstances": (dependencies.none_is_protected,),
     "CreateVpcPeeringConnection": (peering.is_the_first,),
     "CreateVolume": (key_is_usable,),
     "CreateVpcEndpoint": (_tables_reach_the_service_once, moto_gateways.dns_is_on),
     "ModifyVpcEndpoint": (_tables_reach_the_service_once,),
     "DeleteSubnet": (moto_gateways.subnet_is_empty,),
-    "DeleteVpc": (_vpc_is_empty,),
+    "DeleteVpc": (dependencies.vpc_is_empty,),
     "DetachInternetGateway": (moto_gateways.nothing_is_public,),
     "ReleaseAddress": (moto_gateways.address_is_free,),
     "CreateNetworkInterface": (_addresses_are_free,),

@@ -8,7 +8,8 @@ Simulated:
 - [documented] conditions see only the context entries of the request <IAM API: SimulatePrincipalPolicy>
 - [documented (field), assumed (no missing keys are named)] a denial by a service control policy has
   `AllowedByOrganizations` false <IAM API: OrganizationsDecisionDetail>
-- [not simulated] resource policies, permissions boundaries, RunInstances scenarios
+- [documented] a role's permissions boundary is part of the simulation <IAM API: SimulatePrincipalPolicy>
+- [not simulated] resource policies, RunInstances scenarios
 """
 
 from __future__ import annotations
@@ -20,15 +21,15 @@ from xml.sax.saxutils import escape
 
 from ec2_lab.api.answers import Answer
 from ec2_lab.api.calls import Call
-from ec2_lab.api.iam import statements_of
 from ec2_lab.api.policies import Decision, Request, decide, several
+from ec2_lab.api.roles import Permissions, permissions_of
 
-_ALL: list[dict[str, Any]] = [{"Effect": "Allow", "Action": "*", "Resource": "*"}]
+_ALL = Permissions([{"Effect": "Allow", "Action": "*", "Resource": "*"}])
 
 
 def simulate(call: Call, organization: list[dict[str, Any]]) -> Answer:
     source = call.params.get("PolicySourceArn", "")
-    statements = list(statements_of(source.rpartition("/")[2])) if ":role/" in source else _ALL
+    permissions = permissions_of(source.rpartition("/")[2]) if ":role/" in source else _ALL
     resources = call.listed("ResourceArns.member") or ["*"]
     context = {
         name.lower(): call.listed(key.removesuffix("Name") + "Values.member")
@@ -36,7 +37,7 @@ def simulate(call: Call, organization: list[dict[str, Any]]) -> Answer:
         if key.endswith(".ContextKeyName")
     }
     members = "".join(
-        _member(statements, organization, Request(action, resource, context))
+        _member(permissions, organization, Request(action, resource, context))
         for action in call.listed("ActionNames.member")
         for resource in resources
     )
@@ -50,8 +51,8 @@ def simulate(call: Call, organization: list[dict[str, Any]]) -> Answer:
     return Answer("200 OK", headers, body)
 
 
-def _member(statements: list[dict[str, Any]], organization: list[dict[str, Any]], request: Request) -> str:
-    decision = decide(statements, request)
+def _member(permissions: Permissions, organization: list[dict[str, Any]], request: Request) -> str:
+    decision, statements = permissions.decide(request), permissions.statements + (permissions.boundary or [])
     lacked = sorted(set(_lacked(statements, request))) if decision is not Decision.ALLOWED else []
     keys = "".join(f"<member>{escape(key)}</member>" for key in lacked)
     detail = ""

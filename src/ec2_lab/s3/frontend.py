@@ -6,6 +6,7 @@ Simulated:
 - [documented (it happens), assumed (duration)] slow responses <S3 user guide: best practices for performance>
 - [assumed] with `s3 refuse`, every request fails with AccessDenied
 - [assumed] injected errors are evenly spaced: with a share of 0.25, every fourth request fails
+- [documented] CreateBucket keeps the tags in its configuration <S3 API: CreateBucket>
 - [not supported by the lab] more than 256 MiB in one request (AWS: 5 GiB)
 """
 
@@ -23,7 +24,7 @@ from xml.sax.saxutils import escape
 
 from moto.s3.models import s3_backends
 
-from ec2_lab.api import moto_state
+from ec2_lab.api import ACCOUNT, moto_state, tags
 from ec2_lab.api.answers import Answer, Refused
 from ec2_lab.api.history import History
 from ec2_lab.model import S3_FAULTS
@@ -71,7 +72,7 @@ class S3Frontend:
         return sent
 
     def for_controller(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
-        """Serve the controller, without faults or IAM. The daemon relays and records these requests."""
+        """Serve the controller, without faults. The daemon authorizes, relays and records these requests."""
         wanted = request.read(environ)
         answer, sent = _answered(environ, lambda body: self._ask_moto(environ, wanted, body))
         start_response(answer.status, answer.headers)
@@ -114,8 +115,12 @@ class S3Frontend:
 
         given = environ | {"wsgi.input": io.BytesIO(body), "CONTENT_LENGTH": str(len(body))}
         given.pop("HTTP_TRANSFER_ENCODING", None)
+        added = tags.in_xml(body) if wanted.action in ("CreateBucket", "PutBucketTagging") else []
+        tags.check("s3", added)
         with self._lock:
             sent = self._moto(given, started)
+            if added and wanted.action == "CreateBucket" and answer.succeeded:
+                s3_backends[ACCOUNT]["aws"].put_bucket_tagging(wanted.bucket, dict(added))
         if answer.status.startswith("2") and (keys := wanted.changed_keys(body)):
             self._replication.changed(wanted.bucket, keys)
         return answer, sent

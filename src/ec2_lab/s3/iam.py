@@ -5,7 +5,7 @@ Simulated:
   user guide: how S3 authorizes a request>
 - [documented] an unknown access key: InvalidAccessKeyId <S3 API: error responses>
 - [documented] without permission to list the bucket, a missing object is AccessDenied <S3 API: GetObject>
-- [assumed] the controller has full access, regardless of the bucket policy
+- [assumed] the bucket policy does not apply to the controller
 - [not simulated] signatures, ACLs, other accounts, endpoint policies, `aws:SourceVpce`, and the nodes'
   permissions on a bucket's KMS key
 """
@@ -19,7 +19,7 @@ from typing import Any
 
 from ec2_lab.api import ACCOUNT
 from ec2_lab.api.answers import Refused
-from ec2_lab.api.policies import Decision, Request, UnknownCondition, decide, several
+from ec2_lab.api.policies import Decision, Request, UnknownCondition, decide, several, within
 from ec2_lab.s3.request import S3Request
 
 
@@ -31,6 +31,7 @@ class Caller:
     arn: str = ""  # of the session
     role: str = ""
     statements: tuple[Mapping[str, Any], ...] = ()
+    boundary: Sequence[Mapping[str, Any]] | None = None
     trusted: bool = False  # the controller
     faults: Mapping[str, float] = field(default_factory=dict)  # the active S3 faults
     lost: Sequence[str] = ()  # the regions that are down
@@ -74,7 +75,8 @@ def may_list(caller: Caller, bucket: str) -> bool:
 def _decide(caller: Caller, request: Request) -> Decision:
     bucket = (request.resource or "").removeprefix("arn:aws:s3:::").partition("/")[0]
     try:
-        return decide([*caller.statements, *_of_bucket(bucket, caller)], request)
+        decision = decide([*caller.statements, *_of_bucket(bucket, caller)], request)
+        return within(caller.boundary, decision, request)
     except UnknownCondition as condition:
         raise Refused("NotImplemented", f"The lab cannot evaluate {condition}", 501) from condition
 

@@ -3,6 +3,8 @@
 Simulated:
 - [documented] the IAM actions in `_BUCKET` and `_OBJECT` <Service Authorization Reference: Amazon S3>
 - [assumed] any other bucket setting needs `GetBucket…` or `PutBucket…`
+- [documented] CreateBucket with tags has `aws:RequestTag` and needs s3:TagResource; a replication
+  configuration needs iam:PassRole <S3 API: CreateBucket, PutBucketReplication>
 - [documented] a copy also needs permission to read its source <S3 API: CopyObject>
 - [documented] path-style and virtual-hosted-style requests <S3 user guide: virtual hosting of buckets>
 - [assumed] a multi-object delete fails entirely if one object is protected (AWS deletes the others)
@@ -17,7 +19,7 @@ from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 from xml.etree import ElementTree
 
-from ec2_lab.api import REGION
+from ec2_lab.api import REGION, roles, tags
 from ec2_lab.api.policies import Request
 from ec2_lab.model import S3_ADDRESS
 
@@ -32,9 +34,11 @@ _BUCKET = {
     "object-lock": ("GetBucketObjectLockConfiguration", "PutBucketObjectLockConfiguration"),
     "ownershipControls": ("GetBucketOwnershipControls", "PutBucketOwnershipControls"),
     "publicAccessBlock": ("GetBucketPublicAccessBlock", "PutBucketPublicAccessBlock"),
+    "replication": ("GetReplicationConfiguration", "PutReplicationConfiguration"),
     "uploads": ("ListBucketMultipartUploads", ""),
     "versions": ("ListBucketVersions", ""),
 }
+_TAGGED = ("CreateBucket", "TagResource")
 _WHOLE_BUCKET = {"PUT": "CreateBucket", "DELETE": "DeleteBucket"}
 _OBJECT = {
     "acl": ("GetObjectAcl", "PutObjectAcl"),
@@ -87,6 +91,10 @@ class S3Request:
             return [_deletes(self.bucket, key, version, context) for key, version in _named_in(body)]
         named = {f"s3:{k}": (self.query[k],) for k in ("prefix", "delimiter") if k in self.query}
         found = [Request(f"s3:{self.action}", _arn(self.bucket, self.key), context | named)]
+        if self.action == "CreateBucket" and (given := tags.of_request(tags.in_xml(body))):
+            found = [Request(f"s3:{one}", _arn(self.bucket, ""), {**context, **given}) for one in _TAGGED]
+        if "replication" in self.query and (role := re.search(rb"<Role>([^<]+)<", body)):
+            found.append(roles.passing(role[1].decode(), "s3"))
         if self.source:
             bucket, key, version = self.source
             read = "s3:GetObjectVersion" if version else "s3:GetObject"
@@ -101,6 +109,8 @@ class S3Request:
         return [self.key] if self.key and not self.reads and not is_part else []
 
     def _of_bucket(self) -> str:
+        if self.method == "DELETE" and "policy" in self.query:
+            return "DeleteBucketPolicy"
         for word in self.query:
             if word in _BUCKET:
                 return _BUCKET[word][not self.reads]

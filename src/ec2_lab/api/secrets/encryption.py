@@ -19,9 +19,10 @@ from collections.abc import Mapping
 from ec2_lab.api import ACCOUNT, current_region
 from ec2_lab.api.answers import Refused
 from ec2_lab.api.calls import Call
-from ec2_lab.api.iam import principal_of, statements_of
+from ec2_lab.api.iam import principal_of
 from ec2_lab.api.keys import find_key
 from ec2_lab.api.policies import Decision, Request, decide, several
+from ec2_lab.api.roles import permissions_of
 
 
 def use(call: Call, name: str | None, actions: tuple[str, ...], about: Mapping[str, str], code: str) -> None:
@@ -43,7 +44,7 @@ def use(call: Call, name: str | None, actions: tuple[str, ...], about: Mapping[s
     for request in (Request(f"kms:{action}", key.arn, context) for action in actions):
         account = _by_the_key(key.policy, request, ACCOUNT, f"arn:aws:iam::{ACCOUNT}:root")
         direct = _by_the_key(key.policy, request, "*", f"arn:aws:iam::{ACCOUNT}:role/{principal.role}")
-        own = decide(statements_of(principal.role), request)
+        own = permissions_of(principal.role).decide(request)
         allowed = direct is Decision.ALLOWED or account is own is Decision.ALLOWED
         if not allowed or Decision.DENIED in (account, direct, own):
             raise Refused("AccessDeniedException", "Access to KMS is not allowed")

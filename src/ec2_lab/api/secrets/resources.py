@@ -1,4 +1,4 @@
-"""Map a call to Secrets Manager or Parameter Store to the IAM requests that authorize it.
+"""Map a call to Secrets Manager or Parameter Store to the resources on which it is authorized.
 
 Simulated:
 - [documented] a secret is authorized by its ARN, which ends in a hyphen and six random characters, so
@@ -7,8 +7,6 @@ Simulated:
   ResourceNotFoundException, any other AccessDeniedException
 - [documented] the condition keys `secretsmanager:VersionStage` and `aws:ResourceTag` <Service Authorization
   Reference: Secrets Manager>
-- [documented] creating a secret or a parameter with tags needs the permission to tag it <Secrets Manager API:
-  CreateSecret; Service Authorization Reference: Systems Manager>
 - [documented] a parameter is authorized by ARN; listing calls have no resource <Service Authorization
   Reference: Systems Manager, Secrets Manager>
 - [not simulated] resource policies of secrets
@@ -22,10 +20,8 @@ from moto import backends as moto_backends
 
 from ec2_lab.api import ACCOUNT, current_region
 from ec2_lab.api.calls import Call
-from ec2_lab.api.policies import Request
 
 SERVICES = ("secretsmanager", "ssm")
-_TAGGED_BY = {"CreateSecret": "TagResource", "PutParameter": "AddTagsToResource"}
 
 
 def backend(service: str) -> Any:
@@ -60,20 +56,12 @@ def parameter_arn(name: str) -> str:
     )
 
 
-def requests(call: Call) -> list[Request]:
-    """Return the IAM requests that must all be allowed."""
-    asked = call.json_body
-    context = {"aws:requestedregion": (current_region(),)}
+def named(call: Call) -> list[tuple[str, Any, dict[str, tuple[str, ...]]]]:
+    """Return the ARN, the tags and the other condition keys of each resource in the call."""
     if call.service == "ssm":
-        arns = [parameter_arn(name) for name in parameter_names(call)] or ["*"]
-    else:
-        arns = [secret_arn(call)]
-        for tag in getattr(secret_of(call), "tags", None) or []:
-            for prefix in ("aws", "secretsmanager"):
-                context[f"{prefix}:resourcetag/{tag['Key']}".lower()] = (tag["Value"],)
-        if stage := asked.get("VersionStage"):
-            context["secretsmanager:versionstage"] = (stage,)
-    actions = [call.action]
-    if call.action in _TAGGED_BY and asked.get("Tags"):
-        actions.append(_TAGGED_BY[call.action])
-    return [Request(f"{call.service}:{action}", arn, context) for action in actions for arn in arns]
+        kept = backend("ssm")._resource_tags["Parameter"]
+        found = [(parameter_arn(name), kept.get(name)) for name in parameter_names(call)]
+        return [(arn, tags, {}) for arn, tags in found or [("*", None)]]
+    stage = call.json_body.get("VersionStage")
+    tags = getattr(secret_of(call), "tags", None)
+    return [(secret_arn(call), tags, {"secretsmanager:versionstage": (stage,)} if stage else {})]

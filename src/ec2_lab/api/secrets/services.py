@@ -18,6 +18,7 @@ Simulated:
   <Secrets Manager API: GetSecretValue, PutSecretValue; Systems Manager API: GetParameter>
 - [documented] a parameter has at most 4,096 bytes, or 8,192 in the advanced tier, which Intelligent-Tiering
   chooses when needed and which it cannot leave <Systems Manager user guide: parameter tiers>
+- [documented] PutParameter takes either tags or Overwrite <Systems Manager API: PutParameter>
 - [not simulated] eventual consistency, the end of a recovery window, and the delay of a forced deletion
 """
 
@@ -153,6 +154,8 @@ def _make_room(secret: Any) -> None:
 
 def _check_parameters(call: Call) -> None:
     asked = call.json_body
+    if asked.get("Overwrite") and asked.get("Tags"):
+        raise Refused("ValidationException", "Invalid request: tags and overwrite can't be used together.")
     if call.action != "PutParameter" and not asked.get("WithDecryption"):
         return
     for name in resources.parameter_names(call):
