@@ -5,14 +5,20 @@ existing resource. Any other permission is reported as unknown, which does not s
 
 The simulator does not know the caller's session, such as whether it used MFA, and cannot evaluate every
 service control policy. So a denial that lacks a context key or comes from Organizations proves nothing.
+The tags and the permissions boundary are known, so a denial for lack of one of them does.
 """
 
 from __future__ import annotations
 
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any
 
 from botocore.exceptions import ClientError
 
+from primacy.controller.reader_balancer import name_of
+from primacy.ownership.rule import Owner, Tags, tag_list
 from primacy.preflight.findings import Finding, Problem, Unknown
 from primacy.preflight.permissions import WITH_A_TUNNEL
 
@@ -41,14 +47,23 @@ OURS = {
             "route-table",
             "security-group",
             "subnet",
+            "volume",
             "vpc",
             "vpc-endpoint",
         )
     ],
     "ec2-instance-connect": ["instance-connect-endpoint/*"],
+    "elasticloadbalancing": [
+        f"{kind}/{{balancer}}/0" for kind in ("listener/net", "loadbalancer/net", "targetgroup")
+    ],
     "iam": [
-        *(f"{kind}/{{cluster}}-{role}" for kind in ("role", "instance-profile") for role in ("db", "mon")),
-        "policy/primacy/{cluster}/primacy-{cluster}.app",
+        *(
+            f"{kind}{{path}}{{prefix}}-{role}"
+            for kind in ("role", "instance-profile")
+            for role in ("db", "mon")
+        ),
+        "policy{path}primacy/{cluster}/primacy-{prefix}.app",
+        "role/aws-service-role/ec2-instance-connect.amazonaws.com/AWSServiceRoleForEc2InstanceConnect",
     ],
     "kms": ["key/*", "alias/primacy-{cluster}", "alias/primacy/{cluster}/secrets"],
     "logs": ["log-group:/primacy/{cluster}/agent", "log-group:/primacy/{cluster}/agent:*"],
@@ -56,6 +71,45 @@ OURS = {
     "secretsmanager": ["secret:primacy/{cluster}/controller-AbCdEf"],
     "ssm": ["parameter/primacy/{cluster}/roles/app"],
 }
+# The actions that take tags → the start of the resources in OURS that they create.
+CREATES = {
+    "cloudformation:CreateStack": "stack",
+    "cloudwatch:PutMetricAlarm": "alarm",
+    "dynamodb:CreateTable": "table",
+    "ec2:AllocateAddress": "elastic-ip/",
+    "ec2:CreateInstanceConnectEndpoint": "instance-connect-endpoint/",
+    "ec2:CreateInternetGateway": "internet-gateway/",
+    "ec2:CreateNatGateway": "natgateway/",
+    "ec2:CreateNetworkAcl": "network-acl/",
+    "ec2:CreateRouteTable": "route-table/",
+    "ec2:CreateSecurityGroup": "security-group/",
+    "ec2:CreateSubnet": "subnet/",
+    "ec2:CreateVpc": "vpc/",
+    "ec2:CreateVpcEndpoint": "vpc-endpoint/",
+    "ec2:ImportKeyPair": "key-pair/",
+    "ec2:RunInstances": "instance/ network-interface/ volume/",
+    "elasticloadbalancing:CreateListener": "loadbalancer",
+    "elasticloadbalancing:CreateLoadBalancer": "loadbalancer",
+    "elasticloadbalancing:CreateTargetGroup": "targetgroup",
+    "iam:CreateInstanceProfile": "instance-profile{path}{prefix}-db",
+    "iam:CreatePolicy": "policy",
+    "iam:CreateRole": "role{path}{prefix}-db",
+    "kms:CreateKey": "",
+    "logs:CreateLogGroup": "log-group:/primacy/{cluster}/agent:",
+    "s3:CreateBucket": "primacy",
+    "secretsmanager:CreateSecret": "secret",
+    "ssm:PutParameter": "parameter",
+}
+# The context keys that the real call lacks if the simulation does. Primacy's other tags vary by resource.
+_DECIDED = re.compile(r"aws:RequestTag/(?!Name$|primacy\b)|iam:PermissionsBoundary$", re.IGNORECASE)
+
+
+@dataclass
+class Said:
+    """The simulator's answers about one action."""
+
+    decisions: set[str] = field(default_factory=set)  # with UNDECIDED if a denial proves nothing
+    lacked: set[str] = field(default_factory=set)  # tags and boundary that a policy asks about
 
 
 def rights(clients: dict[str, Any], wish: dict[str, Any], wanted: list[str]) -> list[Finding]:
@@ -65,41 +119,119 @@ def rights(clients: dict[str, Any], wish: dict[str, Any], wanted: list[str]) -> 
     arn = clients["sts"].get_caller_identity()["Arn"]
     if arn.endswith(":root"):
         return []
+    named = (wish["cluster"], wish["region"])
+    owner = Owner(*named, wish["tags"]) if "tags" in wish else Owner.from_environment(*named)
     may: dict[str, bool | None] = dict.fromkeys(wanted)
     why = "the answer depends on the resource, the session or a service control policy"
+    simulation = Simulation(clients["iam"], arn, owner, wish)
     try:
-        may |= _simulated(clients["iam"], arn, wanted, wish)
+        may |= simulation.run(wanted)
     except ClientError as error:
         why = f"{SIMULATOR} was denied ({error.response['Error']['Code']})"
-    may |= _tried(clients["ec2"], [action for action, known in may.items() if known is None], wish)
+    # The simulator passes over service control policies with conditions, such as one that demands tags.
+    doubtful = [a for a, known in may.items() if known is None or (known and simulation.has_organization)]
+    may |= _tried(clients["ec2"], doubtful, owner, wish)
     unknown = [action for action, known in may.items() if known is None]
-    told: list[Finding] = [_missing(action, arn) for action, known in may.items() if known is False]
+    denied = (action for action, known in may.items() if known is False)
+    told: list[Finding] = [_missing(action, arn, simulation.lacked.get(action, set())) for action in denied]
     return [*told, *([Unknown(f"whether {arn} is allowed {', '.join(unknown)}", why)] if unknown else [])]
 
 
-def _simulated(iam: Any, arn: str, actions: list[str], wish: dict[str, Any]) -> dict[str, bool | None]:
-    """Simulate each action. None: possibly allowed for our resources or session. Raises ClientError."""
-    source = arn
-    if ":assumed-role/" in arn:  # the simulator takes the role, whose ARN may have a path
-        source = iam.get_role(RoleName=arn.split("/")[1])["Role"]["Arn"]
-    account = arn.split(":")[4]
-    # A policy may name an Instance Connect Endpoint that exists by its ID.
-    unnamed = WITHOUT_ARN + (() if "ec2:CreateInstanceConnectEndpoint" in actions else WITH_A_TUNNEL)
-    found: dict[str, bool | None] = {}
-    for service, kinds in OURS.items():
-        region = IAM_REGION if service == "iam" else wish["region"]
-        context = {"ContextKeyName": "aws:RequestedRegion", "ContextKeyType": "string"}
-        asked = {"PolicySourceArn": source, "ContextEntries": [{**context, "ContextKeyValues": [region]}]}
-        anywhere = _decisions(iam, [a for a in actions if a.startswith(f"{service}:")], **asked)
-        found |= {action: _verdict(said) for action, said in anywhere.items()}
-        open_ones = [a for a, said in anywhere.items() if said == {"implicitDeny"} and a not in unnamed]
-        owner = {"s3": "s3::", "iam": f"iam::{account}"}.get(
-            service, f"{service.removesuffix('-instance-connect')}:{region}:{account}"
+class Simulation:
+    """Asks IAM's simulator about the calls as the playbooks will make them."""
+
+    def __init__(self, iam: Any, caller: str, owner: Owner, wish: dict[str, Any]) -> None:
+        self._iam, self._caller, self._owner, self._wish = iam, caller, owner, wish
+        self.lacked: dict[str, set[str]] = {}
+        self.has_organization = False
+
+    def run(self, actions: list[str]) -> dict[str, bool | None]:
+        """Simulate each action. None: possibly allowed for our resources or session. Raises ClientError."""
+        if ":assumed-role/" in self._caller:  # the simulator takes the role, whose ARN may have a path
+            self._caller = self._iam.get_role(RoleName=self._caller.split("/")[1])["Role"]["Arn"]
+        # A policy may name an Instance Connect Endpoint that exists by its ID.
+        unnamed = {*WITHOUT_ARN, *(() if "ec2:CreateInstanceConnectEndpoint" in actions else WITH_A_TUNNEL)}
+        found: dict[str, bool | None] = {}
+        for service, kinds in OURS.items():
+            of_service = [action for action in actions if action.startswith(f"{service}:")]
+            anywhere = self._ask([a for a in of_service if a not in CREATES], service, ())
+            found |= {action: _verdict(said.decisions) for action, said in anywhere.items()}
+            open_ones = [a for a, said in anywhere.items() if said.decisions == {"implicitDeny"}]
+            for action, said in self._ask(open_ones, service, kinds).items():
+                is_denied = said.decisions == {"implicitDeny"} and action not in unnamed
+                found[action] = False if is_denied else "allowed" in said.decisions or None
+            for action in filter(CREATES.__contains__, of_service):
+                found[action] = self._may_create(action, service)
+        return found
+
+    def _may_create(self, action: str, service: str) -> bool | None:
+        """Each new resource must be allowed, because a policy often demands tags only on some types."""
+        kinds = [kind for kind in OURS[service] if kind.startswith(tuple(CREATES[action].split()))]
+        said = self._ask([action], service, kinds)[action]
+        self.lacked[action] = said.lacked
+        if said.decisions == {"allowed"}:
+            return True
+        is_denied = "explicitDeny" in said.decisions or action not in WITHOUT_ARN or said.lacked
+        return False if is_denied and UNDECIDED not in said.decisions else None
+
+    def _ask(self, actions: list[str], service: str, kinds: Sequence[str]) -> dict[str, Said]:
+        found = {action: Said() for action in actions}
+        if not actions:
+            return found
+        pages = self._iam.get_paginator("simulate_principal_policy").paginate(
+            PolicySourceArn=self._caller,
+            ActionNames=actions,
+            ContextEntries=self._context(service, creates=actions[0] in CREATES),
+            **({"ResourceArns": [self._arn(service, kind) for kind in kinds]} if kinds else {}),
         )
-        arns = [f"arn:aws:{owner}:{kind.format(**wish, account=account)}" for kind in kinds]
-        on_ours = _decisions(iam, open_ones, ResourceArns=arns, **asked)
-        found |= {action: False for action, said in on_ours.items() if said == {"implicitDeny"}}
-    return found
+        for result in pages.search("EvaluationResults[]"):
+            action = result["EvalActionName"]
+            self.has_organization |= "OrganizationsDecisionDetail" in result
+            for one in (result, *result.get("ResourceSpecificResults", ())):
+                decision = one.get("EvalDecision") or one["EvalResourceDecision"]
+                missing = {*one.get("MissingContextValues", ())}
+                lacked = set(filter(_DECIDED.match, missing)) if action in CREATES else set()
+                found[action].decisions.add(decision)
+                if decision == "allowed":
+                    continue
+                found[action].lacked |= lacked
+                organizations = one.get("OrganizationsDecisionDetail", {})
+                if missing - lacked or not organizations.get("AllowedByOrganizations", True):
+                    found[action].decisions.add(UNDECIDED)
+        if service == "iam" and "iam_path" not in self._wish:  # the ARNs are only a guess
+            for said in (said for said in found.values() if kinds and "implicitDeny" in said.decisions):
+                said.decisions.add(UNDECIDED)
+        return found
+
+    def _arn(self, service: str, kind: str) -> str:
+        _, partition, _, _, account, _ = self._caller.split(":", 5)
+        wish, cluster = self._wish, self._owner.cluster
+        names = {"path": wish.get("iam_path", "/"), "prefix": wish.get("iam_prefix", cluster)}
+        resource = kind.format_map(wish | names | {"account": account, "balancer": name_of(cluster)})
+        where = {"s3": "s3::", "iam": f"iam::{account}"}.get(
+            service, f"{service.removesuffix('-instance-connect')}:{wish['region']}:{account}"
+        )
+        return f"arn:{partition}:{where}:{resource}"
+
+    def _context(self, service: str, *, creates: bool) -> list[dict[str, Any]]:
+        owner = self._owner
+        is_shared = service in ("cloudformation", "dynamodb")
+        tags = {**owner.custom_tags, "primacy": "store"} if is_shared else owner.tags()
+        single = {f"aws:{'Request' if creates else 'Resource'}Tag/{key}": text for key, text in tags.items()}
+        single["aws:RequestedRegion"] = IAM_REGION if service == "iam" else owner.region
+        if service == "iam" and self._wish.get("iam_boundary"):
+            single["iam:PermissionsBoundary"] = self._wish["iam_boundary"]
+        several = {"dynamodb:LeadingKeys": [owner.cluster]} if service == "dynamodb" else {}
+        if creates:
+            several = {"aws:TagKeys": [*tags, *["Name"] * (service == "ec2")]}
+        return [*_entries({key: [text] for key, text in single.items()}, "string"), *_entries(several)]
+
+
+def _entries(values: Mapping[str, list[str]], kind: str = "stringList") -> list[dict[str, Any]]:
+    return [
+        {"ContextKeyName": key, "ContextKeyType": kind, "ContextKeyValues": each}
+        for key, each in values.items()
+    ]
 
 
 def _verdict(said: set[str]) -> bool | None:
@@ -108,34 +240,24 @@ def _verdict(said: set[str]) -> bool | None:
     return False if "explicitDeny" in said and UNDECIDED not in said else None
 
 
-def _decisions(iam: Any, actions: list[str], **asked: Any) -> dict[str, set[str]]:
-    """Return each action's decisions for all resources, plus UNDECIDED if a denial proves nothing."""
-    found: dict[str, set[str]] = {action: set() for action in actions}
-    if not actions:
-        return found
-    for page in iam.get_paginator("simulate_principal_policy").paginate(ActionNames=actions, **asked):
-        for result in page["EvaluationResults"]:
-            said = found[result["EvalActionName"]]
-            for one in (result, *result.get("ResourceSpecificResults", ())):
-                said.add(one.get("EvalDecision") or one["EvalResourceDecision"])
-                organizations = one.get("OrganizationsDecisionDetail", {})
-                if one.get("MissingContextValues") or not organizations.get("AllowedByOrganizations", True):
-                    said.add(UNDECIDED)
-    return found
-
-
-def _tried(ec2: Any, actions: list[str], wish: dict[str, Any]) -> dict[str, bool]:
-    """Test with DryRun, which changes nothing, those actions that need no existing resource."""
-    cidr = wish["network"].get("cidr", "10.0.0.0/16")
+def _tried(ec2: Any, actions: list[str], owner: Owner, wish: dict[str, Any]) -> dict[str, bool]:
+    """Test with DryRun, which changes nothing and knows service control policies, what needs no new ID."""
+    network, name = wish["network"], owner.cluster
+    tags: Tags = {**owner.tags(), "Name": name}
     calls = {
-        "ec2:AllocateAddress": lambda: ec2.allocate_address(Domain="vpc", DryRun=True),
-        "ec2:CreateInternetGateway": lambda: ec2.create_internet_gateway(DryRun=True),
-        "ec2:CreateVpc": lambda: ec2.create_vpc(CidrBlock=cidr, DryRun=True),
+        "ec2:AllocateAddress": (ec2.allocate_address, {"Domain": "vpc"}),
+        "ec2:CreateInternetGateway": (ec2.create_internet_gateway, {}),
+        "ec2:CreateVpc": (ec2.create_vpc, {"CidrBlock": network.get("cidr", "10.0.0.0/16")}),
     }
+    if network.get("vpc_id"):
+        group = {"GroupName": f"{name}-db", "Description": name, "VpcId": network["vpc_id"]}
+        calls["ec2:CreateSecurityGroup"] = (ec2.create_security_group, group)
     found = {}
     for action in calls.keys() & set(actions):
+        call, asked = calls[action]
+        tagged = [{"ResourceType": CREATES[action].rstrip("/"), "Tags": tag_list(tags)}]
         try:
-            calls[action]()
+            call(**asked, TagSpecifications=tagged, DryRun=True)
         except ClientError as error:
             answers = {"DryRunOperation": True, "UnauthorizedOperation": False}
             if (code := error.response["Error"]["Code"]) in answers:
@@ -143,13 +265,19 @@ def _tried(ec2: Any, actions: list[str], wish: dict[str, Any]) -> dict[str, bool
     return found
 
 
-def _missing(action: str, arn: str) -> Problem:
-    return Problem(
-        "RightMissing",
-        action,
-        f"denied to {arn}",
-        "permission for the identity that runs the playbooks",
-        "Grant it, or use another profile: export AWS_PROFILE=NAME."
-        " docs/reference/iam-ports-costs.md lists all permissions."
-        " If the caller does have it, skip the account checks: -e preflight_asks_the_account=false",
+def _missing(action: str, arn: str, lacked: set[str]) -> Problem:
+    tags = sorted(key.partition("/")[2] for key in lacked if "/" in key)
+    remedies = [f"A policy asks for tags that primacy_tags lacks: {', '.join(tags)}."] * bool(tags)
+    remedies += ["A policy asks for a permissions boundary: set primacy_iam_boundary."] * (
+        len(lacked) > len(tags)
     )
+    if action in CREATES and not remedies:
+        remedies = [
+            "A policy may demand other values in primacy_tags, primacy_iam_boundary or primacy_iam_path."
+        ]
+    remedies.append(
+        "Grant what `primacy iam-policy` prints, or use another profile: export AWS_PROFILE=NAME."
+        " If the caller does have it, skip the account checks: -e preflight_asks_the_account=false"
+    )
+    expected = "permission for the identity that runs the playbooks"
+    return Problem("RightMissing", action, f"denied to {arn}", expected, " ".join(remedies))

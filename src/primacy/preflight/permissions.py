@@ -1,7 +1,8 @@
-"""The IAM actions with which site.yml creates a cluster and runs again.
+"""The IAM actions of the controller, by the rows of docs/reference/iam-ports-costs.md.
 
-docs/reference/iam-ports-costs.md lists them;
-tests/unit/roles/test_permissions.py checks that they suffice.
+Preflight checks those in `CHECKED`, and `primacy iam-policy` prints both tables. The tests in
+tests/unit/roles/test_permissions.py and tests/contract/provisioning/test_crowded_account.py show that they
+suffice.
 """
 
 from __future__ import annotations
@@ -9,79 +10,170 @@ from __future__ import annotations
 from typing import Any
 
 
-def _of(service: str, *actions: str) -> tuple[str, ...]:
-    return tuple(f"{service}:{action}" for action in actions)
+def _of(**services: str) -> tuple[str, ...]:
+    named = ((service.replace("_", "-"), actions.split()) for service, actions in services.items())
+    return tuple(f"{service}:{action}" for service, actions in named for action in actions)
 
 
-ALWAYS = (
-    *_of("cloudformation", "CreateStack", "DescribeStacks", "UpdateStack"),
-    *_of("dynamodb", "CreateTable", "DescribeTable", "TagResource", "UpdateContinuousBackups"),
-    *_of(
-        "ec2",
-        "AssociateRouteTable",
-        "AuthorizeSecurityGroupIngress",
-        "CreateRoute",
-        "CreateRouteTable",
-        "CreateSecurityGroup",
-        "CreateSubnet",
-        "CreateTags",
-        "CreateVpcEndpoint",
-        "DeleteKeyPair",  # amazon.aws compares keys by importing and deleting a temporary one
-        "ImportKeyPair",
-        "ModifyInstanceAttribute",
-        "ModifySubnetAttribute",
-        "RunInstances",
-    ),
-    *_of("iam", "AddRoleToInstanceProfile", "CreateInstanceProfile", "CreateRole", "PassRole"),
-    *_of("iam", "PutRolePolicy", "TagInstanceProfile", "TagRole"),
+ALWAYS = _of(
+    cloudformation="CreateStack DescribeStacks UpdateStack",
+    dynamodb="CreateTable DeleteItem DescribeTable GetItem TagResource UpdateContinuousBackups UpdateItem",
+    ec2="""AssociateRouteTable AuthorizeSecurityGroupIngress CreateRoute CreateRouteTable CreateSecurityGroup
+        CreateSubnet CreateTags CreateVpcEndpoint DeleteKeyPair ImportKeyPair ModifyInstanceAttribute
+        ModifySubnetAttribute RunInstances""",
+    iam="""AddRoleToInstanceProfile CreateInstanceProfile CreateRole PassRole PutRolePolicy TagInstanceProfile
+        TagRole""",
 )
-WITH_A_VPC_OF_ITS_OWN = _of(
-    "ec2", "AttachInternetGateway", "CreateInternetGateway", "CreateVpc", "ModifyVpcAttribute"
+WITH_A_VPC_OF_ITS_OWN = _of(ec2="AttachInternetGateway CreateInternetGateway CreateVpc ModifyVpcAttribute")
+WITH_A_KEY_OF_ITS_OWN = _of(kms="CreateAlias CreateKey EnableKeyRotation PutKeyPolicy TagResource")
+WITH_NAT_GATEWAYS = _of(ec2="AllocateAddress CreateNatGateway")
+WITH_ISOLATION = _of(ec2="CreateNetworkAcl")
+WITH_POLICIES = _of(iam="AttachRolePolicy")
+WITH_A_TUNNEL = _of(ec2_instance_connect="OpenTunnel")
+WITH_A_CONNECT_ENDPOINT = _of(
+    ec2="""AuthorizeSecurityGroupEgress CreateInstanceConnectEndpoint CreateNetworkInterface
+        RevokeSecurityGroupEgress""",
+    iam="CreateServiceLinkedRole",
 )
-WITH_A_KEY_OF_ITS_OWN = _of(
-    "kms", "CreateAlias", "CreateKey", "EnableKeyRotation", "PutKeyPolicy", "TagResource"
-)
-WITH_NAT_GATEWAYS = _of("ec2", "AllocateAddress", "CreateNatGateway")
-WITH_ISOLATION = _of("ec2", "CreateNetworkAcl")
-WITH_A_TUNNEL = _of("ec2-instance-connect", "OpenTunnel")
-WITH_A_CONNECT_ENDPOINT = (
-    *_of("ec2", "AuthorizeSecurityGroupEgress", "CreateInstanceConnectEndpoint", "CreateNetworkInterface"),
-    *_of("ec2", "RevokeSecurityGroupEgress"),
-    *_of("iam", "CreateServiceLinkedRole"),
-)
-WITH_A_BALANCER = (
-    *_of("elasticloadbalancing", "AddTags", "CreateListener", "CreateLoadBalancer", "CreateTargetGroup"),
-    *_of("elasticloadbalancing", "ModifyLoadBalancerAttributes", "ModifyTargetGroupAttributes"),
-    *_of("elasticloadbalancing", "RegisterTargets"),
-    *_of("iam", "CreateServiceLinkedRole"),
+WITH_A_BALANCER = _of(
+    elasticloadbalancing="""AddTags CreateListener CreateLoadBalancer CreateTargetGroup
+        ModifyLoadBalancerAttributes ModifyTargetGroupAttributes RegisterTargets""",
+    iam="CreateServiceLinkedRole",
 )
 WITH_A_BUCKET = _of(
-    "s3",
-    "CreateBucket",
-    "PutBucketPolicy",
-    "PutBucketPublicAccessBlock",
-    "PutBucketTagging",
-    "PutBucketVersioning",
-    "PutEncryptionConfiguration",
-    "PutLifecycleConfiguration",
+    s3="""CreateBucket PutBucketPolicy PutBucketPublicAccessBlock PutBucketTagging PutBucketVersioning
+        PutEncryptionConfiguration PutLifecycleConfiguration"""
 )
-WITH_CLOUDWATCH = (
-    *_of("cloudwatch", "PutDashboard", "PutMetricAlarm", "TagResource"),
-    *_of("logs", "CreateLogGroup", "PutRetentionPolicy", "TagResource"),
+WITH_A_TAGGED_BUCKET = _of(s3="TagResource")
+WITH_CLOUDWATCH = _of(
+    cloudwatch="PutDashboard PutMetricAlarm TagResource", logs="CreateLogGroup PutRetentionPolicy TagResource"
 )
-WITH_SECRETS_MANAGER = (
-    *_of("secretsmanager", "CreateSecret", "DescribeSecret", "GetSecretValue", "PutSecretValue"),
-    *_of("secretsmanager", "RestoreSecret", "TagResource", "UpdateSecretVersionStage"),
-    *_of("kms", "Decrypt", "GenerateDataKey"),
-    *_of("iam", "CreatePolicy", "CreatePolicyVersion", "DeletePolicyVersion", "DeleteRolePolicy"),
+WITH_SECRETS_MANAGER = WITH_A_KEY_OF_ITS_OWN + _of(
+    secretsmanager="""CreateSecret DescribeSecret GetSecretValue PutSecretValue RestoreSecret TagResource
+        UpdateSecretVersionStage""",
+    kms="Decrypt GenerateDataKey",
+    iam="CreatePolicy CreatePolicyVersion DeletePolicyVersion DeleteRolePolicy TagPolicy",
 )
-WITH_PARAMETERS = (*_of("ssm", "DeleteParameters", "GetParameter", "PutParameter"), *_of("kms", "Encrypt"))
-TO_DELETE_SECRETS = (*_of("secretsmanager", "DeleteSecret", "ListSecrets"), *_of("iam", "DeletePolicy"))
+WITH_PARAMETERS = _of(
+    ssm="AddTagsToResource DeleteParameters GetParameter ListTagsForResource PutParameter", kms="Encrypt"
+)
+TO_DELETE_SECRETS = _of(secretsmanager="DeleteSecret ListSecrets", iam="DeletePolicy")
+READING = _of(
+    cloudformation="Describe* List*",
+    cloudwatch="DescribeAlarms GetDashboard GetMetricStatistics ListTagsForResource",
+    logs="DescribeLogGroups ListTagsForResource",
+    dynamodb="Describe* GetItem List* Query",
+    ec2="Describe*",
+    elasticloadbalancing="Describe*",
+    iam="Get* List* SimulatePrincipalPolicy",
+    kms="Describe* Get* List*",
+    s3="Get* ListBucket ListBucketVersions",
+    servicequotas="GetServiceQuota",
+)
+_ZONES = """AssociateVPCWithHostedZone ChangeResourceRecordSets ChangeTagsForResource CreateHostedZone
+    DeleteHostedZone DisassociateVPCFromHostedZone GetHostedZone ListHostedZonesByVPC ListResourceRecordSets
+    ListTagsForResource"""
+
+# A row's title → the feature that needs it (empty: every inventory), and its actions.
+Rows = dict[str, tuple[str, tuple[str, ...]]]
+CHECKED: Rows = {
+    "always": ("", ALWAYS),
+    "new VPC": ("own VPC", WITH_A_VPC_OF_ITS_OWN),
+    "SSH tunnels": ("tunnel", WITH_A_TUNNEL),
+    "new Instance Connect Endpoint": ("tunnel", WITH_A_CONNECT_ENDPOINT),
+    "new load balancer": ("balancer", WITH_A_BALANCER),
+    "NAT gateways": ("nat-gateway", WITH_NAT_GATEWAYS),
+    "`isolate` fencing": ("isolate", WITH_ISOLATION),
+    "`primacy_iam_policies`": ("policies", WITH_POLICIES),
+    "`primacy_kms_key: create`": ("own key", WITH_A_KEY_OF_ITS_OWN),
+    "new backup bucket": ("bucket", WITH_A_BUCKET),
+    "the same with `primacy_tags`": ("bucket", WITH_A_TAGGED_BUCKET),
+    "CloudWatch": ("cloudwatch", WITH_CLOUDWATCH),
+    "Secrets Manager": ("secrets-manager", WITH_SECRETS_MANAGER),
+    "Parameter Store": ("parameters", WITH_PARAMETERS),
+    "leaving Secrets Manager": ("secrets-manager", TO_DELETE_SECRETS),
+}
+UNCHECKED: Rows = {
+    "reading": ("", READING),
+    "later changes": (
+        "",
+        _of(
+            ec2="""AssociateIamInstanceProfile AttachInternetGateway CreateInternetGateway
+                DeleteInstanceConnectEndpoint DeleteTags ModifyInstanceMetadataOptions ModifyVolume
+                ModifyVpcEndpoint ReplaceIamInstanceProfileAssociation ReplaceRoute RevokeSecurityGroupIngress
+                StartInstances StopInstances TerminateInstances""",
+            iam="DeleteRolePolicy DetachRolePolicy UpdateAssumeRolePolicy",
+            dynamodb="UntagResource",
+        ),
+    ),
+    "adding `primacy_iam_boundary`": ("boundary", _of(iam="PutRolePermissionsBoundary")),
+    "with a load balancer": (
+        "balancer",
+        _of(
+            elasticloadbalancing="""DeleteLoadBalancer DeleteTargetGroup DeregisterTargets ModifyTargetGroup
+                SetSubnets"""
+        ),
+    ),
+    "switching CloudWatch off": ("cloudwatch", _of(cloudwatch="DeleteAlarms DeleteDashboards")),
+    "your own KMS key": ("", _of(kms="CreateGrant Decrypt GenerateDataKey* ReEncrypt*")),
+    "`primacy_way_out: endpoints`": ("endpoints", _of(route53=_ZONES)),
+    "backup copy": (
+        "copy",
+        _of(s3="AbortMultipartUpload PutObject PutReplicationConfiguration", iam="DeleteRole"),
+    ),
+    "a partner": (
+        "partner",
+        _of(
+            ec2="""AcceptVpcPeeringConnection CreateVpcPeeringConnection DeleteRoute
+                DeleteVpcPeeringConnection""",
+            dynamodb="DeleteTable UpdateTable",
+        ),
+    ),
+    "`primacy_writer_dns`": ("writer DNS", _of(route53=_ZONES)),
+    "`remove.yml`": ("", _of(dynamodb="PutItem")),
+    "`verify_account.yml`": (
+        "",
+        _of(
+            ec2="""AttachInternetGateway CreateInternetGateway CreateNetworkAcl CreateVpc
+                DeleteInternetGateway DeleteNetworkAcl DeleteRouteTable DeleteSecurityGroup DeleteSubnet
+                DeleteVpc DetachInternetGateway GetConsoleOutput ModifyVolume ReplaceNetworkAclAssociation
+                ReplaceRoute StopInstances TerminateInstances"""
+        ),
+    ),
+    "its test of [IAM logins](../how-to/iam-logins.md)": (
+        "",
+        _of(iam="DeleteRole DeleteRolePolicy", sts="AssumeRole"),
+    ),
+    "`teardown.yml`": (
+        "",
+        _of(
+            cloudformation="DeleteStack",
+            dynamodb="DeleteItem DeleteTable Scan UntagResource UpdateItem UpdateTable",
+            ec2="""CreateTags DeleteInstanceConnectEndpoint DeleteInternetGateway DeleteKeyPair
+                DeleteNatGateway DeleteNetworkAcl DeleteNetworkInterface DeleteRoute DeleteRouteTable
+                DeleteSecurityGroup DeleteSubnet DeleteTags DeleteVolume DeleteVpc DeleteVpcEndpoints
+                DetachInternetGateway DisassociateRouteTable ModifyVpcEndpoint ReleaseAddress
+                ReplaceNetworkAclAssociation RevokeSecurityGroupIngress TerminateInstances""",
+            iam="""DeleteInstanceProfile DeleteRole DeleteRolePolicy DetachRolePolicy
+                RemoveRoleFromInstanceProfile""",
+            elasticloadbalancing="DeleteLoadBalancer DeleteTargetGroup",
+            s3="DeleteBucket",
+            cloudwatch="DeleteAlarms DeleteDashboards",
+            logs="DeleteLogGroup",
+        ),
+    ),
+}
+
+
+def for_features(features: set[str]) -> list[str]:
+    """Return every action that an inventory with these features needs, from the first run to teardown."""
+    rows = (*CHECKED.values(), *UNCHECKED.values())
+    return sorted({action for feature, actions in rows if feature in {"", *features} for action in actions})
 
 
 def for_secrets(*, parameters: bool) -> tuple[str, ...]:
     """Return the actions with which a cluster's secrets get into Secrets Manager."""
-    return (*WITH_SECRETS_MANAGER, *WITH_A_KEY_OF_ITS_OWN, *(WITH_PARAMETERS if parameters else ()))
+    return (*WITH_SECRETS_MANAGER, *(WITH_PARAMETERS if parameters else ()))
 
 
 def wanted(wish: dict[str, Any], *, cluster: bool, bucket: bool, connect_endpoint: bool) -> list[str]:
@@ -93,10 +185,12 @@ def wanted(wish: dict[str, Any], *, cluster: bool, bucket: bool, connect_endpoin
         (WITH_A_KEY_OF_ITS_OWN, cluster and wish["kms_key"] == "create"),
         (WITH_NAT_GATEWAYS, cluster and network.get("way_out") == "nat-gateway"),
         (WITH_ISOLATION, cluster and wish.get("fencing") == "isolate"),
+        (WITH_POLICIES, cluster and wish.get("iam_policies")),
         (WITH_A_TUNNEL, cluster and "ec2-instance-connect open-tunnel" in wish["ssh_arguments"]),
         (WITH_A_CONNECT_ENDPOINT, connect_endpoint),
         (WITH_A_BALANCER, wish.get("reader_balancer")),
         (WITH_A_BUCKET, bucket),
+        (WITH_A_TAGGED_BUCKET, bucket and wish.get("tags")),
         (WITH_CLOUDWATCH, cluster and wish.get("cloudwatch")),
         (for_secrets(parameters=bool(wish.get("parameters"))), cluster and wish.get("secrets_manager")),
     )

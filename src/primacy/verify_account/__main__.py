@@ -1,6 +1,6 @@
 """Test Primacy's assumptions about EC2 and STS on a real account, with a temporary VPC and IAM role.
 
-Usage: verify_account REGION ZONE IMAGE_OWNER IMAGE_NAME [NODE_TYPE]
+Usage: verify_account REGION ZONE IMAGE_OWNER IMAGE_NAME [NODE_TYPE [IMAGE_ID IAM_PATH BOUNDARY]]
 Prints [{"behaviour", "as_assumed", "found", "means"}…]; `as_assumed` is null if it was not tried.
 Leftovers of a killed run are removed first.
 """
@@ -14,24 +14,28 @@ import sys
 import boto3
 
 from primacy.controller import images
+from primacy.ownership.rule import Owner
 from primacy.verify_account import iam_tokens
 from primacy.verify_account.behaviours import look
 from primacy.verify_account.stage import Stage
 
 
 def main() -> None:
-    region, zone, owner, image, *node_type = sys.argv[1:]
+    region, zone, owner, image, *more = sys.argv[1:]
+    node_type, image_id, iam_path, boundary = (*more, *("t3.nano", "", "/", "")[len(more) :])
+    tags = Owner.from_environment("", region).custom_tags
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # raises, so that the cleanup runs
-    stage = Stage(boto3.client("ec2", region_name=region))
+    stage = Stage(boto3.client("ec2", region_name=region), tags)
     stage.clear()
     try:
-        graviton = any(images.architecture(stage.ec2, name) == "arm64" for name in node_type)
+        graviton = images.architecture(stage.ec2, node_type) == "arm64"
         instance_type = "t4g.nano" if graviton else "t3.nano"
-        stage.build(zone, images.choose(stage.ec2, owner, image, instance_type), instance_type)
+        stage.build(zone, image_id or images.choose(stage.ec2, owner, image, instance_type), instance_type)
         found = look(stage)
     finally:
         stage.clear()
-    json.dump(found + iam_tokens.look(boto3.Session(region_name=region)), sys.stdout)
+    found += iam_tokens.look(boto3.Session(region_name=region), tags, iam_path, boundary)
+    json.dump(found, sys.stdout)
 
 
 if __name__ == "__main__":

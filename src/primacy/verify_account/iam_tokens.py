@@ -15,10 +15,12 @@ from botocore.exceptions import ClientError
 from failover_agent.iam_login import MAX_AGE_S, audience, keys, tokens
 from failover_agent.iam_login.settings import Settings
 from primacy.controller.iam_issuers import ENABLE, own_issuer
+from primacy.ownership.rule import Tags, tag_list, tags_from
+from primacy.verify_account import names
 from primacy.verify_account.behaviours import result
-from primacy.verify_account.stage import TAG, VALUE, wait
+from primacy.verify_account.stage import wait
 
-NAME, PATH = "primacy-verify-account", "/primacy/"
+NAME = names.ROLE
 CLUSTER, ROLE = "verify_account", "probe"  # no cluster's name has an underscore
 AUDIENCE = audience(CLUSTER, ROLE)
 PROPAGATED_WITHIN_S = 60.0
@@ -34,16 +36,24 @@ MAY_ASK = {
 }
 
 
-def look(session: Any) -> list[dict[str, object]]:
+def look(
+    session: Any, custom_tags: Tags | None = None, iam_path: str = "/", boundary: str = ""
+) -> list[dict[str, object]]:
     """Run the tests. If the account or the caller cannot, return one result whose `as_assumed` is None."""
     iam = session.client("iam")
     try:
         if not (issuer := own_issuer(iam)):
             return _not_tried(f"outbound identity federation is disabled; {ENABLE.rstrip('.')}")
-        _clear(iam)
+        if not _clear(iam):
+            return _not_tried(f"the IAM role {NAME} exists, and lacks the tag {names.TAG}={names.VALUE}")
+        governed = {
+            "Path": names.role_path(iam_path),
+            "Tags": tag_list({**(custom_tags or {}), names.TAG: names.VALUE}),
+        }
+        governed |= {"PermissionsBoundary": boundary} if boundary else {}
         try:
-            arn = _create_role(iam, session.client("sts").get_caller_identity()["Arn"])
-            return _try_tokens(_assume(session, arn), issuer, arn)
+            arn = _create_role(iam, session.client("sts").get_caller_identity()["Arn"], governed)
+            return _try_tokens(_assume(session, arn), issuer, arn, boundary)
         finally:
             _clear(iam)
     except ClientError as error:
@@ -52,7 +62,7 @@ def look(session: Any) -> list[dict[str, object]]:
         return _not_tried(str(error))
 
 
-def _try_tokens(sts: Any, issuer: str, arn: str) -> list[dict[str, object]]:
+def _try_tokens(sts: Any, issuer: str, arn: str, boundary: str) -> list[dict[str, object]]:
     def ask(*audiences: str) -> str:
         issued = sts.get_web_identity_token(
             Audience=audiences, SigningAlgorithm="ES384", DurationSeconds=MAX_AGE_S
@@ -63,6 +73,8 @@ def _try_tokens(sts: Any, issuer: str, arn: str) -> list[dict[str, object]]:
     try:
         token = _once_allowed(lambda: ask(AUDIENCE))
     except ClientError as error:
+        if boundary and _is_denied(error):
+            return _not_tried(f"the permissions boundary {boundary} may not allow sts:GetWebIdentityToken")
         return [result(accepted, False, f"STS issued none: {error}", means)]
     refusal = _refusal(token, issuer, arn)
     claims = jwt.decode(token, options={"verify_signature": False})
@@ -90,12 +102,11 @@ def _refusal(token: str, issuer: str, arn: str) -> str:
     return ""
 
 
-def _create_role(iam: Any, caller: str) -> str:
+def _create_role(iam: Any, caller: str, governed: dict[str, Any]) -> str:
     _, partition, _, _, account, _ = caller.split(":", 5)
     root = f"arn:{partition}:iam::{account}:root"
     trust = _policy({"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": root}})
-    tags = [{"Key": TAG, "Value": VALUE}]
-    role = iam.create_role(RoleName=NAME, Path=PATH, AssumeRolePolicyDocument=trust, Tags=tags)["Role"]
+    role = iam.create_role(RoleName=NAME, AssumeRolePolicyDocument=trust, **governed)["Role"]
     iam.put_role_policy(RoleName=NAME, PolicyName=NAME, PolicyDocument=_policy(MAY_ASK))
     return str(role["Arn"])
 
@@ -111,11 +122,19 @@ def _assume(session: Any, arn: str) -> Any:
     )
 
 
-def _clear(iam: Any) -> None:
+def _clear(iam: Any) -> bool:
+    """Delete the test's role. False if a role of that name is somebody else's."""
+    try:
+        tags = tags_from(iam.get_role(RoleName=NAME)["Role"].get("Tags"))
+    except iam.exceptions.NoSuchEntityException:
+        return True
+    if tags.get(names.TAG) != names.VALUE:
+        return False
     with contextlib.suppress(iam.exceptions.NoSuchEntityException):
         iam.delete_role_policy(RoleName=NAME, PolicyName=NAME)
     with contextlib.suppress(iam.exceptions.NoSuchEntityException):
         iam.delete_role(RoleName=NAME)
+    return True
 
 
 def _once_allowed(call: Callable[[], Any]) -> Any:

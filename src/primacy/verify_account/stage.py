@@ -8,10 +8,11 @@ from typing import Any
 
 from botocore.exceptions import ClientError
 
+from primacy.ownership.rule import Tags, tag_list
 from primacy.verify_account import volume_growth
 from primacy.verify_account.connection_reset import CLIENT, ENDS, SERVER
+from primacy.verify_account.names import TAG, VALUE
 
-TAG, VALUE = "primacy:verify", "account"
 OURS = [{"Name": f"tag:{TAG}", "Values": [VALUE]}]
 NETWORK = "10.255.255.0/28"  # the smallest possible; it is connected to no other network
 STEP_S = 2.0
@@ -21,30 +22,40 @@ PATIENCE_S = 600.0
 class Stage:
     """The test resources. `build` creates them, and `clear` removes whichever exist."""
 
-    def __init__(self, ec2: Any) -> None:
+    def __init__(self, ec2: Any, custom_tags: Tags) -> None:
         self.ec2 = ec2
+        self._tags = tag_list({**custom_tags, TAG: VALUE, "Name": "primacy-verify-account"})
         self.vpc = self.subnet = self.table = self.gateway = self.acl = ""
         self.machine = self.interface = self.client = self.grower = ""
 
     def build(self, zone: str, image: str, instance_type: str) -> None:
         ec2 = self.ec2
-        self.vpc = ec2.create_vpc(CidrBlock=NETWORK, **_tagged("vpc"))["Vpc"]["VpcId"]
+        self.vpc = ec2.create_vpc(CidrBlock=NETWORK, **self._tagged("vpc"))["Vpc"]["VpcId"]
         wait("the VPC", lambda: ec2.describe_vpcs(Filters=OURS)["Vpcs"])
         made = ec2.create_subnet(
-            VpcId=self.vpc, CidrBlock=NETWORK, AvailabilityZone=zone, **_tagged("subnet")
+            VpcId=self.vpc, CidrBlock=NETWORK, AvailabilityZone=zone, **self._tagged("subnet")
         )
         self.subnet = made["Subnet"]["SubnetId"]
-        made = ec2.create_route_table(VpcId=self.vpc, **_tagged("route-table"))
+        made = ec2.create_route_table(VpcId=self.vpc, **self._tagged("route-table"))
         self.table = made["RouteTable"]["RouteTableId"]
-        made = ec2.create_internet_gateway(**_tagged("internet-gateway"))
+        made = ec2.create_internet_gateway(**self._tagged("internet-gateway"))
         self.gateway = made["InternetGateway"]["InternetGatewayId"]
         ec2.attach_internet_gateway(InternetGatewayId=self.gateway, VpcId=self.vpc)
-        made = ec2.create_network_acl(VpcId=self.vpc, **_tagged("network-acl"))
+        made = ec2.create_network_acl(VpcId=self.vpc, **self._tagged("network-acl"))
         self.acl = made["NetworkAcl"]["NetworkAclId"]
         self._start(image, instance_type)
 
     def _start(self, image: str, instance_type: str) -> None:
-        def launch(group: str, address: str, user_data: str, **more: object) -> Any:
+        [described] = self.ec2.describe_images(ImageIds=[image])["Images"]
+        ebs = {"VolumeType": "gp3", "DeleteOnTermination": True, "Encrypted": True}
+        root_gib = next(
+            one["Ebs"]["VolumeSize"]
+            for one in described["BlockDeviceMappings"]
+            if one["DeviceName"] == described["RootDeviceName"]
+        )
+        root = {"DeviceName": described["RootDeviceName"], "Ebs": ebs | {"VolumeSize": root_gib}}
+
+        def launch(group: str, address: str, user_data: str, *volumes: object) -> Any:
             return self.ec2.run_instances(
                 ImageId=image,
                 InstanceType=instance_type,
@@ -54,8 +65,9 @@ class Stage:
                 SecurityGroupIds=[group],
                 PrivateIpAddress=address,
                 UserData=user_data,
-                **_tagged("instance"),
-                **more,
+                BlockDeviceMappings=[root, *volumes],
+                MetadataOptions={"HttpTokens": "required"},
+                **self._tagged("instance", "volume", "network-interface"),
             )["Instances"][0]
 
         server, client = self._group("server"), self._group("client")
@@ -70,16 +82,18 @@ class Stage:
         self.machine = made["InstanceId"]
         self.interface = made["NetworkInterfaces"][0]["NetworkInterfaceId"]
         self.client = launch(client, ENDS.client, CLIENT)["InstanceId"]
-        ebs = {"VolumeSize": volume_growth.FROM_GIB, "VolumeType": "gp3", "DeleteOnTermination": True}
-        volumes = [{"DeviceName": volume_growth.DEVICE, "Ebs": ebs | {"Encrypted": True}}]
-        made = launch(client, volume_growth.ADDRESS, volume_growth.USER_DATA, BlockDeviceMappings=volumes)
+        data = {"DeviceName": volume_growth.DEVICE, "Ebs": ebs | {"VolumeSize": volume_growth.FROM_GIB}}
+        made = launch(client, volume_growth.ADDRESS, volume_growth.USER_DATA, data)
         self.grower = made["InstanceId"]
         launched = (self.machine, self.client, self.grower)
         wait("the instances to run", lambda: all(self.state(one) == "running" for one in launched))
 
+    def _tagged(self, *kinds: str) -> dict[str, Any]:
+        return {"TagSpecifications": [{"ResourceType": kind, "Tags": self._tags} for kind in kinds]}
+
     def _group(self, name: str) -> str:
         made = self.ec2.create_security_group(
-            GroupName=name, Description=name, VpcId=self.vpc, **_tagged("security-group")
+            GroupName=name, Description=name, VpcId=self.vpc, **self._tagged("security-group")
         )
         by_id = [{"Name": "group-id", "Values": [made["GroupId"]]}]
         wait("the security group", lambda: self.ec2.describe_security_groups(Filters=by_id)["SecurityGroups"])
@@ -127,11 +141,6 @@ def wait(
             raise TimeoutError(f"waited {within_s:g} s for {what}")
         time.sleep(step_s)  # EC2 sends no notification
     return time.monotonic() - began
-
-
-def _tagged(kind: str) -> dict[str, Any]:
-    tags = [{"Key": TAG, "Value": VALUE}, {"Key": "Name", "Value": "primacy-verify-account"}]
-    return {"TagSpecifications": [{"ResourceType": kind, "Tags": tags}]}
 
 
 def _remove(call: Callable[..., object], **named: str) -> None:

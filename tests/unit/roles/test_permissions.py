@@ -39,14 +39,13 @@ def documented() -> dict[str, set[str]]:
 
 
 def checked() -> set[str]:
-    return {action for name, actions in vars(permissions).items() if name.isupper() for action in actions}
+    return {action for _, actions in permissions.CHECKED.values() for action in actions}
 
 
-def test_the_first_table_of_the_reference_is_what_preflight_checks() -> None:
-    rows = documented()
-    first_table = list(rows)[: list(rows).index("reading")]
+def test_the_reference_has_the_rows_that_preflight_checks_and_iam_policy_prints() -> None:
+    rows = permissions.CHECKED | permissions.UNCHECKED
 
-    assert {action for purpose in first_table for action in rows[purpose]} == checked()
+    assert documented() == {title.strip("`"): set(actions) for title, (_, actions) in rows.items()}
 
 
 def grant(region: Region, actions: set[str]) -> None:

@@ -177,8 +177,8 @@ def test_a_right_that_the_caller_lacks_is_named_and_one_that_is_not_known_refuse
     assert set(problems) == {"RightMissing ec2:CreateVpc", "RightMissing iam:PassRole"}
     assert unknown == []
 
-    # For our resources alone, or under a condition: nobody can tell beforehand.
-    narrow = allow("ec2:CreateSubnet", Condition={"StringEquals": {"aws:RequestTag/team": "a"}})
+    # Under a condition on the session, nobody can tell beforehand.
+    narrow = allow("ec2:CreateSubnet", Condition={"StringEquals": {"aws:SourceVpc": "vpc-0"}})
     node.may(allow("*"), name="all")
     node.may({"Effect": "Allow", "NotAction": "ec2:CreateSubnet", "Resource": "*"}, narrow)
     node.iam.delete_role_policy(RoleName="node", PolicyName="all")

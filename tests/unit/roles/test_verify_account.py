@@ -9,12 +9,18 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import cast
 
 import pytest
+from tests.contract.provisioning.operators import TAG, VALUE, Operator, guardrails
+from tests.unit.ec2_lab.test_api_endpoints import DOCUMENT
+from tests.unit.ec2_lab.test_api_governance import policy
+from tests.unit.ec2_lab.test_api_rights import allow
 from tests.unit.roles.region import ROOT, PlayFailed, Region, empty_region
 
 from ec2_lab.api import rules
+from primacy.verify_account import iam_tokens
 
 pytestmark = pytest.mark.playbook
 
@@ -74,6 +80,32 @@ def test_a_behaviour_that_differs_is_named_with_what_it_means(
     launched = [cast(dict[str, str], call["parameters"]) for call in region.asked("RunInstances")]
     assert [one["InstanceType"] for one in launched] == ["t3.nano"] * 3 + ["t4g.nano"] * 3
     assert left(region) == 0
+
+
+def test_it_has_the_tags_and_the_boundary_that_a_governed_account_demands(region: Region) -> None:
+    iam = region.lab.client("iam")
+    iam.enable_outbound_web_identity_federation()
+    boundary = iam.create_policy(PolicyName="boundary", PolicyDocument=policy(allow("*")))["Policy"]["Arn"]
+    denials = iam.create_policy(PolicyName="guardrails", PolicyDocument=guardrails(boundary))["Policy"]["Arn"]
+    governed = {"primacy_tags": {TAG: VALUE}, "primacy_iam_boundary": boundary, "primacy_iam_path": "/db/"}
+    operator = Operator(region.lab, region.place / "shop", **governed).governed_by(denials)
+
+    succeeded, said = operator.tries("verify_account.yml", verify_account_confirm="yes")
+
+    assert (succeeded, said.count("as assumed: ")) == (True, 12), said[-3000:]
+    assert left(region) == 0
+    assert [role["RoleName"] for role in iam.list_roles()["Roles"]] == ["operator-shop"]
+
+
+def test_a_foreign_role_of_the_test_roles_name_is_kept(region: Region) -> None:
+    iam, named = region.lab.client("iam"), {"RoleName": "primacy-verify-account"}
+    iam.enable_outbound_web_identity_federation()
+    theirs = iam.create_role(**named, AssumeRolePolicyDocument=DOCUMENT)["Role"]
+
+    [told] = iam_tokens.look(SimpleNamespace(client=region.lab.client))
+
+    assert told["as_assumed"] is None
+    assert iam.get_role(**named)["Role"]["RoleId"] == theirs["RoleId"]
 
 
 def test_what_a_failed_or_killed_run_made_is_removed(region: Region) -> None:
