@@ -183,7 +183,7 @@ def _of_keys(settings: Settings) -> Iterator[Scope]:
     """A new key has no alias yet, and its tags may take minutes to count in a policy."""
     aliases = [f"alias/primacy-{settings.cluster}", f"alias/primacy/{settings.cluster}/secrets"]
     yield Scope(
-        "kms:CreateAlias kms:EnableKeyRotation kms:PutKeyPolicy kms:TagResource",
+        "kms:CancelKeyDeletion kms:CreateAlias kms:EnableKey* kms:PutKeyPolicy kms:TagResource",
         settings.arns("kms", "key/*", *aliases),
         {"ForAllValues:StringEquals": {"kms:ResourceAliases": aliases}},
     )

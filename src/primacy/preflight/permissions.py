@@ -107,6 +107,7 @@ UNCHECKED: Rows = {
         ),
     ),
     "adding `primacy_iam_boundary`": ("boundary", _of(iam="PutRolePermissionsBoundary")),
+    "a disabled volume key": ("own key", _of(kms="CancelKeyDeletion EnableKey")),
     "with a load balancer": (
         "balancer",
         _of(

@@ -267,7 +267,7 @@ def test_after_teardown_everything_else_is_as_before(before: Stage, after: Stage
 def test_nothing_of_the_cluster_is_left_but_what_the_manual_says(before: Stage, after: Stage) -> None:
     left = after.added_to(before)
 
-    assert left.keys() - {Key("", "bucket", f"primacy-shop-{ACCOUNT}-{FAR}-copy")} == stays(HOME)
+    assert left.keys() == {*stays(HOME), Key("", "bucket", f"primacy-shop-{ACCOUNT}-{FAR}-copy")}
     assert all(found["DeletedDate"] for key, found in left.items() if key.kind == "secret")
 
 
