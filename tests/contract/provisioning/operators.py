@@ -103,14 +103,6 @@ class Operator(Region):
         file = self.inventory / "group_vars/all/cluster.yml"
         self.settings = yaml.safe_load(file.read_text()) | settings
         file.write_text(yaml.safe_dump(self.settings))
-        # TEMPORARY
-        source = self.inventory / "aws_ec2.yml"
-        source.write_text(
-            source.read_text()
-            .replace("[eu-central-1]", f"[{self.settings['primacy_region']}]")
-            .replace("cluster: primacy", f"cluster: {self.settings['primacy_cluster']}")
-        )
-        # END
         (place / "bin").mkdir()
         (place / "bin/aws").write_text("#!/bin/sh\necho aws-cli/2.31.2\n")  # so SSH reaches no host
         (place / "bin/aws").chmod(0o755)

@@ -88,7 +88,7 @@ def inventories(company: Before, group: str, secrets: str) -> dict[str, dict[str
         | PAIRED
         | {
             "primacy_cluster": "main",
-            "primacy_way_out": "endpoints",
+            "primacy_way_out": "nat-gateway",
             "primacy_prometheus_cidrs": ["10.1.99.0/24"],
             "primacy_partner": {"cluster": "shop", "region": HOME, "secrets_dir": secrets.format("shop")},
         },
