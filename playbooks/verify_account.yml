@@ -33,6 +33,10 @@
           - "{{ provision_image_owner | default('136693071363') }}"
           - "{{ provision_image_name | default('debian-13-{arch}-*') }}"
           - "{{ primacy_instance_types.db | default('t3.nano') }}"
+          - "{{ primacy_image_id | default('', true) }}"
+          - "{{ primacy_iam_path | default('/') }}"
+          - "{{ primacy_iam_boundary | default('', true) }}"
+      environment: "{{ primacy_tag_environment }}"
       register: verify_account_told
       changed_when: false
 

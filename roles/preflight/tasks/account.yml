@@ -36,6 +36,7 @@
       secrets_manager: "{{ primacy_secrets | default('') == 'secrets-manager' }}"
       parameters: "{{ primacy_secrets_parameters | default([]) }}"
       connect_endpoint: "{{ provision_connect_endpoint | default(false) | bool }}"
+      tags: "{{ primacy_custom_tags | default({}) }}"
       ssh_arguments: "{{ ansible_ssh_common_args | default('') }}"
 
 - name: Report the checks that AWS did not answer

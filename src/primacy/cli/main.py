@@ -13,6 +13,7 @@ from primacy.cli.completion import completion
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import ctl, psql
 from primacy.cli.history import history
+from primacy.cli.iam_policy import iam_policy
 from primacy.cli.logs import logs
 from primacy.cli.prometheus import prometheus
 from primacy.cli.rotate import rotate
@@ -58,3 +59,4 @@ main.add_command(history)
 main.add_command(prometheus)
 main.add_command(rotate)
 main.add_command(migrate)
+main.add_command(iam_policy)
