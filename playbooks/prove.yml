@@ -126,10 +126,16 @@
       when: primacy_backup | default(false) | bool and not primacy_is_standby # which creates it when it is promoted
 
 - name: Verify that a client can write through the virtual IP
-  hosts: app:&up
+  hosts: ~^app$:&up # a regular expression avoids the warning about a missing group
   any_errors_fatal: true
   become: true
   gather_facts: false
+  vars: &writer_name
+    # The monitor writes the record. In a standby cluster, and maybe in a detached one, it leads to the partner.
+    prove_writer_name: >-
+      {{ primacy_writer_name
+      if (hostvars[groups['prove_primary'][0]].prove_cluster.partner | default({}, true)).state | default('writer')
+      in ['writer', 'unattached'] else '' }}
   roles:
     - role: primacy # for its settings
   tasks:
@@ -148,10 +154,64 @@
       delay: 1
       failed_when: prove_writer.stdout != primacy_is_standby | ternary('t', 'f')
       # Check mode creates no roles, so a client could not log in to a new cluster.
-      when:
+      when: &app_can_log_in
         - not ansible_check_mode
         - hostvars[groups['prove_primary'][0]].prove_migration.rowcount == 0
         - primacy_app_user not in primacy_rotated_roles | rejectattr('keeps_login') | map(attribute='name')
+
+    - name: Check that the writer's DNS name resolves, and reaches the primary
+      when: prove_writer_name != ''
+      block:
+        - name: Connect through the writer's DNS name
+          ansible.builtin.command:
+            argv: [psql, "service=writer host={{ primacy_writer_name }}", -XAtc, select 1]
+          register: prove_name
+          changed_when: false
+          failed_when: false
+          until: prove_name.rc == 0 or prove_name.attempts >= 60
+          retries: 60
+          delay: 2
+          when: *app_can_log_in
+
+        - name: Report a name that clients cannot use
+          ansible.builtin.fail:
+            msg: >-
+              WriterDnsUnusable: {{ inventory_hostname }} cannot connect to {{ primacy_writer_name }}: {{ prove_name.stderr }} HINT: the
+              VPC needs enableDnsHostnames and enableDnsSupport, and your own DNS servers must forward the name to Amazon's. A resolver
+              may remember a missing record for 15 minutes.
+          when: prove_name.rc | default(0) != 0
+
+# A standby if there is one, because the primary reaches its own virtual IP without a route.
+- name: Verify from a node that a client can write, in a cluster without an application host
+  hosts: "{{ (groups['prove_standby'] | default(groups['prove_primary'] | default(['!all'])) | sort)[0] }}"
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  vars: *writer_name
+  roles:
+    - role: primacy # for its settings
+  tasks:
+    - name: Connect through the virtual IP and the writer's DNS name
+      when:
+        - not primacy_app_host | bool and groups['app'] | default([]) | intersect(groups['up']) | length == 0
+        - not primacy_builds_next_generation # the endpoints still lead to the current one
+      block:
+        - name: Connect to each of them
+          ansible.builtin.include_role:
+            name: app_host
+            tasks_from: from_node
+          loop: >-
+            {{ [hostvars[groups['prove_primary'][0]].primacy_private_ip] if primacy_is_standby
+            else [prove_endpoint.vip, prove_writer_name] | select | list }}
+          loop_control: {loop_var: prove_host}
+          when: *app_can_log_in
+          vars:
+            prove_endpoint: "{{ primacy_endpoints | selectattr('name', 'equalto', 'writer') | first | default(primacy_endpoints[0]) }}"
+            app_host__check:
+              host: "{{ prove_host }}"
+              port: "{{ prove_endpoint.port | default(postgresql_port | default(5432)) }}"
+              in_recovery: ["{{ primacy_is_standby | ternary('t', 'f') }}"]
+              wait_s: "{{ 120 if prove_host == primacy_writer_name else 20 }}"
 
 - name: Record the cluster on the controller
   hosts: localhost

@@ -9,3 +9,7 @@ app_host__masks:
   - {path: /etc/systemd/system/postgresql@.service, link: /dev/null}
   - {path: /etc/postgresql-common, state: directory}
   - {path: /etc/postgresql-common/createcluster.conf, content: "create_main_cluster = false\n"}
+app_host__ca_on_nodes: /etc/primacy/tls/ca.crt
+# A node need not be in primacy_client_cidrs. A refusal by pg_hba.conf still comes from a server with the cluster's certificate.
+app_host__is_reached: >-
+  {{ app_host__answer.stdout | default('') in app_host__check.in_recovery or 'pg_hba.conf' in app_host__answer.stderr | default('') }}

@@ -6,6 +6,9 @@
 #   primacy-updates.timer, /usr/local/lib/primacy/updates.py          (reports pending updates in /var/lib/primacy-updates)
 #   chrony, if time servers are configured
 #   /etc/apt/*/primacy-pgdg.*, with primacy_pgdg
+- name: Refuse another distribution
+  ansible.builtin.import_tasks: distribution.yml
+
 - name: Configure the operating system
   ansible.builtin.import_tasks: settings.yml
 

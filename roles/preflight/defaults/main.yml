@@ -54,7 +54,8 @@ preflight_never_primary: >-
   {%- endfor -%}
   {{ found }}
 preflight_endpoints: "{{ primacy_endpoints }}"
-preflight_instance_types: "{{ {'quorum': 't3.nano', 'mon': 't3.micro'} | combine(primacy_instance_types | default({})) }}"
+preflight_instance_types: >-
+  {{ {'app': 't3.small', 'nat': 't3.micro', 'quorum': 't3.nano', 'mon': 't3.micro'} | combine(primacy_instance_types | default({})) }}
 
 # Also check the AWS account: quotas, instance types, the AMI and the caller's IAM permissions.
 preflight_asks_the_account: true

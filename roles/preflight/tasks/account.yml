@@ -16,7 +16,16 @@
       table: "{{ preflight_table }}"
       machines: "{{ preflight_machines }}"
       types: "{{ preflight_instance_types }}"
-      image: {owner: "{{ preflight_image_owner }}", name: "{{ preflight_image_name }}"}
+      image:
+        owner: "{{ preflight_image_owner }}"
+        name: "{{ preflight_image_name }}"
+        id: "{{ primacy_image_id | default('', true) }}"
+        root_gib: "{{ provision_root_volume_gib | default(0) | int }}"
+      iam_prefix: "{{ primacy_iam_prefix | string }}"
+      iam_path: "{{ primacy_iam_path | default('/') }}"
+      iam_boundary: "{{ primacy_iam_boundary | default('', true) }}"
+      iam_policies: "{{ primacy_iam_policies | default([], true) }}"
+      security_group_ids: "{{ primacy_security_group_ids | default([], true) }}"
       kms_key: "{{ preflight_kms_key }}"
       backup: "{{ {'bucket': preflight_backup_bucket} if preflight_backup | bool else {} }}"
       network:

@@ -20,8 +20,8 @@
     quiet: true
     fail_msg: >-
       IsolateNeedsSubnets: primacy_fencing.method is isolate with {{ preflight_node_count }} nodes in {{ preflight_azs | length }} zones
-      ({{ preflight_azs | join(', ') }}). A network ACL isolates an entire subnet, so this needs one zone per node and another for app1.
-      HINT: use stop-instance, or add zones and their subnets.
+      ({{ preflight_azs | join(', ') }}). A network ACL isolates an entire subnet, so this needs one zone per node and another for other
+      hosts. HINT: use stop-instance, or add zones and their subnets.
 
 - name: Check that isolation is not combined with interface endpoints
   ansible.builtin.assert:

@@ -35,6 +35,12 @@
 - name: Compare the instance types with the inventory
   ansible.builtin.include_tasks: instance_types.yml
 
+- name: Check the size of the nodes' IAM policies
+  ansible.builtin.include_role:
+    name: provision
+    tasks_from: policy_size
+  when: preflight_machines | length > 0
+
 - name: Check the AWS account
   ansible.builtin.include_tasks: account.yml
   when: preflight_asks_the_account | bool

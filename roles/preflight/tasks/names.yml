@@ -1,12 +1,13 @@
 ---
-# The cluster's name is used as the lease's partition key, in tags, and in the names of IAM roles and security groups.
+# The cluster's name is used as the lease's partition key, in tags, and in the names of security groups and, by default, IAM roles.
 - name: Check the cluster name
   ansible.builtin.assert:
     that: preflight_cluster is match('^[a-z0-9][a-z0-9-]{0,39}$')
     quiet: true
     fail_msg: >-
       BadClusterName: primacy_cluster is '{{ preflight_cluster }}'; expected 1 to 40 lowercase letters, digits and hyphens, not starting
-      with a hyphen. HINT: clusters in one region need different names, but can share the lease table.
+      with a hyphen. HINT: give each cluster of an account its own name; they can share the lease table. The same name in another region
+      needs its own primacy_iam_prefix.
 
 - name: Check the endpoint names
   ansible.builtin.assert:

@@ -40,20 +40,6 @@
         restore_generation: "{{ primacy_generation }}"
         restore_to: "{{ prove_backup__restore.to }}"
 
-    - name: Look up the newest AMI for the instance type's architecture
-      ansible.builtin.command:
-        chdir: "{{ role_path }}/../../src"
-        argv:
-          - "{{ ansible_playbook_python }}"
-          - -mprimacy.controller.images
-          - choose
-          - "{{ prove_backup_region }}"
-          - "{{ provision_image_owner | default('136693071363') }}"
-          - "{{ provision_image_name | default('debian-13-{arch}-*') }}"
-          - "{{ prove_backup_instance_type }}"
-      register: prove_backup__images
-      changed_when: false
-
     - name: Look up the size of the largest data volume
       ansible.builtin.command:
         chdir: "{{ role_path }}/../../src"
@@ -63,29 +49,12 @@
 
     # The instance uses the nodes' IAM role to read the backups, and their egress route.
     - name: Launch the test instance
-      amazon.aws.ec2_instance:
-        region: "{{ prove_backup_region }}"
-        name: "{{ prove_backup_cluster }}-proof"
-        count: 1 # never reuse an existing instance
-        image_id: "{{ (prove_backup__images.stdout | from_json)[prove_backup_instance_type] }}"
-        instance_type: "{{ prove_backup_instance_type }}"
-        key_name: "{{ prove_backup_cluster }}"
-        vpc_subnet_id: "{{ prove_backup__node.ec2_subnet_id }}"
-        security_group: "{{ prove_backup_cluster }}-app"
-        iam_instance_profile: "{{ prove_backup_cluster }}-db"
-        volumes:
-          - device_name: /dev/xvda
-            ebs: >-
-              {{ {'volume_type': 'gp3', 'volume_size': prove_backup_volume_gib | int, 'delete_on_termination': true, 'encrypted': true}
-              | combine({'kms_key_id': prove_backup__key} if prove_backup__key else {}) }}
-        metadata_options: {http_tokens: required, http_put_response_hop_limit: 1}
-        instance_initiated_shutdown_behavior: terminate
-        user_data: |
-          #!/bin/sh
-          shutdown -P +{{ prove_backup_limit_h | int * 60 }}
-        tags: {primacy:proof: "{{ prove_backup_cluster }}", primacy:proof-run: "{{ prove_backup__began }}"}
-        wait: true
+      ansible.builtin.command:
+        chdir: "{{ role_path }}/../../src"
+        argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.launch]
+        stdin: "{{ prove_backup__launch | to_json }}"
       register: prove_backup__machine
+      changed_when: true
 
     # A run that started at the same time also saw no other instance.
     - name: Look for other test instances again
@@ -98,9 +67,9 @@
       ansible.builtin.add_host:
         name: proof
         groups: proof
-        ansible_host: "{{ prove_backup__machine.instances[0].private_ip_address }}"
-        primacy_private_ip: "{{ prove_backup__machine.instances[0].private_ip_address }}"
-        primacy_instance: {id: "{{ prove_backup__machine.instances[0].instance_id }}"}
+        ansible_host: "{{ (prove_backup__machine.stdout | from_json).address }}"
+        primacy_private_ip: "{{ (prove_backup__machine.stdout | from_json).address }}"
+        primacy_instance: {id: "{{ (prove_backup__machine.stdout | from_json).id }}"}
         # Detect a dead instance quickly, so that the run continues and terminates it.
         ansible_ssh_extra_args: -o ServerAliveInterval=10 -o ServerAliveCountMax=6
       changed_when: false
@@ -108,7 +77,7 @@
     - name: Record why the restore failed
       ansible.builtin.set_fact:
         prove_backup__wrong: >-
-          {{ prove_backup__images.stderr if prove_backup__images.rc | default(0) != 0
+          {{ prove_backup__machine.stderr if prove_backup__machine.rc | default(0) != 0
           else (ansible_failed_result | default({})).msg | default('the test instance was not created', true) }}
 
 - name: Yield to a restore test that started earlier

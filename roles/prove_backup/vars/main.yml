@@ -18,3 +18,28 @@ prove_backup__result:
     {{ hostvars['localhost'].prove_backup__wrong | default((hostvars['proof'] | default({})).prove_backup__wrong | default('', true), true)
     or ('' if prove_backup__copy else 'the test instance did not respond') }}
   ledger: "{{ prove_backup__copy.ledger | default('') }}"
+# The request to src/primacy/controller/launch.py. With the tag primacy:cluster, the instance would be in the inventory.
+prove_backup__launch:
+  region: "{{ prove_backup_region }}"
+  image:
+    owner: "{{ provision_image_owner | default('136693071363') | string }}"
+    name: "{{ provision_image_name | default('debian-13-{arch}-*') }}"
+    id: "{{ primacy_image_id | default('', true) }}"
+  instance_type: "{{ prove_backup_instance_type }}"
+  key_name: "{{ prove_backup__prefix }}"
+  vpc_id: "{{ prove_backup__node.ec2_vpc_id }}"
+  subnet_id: "{{ prove_backup__node.ec2_subnet_id }}"
+  group: "{{ prove_backup_cluster }}-app"
+  group_ids: "{{ primacy_security_group_ids | default([], true) }}"
+  profile: "{{ prove_backup__prefix }}-db"
+  tags: >-
+    {{ primacy_custom_tags | combine({'Name': prove_backup_cluster ~ '-proof', 'primacy:region': prove_backup_region,
+    'primacy:proof': prove_backup_cluster | string, 'primacy:proof-run': prove_backup__began | string}) }}
+  root_gib: "{{ prove_backup_volume_gib | int + [provision_root_volume_gib | default(16) | int - 16, 0] | max }}"
+  kms_key: "{{ prove_backup__key }}"
+  options:
+    InstanceInitiatedShutdownBehavior: terminate
+    UserData: |
+      #!/bin/sh
+      shutdown -P +{{ prove_backup_limit_h | int * 60 }}
+prove_backup__prefix: "{{ primacy_iam_prefix | string }}"

@@ -27,7 +27,8 @@ provision_connect_endpoint: >-
   {{ 'ec2-instance-connect open-tunnel' in ansible_ssh_common_args | default('')
   and '--instance-connect-endpoint-id' not in ansible_ssh_common_args }}
 
-provision_instance_types: "{{ {'quorum': 't3.nano', 'mon': 't3.micro'} | combine(primacy_instance_types) }}"
+provision_instance_types: >-
+  {{ {'app': 't3.small', 'nat': 't3.micro', 'quorum': 't3.nano', 'mon': 't3.micro'} | combine(primacy_instance_types) }}
 provision_root_volume_gib: 16
 provision_data_volume_gib: "{{ primacy_data_volume_gib }}"
 # Determines the nodes' IAM permissions for stopping or isolating instances.

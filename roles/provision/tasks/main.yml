@@ -29,12 +29,8 @@
     partner__name: "{{ primacy_writer_name }}"
     partner__vpc_id: "{{ provision_vpc.vpc.id }}"
 
-- name: Set up IAM for the nodes
+- name: Set up IAM for the instances
   ansible.builtin.include_tasks: rights.yml
-
-- name: Set up IAM for the Prometheus host
-  ansible.builtin.include_tasks: prometheus_rights.yml
-  when: provision_has_prometheus
 
 - name: Create the KMS key for the volumes
   ansible.builtin.include_tasks: key.yml

@@ -37,3 +37,17 @@
     provision_other_key: >-
       {{ provision_found | selectattr('encrypted') | rejectattr('key', 'equalto', provision_key_arn)
       | map(attribute='id') if provision_key_arn else [] }}
+
+- name: Allow the nodes to start instances with the key that their volumes have
+  amazon.aws.iam_policy:
+    iam_type: role
+    iam_name: "{{ primacy_iam_prefix }}-db"
+    policy_name: volume-keys
+    policy_json: "{{ provision_key_policy | to_json }}"
+    state: present
+  when: provision_needs_key_policy
+  vars:
+    provision_node_ids: >-
+      {{ provision_standing.instances | selectattr('tags.primacy:role', 'in', provision_node_roles) | map(attribute='instance_id') }}
+    provision_volume_keys: >-
+      {{ provision_volumes.stdout | from_json | selectattr('instance', 'in', provision_node_ids) | map(attribute='key') | unique | sort }}

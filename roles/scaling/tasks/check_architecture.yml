@@ -4,7 +4,7 @@
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
     argv: >-
-      {{ [ansible_playbook_python, '-mprimacy.controller.images', 'architectures', scaling_region]
+      {{ [ansible_playbook_python, '-mprimacy.controller.images', scaling_region]
       + scaling_instance_types.values() | unique | list }}
   delegate_to: localhost
   become: false
@@ -23,4 +23,12 @@
       change an instance's architecture. Nothing was changed. HINT: choose an {{ ec2_architecture }} type, or {{ 'build a new cluster and
       copy the data with pg_dump or logical replication' if primacy_role == 'db' else 'terminate the instance and run site.yml' }}.
   vars:
-    scaling_architecture: "{{ (scaling_architectures.stdout | from_json)[scaling_instance_types[primacy_role]] }}"
+    scaling_architecture: "{{ (scaling_architectures.stdout | from_json)[scaling_instance_types[primacy_role]].architecture }}"
+
+- name: Check that a node would find its data volume
+  ansible.builtin.assert:
+    that: primacy_role != 'db' or not (scaling_architectures.stdout | from_json)[scaling_instance_types.db].lacks_nvme
+    quiet: true
+    fail_msg: >-
+      InstanceTypeWithoutNvme: primacy_instance_types.db is {{ scaling_instance_types.db | default('') }}, which does not attach EBS volumes
+      as NVMe devices, so a node would start without its data. Nothing was changed. HINT: choose a Nitro type, such as t3, m7i, r7i or i4i.

@@ -1,5 +1,15 @@
 ---
 # Runs for a node that has left the cluster or is stopped.
+- name: Lift the protection that primacy_deletion_protection has set
+  amazon.aws.ec2_instance:
+    region: "{{ scaling_region }}"
+    instance_ids: ["{{ primacy_instance.id }}"]
+    termination_protection: false
+    state: present
+  delegate_to: localhost
+  become: false
+  when: (ec2_tags | default({}))['primacy:deletion-protection'] | default('') == 'true'
+
 - name: Terminate the instance
   amazon.aws.ec2_instance:
     region: "{{ scaling_region }}"

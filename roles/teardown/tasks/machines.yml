@@ -1,4 +1,10 @@
 ---
+- name: Look up whose the instances are
+  ansible.builtin.include_role:
+    name: ownership
+    tasks_from: list
+  when: ownership_found.stdout is not defined
+
 - name: Look up the instances
   amazon.aws.ec2_instance_info:
     filters:
@@ -9,11 +15,15 @@
 # Waits for termination, because their network interfaces block the deletion of the subnets.
 - name: Terminate the instances
   amazon.aws.ec2_instance:
-    instance_ids: "{{ teardown_machines.instances | map(attribute='instance_id') }}"
+    instance_ids: "{{ teardown_instance_ids }}"
     state: absent
     wait: true
     wait_timeout: 900
-  when: teardown_machines.instances | length > 0
+  when: teardown_instance_ids | length > 0
+  vars:
+    teardown_instance_ids: >-
+      {{ teardown_machines.instances | map(attribute='instance_id')
+      | difference(teardown_found | rejectattr('standing', 'equalto', 'ours') | map(attribute='name')) }}
 
 - name: Delete the named data volumes
   amazon.aws.ec2_vol:

@@ -3,6 +3,11 @@
 - name: Check the confirmation and the named volumes
   ansible.builtin.include_tasks: refuse.yml
 
+- name: Look up whose the resources are
+  ansible.builtin.include_role:
+    name: ownership
+    tasks_from: list
+
 - name: Remove the CloudWatch alarms and dashboard, before the nodes fall silent
   ansible.builtin.include_role:
     name: monitor
@@ -48,7 +53,7 @@
   loop: "{{ teardown_vpcs.vpcs | map(attribute='id') | union([teardown_named_vpc_id] | select) }}"
   loop_control: {loop_var: teardown_vpc_id}
 
-- name: Remove the IAM role and the key pair
+- name: Remove the IAM roles and the key pair
   ansible.builtin.include_tasks: rights.yml
 
 - name: Remove the backup storage if it is empty

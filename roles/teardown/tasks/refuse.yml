@@ -7,6 +7,37 @@
       NotConfirmed: teardown_confirm is '{{ teardown_confirm }}', but the cluster's name is '{{ teardown_cluster }}'. Nothing was changed.
       HINT: type the name, or pass -e teardown_confirm={{ teardown_cluster }}.
 
+- name: Check that deletion protection is off
+  ansible.builtin.assert:
+    that: not primacy_deletion_protection | default(false) | bool
+    quiet: true
+    fail_msg: >-
+      DeletionProtected: primacy_deletion_protection is true for '{{ teardown_cluster }}'. Nothing was changed. HINT: set it to false, run
+      site.yml, and then this playbook again.
+
+- name: Look up the instances' termination protection and IAM prefix
+  ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
+    argv:
+      - "{{ ansible_playbook_python }}"
+      - -mprimacy.controller.protection
+      - "{{ teardown_region }}"
+      - "{{ teardown_cluster }}"
+      - "{{ primacy_iam_prefix }}"
+  register: teardown_obstacles
+  changed_when: false
+  check_mode: false
+
+- name: Refuse protected instances, and another IAM prefix
+  ansible.builtin.assert:
+    that: (teardown_obstacles.stdout | from_json).problems | length == 0
+    quiet: true
+    fail_msg: |-
+      {% for problem in (teardown_obstacles.stdout | from_json).problems %}
+      {{ problem }}
+      {% endfor %}
+      Nothing was changed.
+
 - name: Check that a node is running to take the final backup
   ansible.builtin.assert:
     that: >-

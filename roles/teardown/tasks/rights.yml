@@ -1,24 +1,35 @@
 ---
-# The policy of a caller who never used Prometheus may name only the nodes' role.
-- name: Look up the IAM role of the Prometheus host
-  amazon.aws.iam_role_info:
-    name: "{{ teardown_cluster }}-mon"
-  register: teardown_prometheus_role
-  failed_when: teardown_prometheus_role.iam_roles is not defined and primacy_has_prometheus | default(false)
+- name: Look up whose the roles and the key pair are
+  ansible.builtin.include_role:
+    name: ownership
+    tasks_from: list
+  when: ownership_found.stdout is not defined
 
+# The nodes' role goes last: it tells the region of the others, if they are from a release.
 - name: Delete the instance profiles
   amazon.aws.iam_instance_profile:
-    name: "{{ teardown_cluster }}-{{ item }}"
+    name: "{{ item }}"
     state: absent
-  loop: "{{ teardown_iam_roles }}"
+  loop: "{{ teardown_ours | selectattr('kind', 'equalto', 'instance profile') | map(attribute='name') | reverse | list }}"
 
-- name: Delete the IAM roles and their policies
+- name: Delete the instances' IAM roles and their inline policies
   amazon.aws.iam_role:
-    name: "{{ teardown_cluster }}-{{ item }}"
+    name: "{{ item }}"
     state: absent
-  loop: "{{ teardown_iam_roles }}"
+  loop: >-
+    {{ teardown_ours | selectattr('kind', 'equalto', 'IAM role') | map(attribute='name') | select('search', '-(db|mon|host)$')
+    | reverse | list }}
 
 - name: Delete the EC2 key pair
   amazon.aws.ec2_key:
-    name: "{{ teardown_cluster }}"
+    name: "{{ item }}"
     state: absent
+  loop: "{{ teardown_ours | selectattr('kind', 'equalto', 'key pair') | map(attribute='name') }}"
+
+- name: Report the roles, profiles and key pairs of the same names that are kept
+  ansible.builtin.debug:
+    msg: "The {{ item.kind }} {{ item.name }} was kept: it does not belong to {{ teardown_cluster }} in {{ teardown_region }}."
+  loop: >-
+    {{ teardown_found | rejectattr('standing', 'equalto', 'ours')
+    | selectattr('kind', 'in', ['IAM role', 'instance profile', 'key pair']) }}
+  loop_control: {label: "{{ item.name }}"}

@@ -27,7 +27,6 @@ teardown_primaries: >-
   {{ found }}
 teardown_said: "{{ (teardown_snapshot.stdout | default('', true) or '{}') | from_json }}"
 teardown_clients_script: "{{ lookup('ansible.builtin.file', 'clients.sh') }}"
-# The suffixes of the cluster's IAM roles. A role CLUSTER-mon without the cluster's tag is someone else's.
-teardown_iam_roles: >-
-  {{ ['db', 'mon'] if teardown_cluster in teardown_prometheus_role.iam_roles | default([])
-  | map(attribute='tags.primacy:cluster', default='') else ['db'] }}
+# From the role ownership.
+teardown_found: "{{ (ownership_found.stdout | from_json).resources }}"
+teardown_ours: "{{ teardown_found | selectattr('standing', 'equalto', 'ours') }}"

@@ -17,7 +17,8 @@ from typing import Any
 import boto3
 from botocore.exceptions import BotoCoreError, ClientError
 
-from primacy.controller.read_cluster import MEMBERS, PATIENT
+from primacy.controller.read_cluster import DATA_DEVICE, PATIENT
+from primacy.ownership.iam import MEMBERS
 
 USABLE_WITHIN_S = 600.0
 
@@ -47,7 +48,7 @@ def of_nodes(ec2: Any, *clusters: str) -> list[tuple[str, dict[str, Any]]]:
         device["Ebs"]["VolumeId"]: _tags(one).get("Name", one["InstanceId"])
         for one in pages.search("Reservations[].Instances[]")
         for device in one["BlockDeviceMappings"]
-        if device["DeviceName"] == "/dev/sdf"
+        if device["DeviceName"] == DATA_DEVICE
     }
     volumes = ec2.describe_volumes(Filters=_by_id(*names))["Volumes"] if names else []
     return [(names[volume["VolumeId"]], volume) for volume in volumes]

@@ -1,14 +1,16 @@
-"""Look up the architecture of instance types, and the newest AMI for each.
+"""Look up what instance types support, and the AMI for each.
 
-Usage: images choose REGION OWNER NAME TYPE…. Prints {type: AMI ID}.
-       images architectures REGION TYPE…. Prints {type: architecture}, empty for an unknown type.
+Usage: images.py REGION TYPE…. Prints {type: {"architecture", "lacks_nvme"}}; the architecture of an unknown
+type is empty.
 """
 
 from __future__ import annotations
 
 import functools
 import json
+import re
 import sys
+from collections.abc import Mapping
 from typing import Any
 
 import boto3
@@ -16,6 +18,11 @@ from botocore.exceptions import ClientError
 
 PLACEHOLDER = "{arch}"
 DEBIAN_NAMES = {"x86_64": "amd64", "arm64": "arm64"}  # by EC2's names
+OTHER_SYSTEMS = re.compile(
+    r"(?<![a-z])(ubuntu|amzn|al20\d\d|amazon linux|rhel|red hat|centos|rocky|alma(linux)?|(open)?suse|sles"
+    r"|fedora|oracle linux|alpine|bottlerocket|flatcar|freebsd|windows|macos)(?![a-z])",
+    re.IGNORECASE,
+)
 
 
 @functools.cache
@@ -36,6 +43,44 @@ def architecture(ec2: Any, instance_type: str) -> str:
     return next((name for name in DEBIAN_NAMES if name in supported), "")
 
 
+def lacks_nvme(ec2: Any, instance_type: str) -> bool:
+    """True for a Xen type. A node finds its data volume by the serial number that only NVMe shows."""
+    found = described(ec2, instance_type)
+    return bool(
+        found.get("Hypervisor") == "xen" or found.get("EbsInfo", {}).get("NvmeSupport") == "unsupported"
+    )
+
+
+@functools.cache
+def by_id(ec2: Any, image_id: str) -> dict[str, Any]:
+    """Return EC2's description of the AMI, which is empty unless the account can launch it here."""
+    try:
+        found = ec2.describe_images(ImageIds=[image_id])["Images"]
+    except ClientError as error:
+        if not error.response["Error"]["Code"].startswith("InvalidAMIID"):
+            raise
+        return {}
+    return next((dict(one) for one in found if one["State"] == "available"), {})
+
+
+def other_system(image: Mapping[str, Any]) -> str:
+    """Return the operating system that an AMI names instead of Debian. Many name none; the host tells."""
+    words = f"{image.get('Name', '')} {image.get('Description', '')}"
+    billed = f"{image.get('PlatformDetails', '')} {image.get('Platform', '')}"
+    found = OTHER_SYSTEMS.search(billed if "debian" in words.lower() else f"{billed} {words}")
+    return found[0] if found else ""
+
+
+def volumes_gib(image: Mapping[str, Any]) -> dict[str, int]:
+    """Return the sizes of the AMI's volumes by device. Some AMIs map the root /dev/sda1 as /dev/sda."""
+    root = image["RootDeviceName"]
+    return {
+        root if root == f"{one['DeviceName']}1" else one["DeviceName"]: one["Ebs"]["VolumeSize"]
+        for one in image["BlockDeviceMappings"]
+        if "Ebs" in one
+    }
+
+
 def pattern(name: str, wanted: str) -> str:
     """Return the name pattern for the architecture `wanted`."""
     return name.replace(PLACEHOLDER, DEBIAN_NAMES.get(wanted, wanted))
@@ -49,14 +94,21 @@ def newest(ec2: Any, owner: str, name: str) -> dict[str, str]:
     return {one["Architecture"]: one["ImageId"] for one in sorted(found, key=lambda one: one["CreationDate"])}
 
 
-def choose(ec2: Any, owner: str, name: str, instance_type: str) -> str:
-    """Return the ID of the newest AMI that the type can run. Exits if there is none."""
+def choose(ec2: Any, owner: str, name: str, instance_type: str, image_id: str = "") -> str:
+    """Return `image_id`, or else the ID of the newest AMI that the type can run. Exits if there is none."""
     wanted = architecture(ec2, instance_type)
     if not wanted:
         raise SystemExit(
             f"InstanceTypeMissing: this region has no x86_64 or arm64 instance type {instance_type}."
             " HINT: change primacy_instance_types."
         )
+    if image_id:
+        if by_id(ec2, image_id).get("Architecture") != wanted:
+            raise SystemExit(
+                f"ImageMissing: primacy_image_id is {image_id}, but {instance_type} needs an {wanted} image"
+                f" that this account may launch here. HINT: aws ec2 describe-images --image-ids {image_id}"
+            )
+        return image_id
     found = newest(ec2, owner, pattern(name, wanted))
     if wanted not in found:
         raise SystemExit(
@@ -66,12 +118,11 @@ def choose(ec2: Any, owner: str, name: str, instance_type: str) -> str:
     return found[wanted]
 
 
-def main(verb: str, region: str, *words: str) -> dict[str, str]:
+def main(region: str, *types: str) -> dict[str, dict[str, object]]:
     ec2 = boto3.client("ec2", region_name=region)
-    if verb == "architectures":
-        return {name: architecture(ec2, name) for name in words}
-    owner, image, *types = words
-    return {name: choose(ec2, owner, image, name) for name in types}
+    return {
+        name: {"architecture": architecture(ec2, name), "lacks_nvme": lacks_nvme(ec2, name)} for name in types
+    }
 
 
 if __name__ == "__main__":

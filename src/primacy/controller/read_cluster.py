@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 import sys
+from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -18,7 +19,10 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 from cryptography import x509
 
-MEMBERS = {"Name": "instance-state-name", "Values": ["pending", "running", "stopping", "stopped"]}
+from primacy.ownership.iam import MEMBERS
+
+DATA_DEVICE = "/dev/sdf"
+PREFIX = "primacy:iam-prefix"  # an instance's tag, unless primacy_iam_prefix is the cluster's name
 PLANNED = re.compile(r"db\d+|app1|quorum1|mon1|nat-[a-z]")  # the names in provision_machines
 PATIENT = Config(retries={"total_max_attempts": 8, "mode": "standard"})
 BRIEF = Config(connect_timeout=5, read_timeout=8, retries={"total_max_attempts": 2, "mode": "standard"})
@@ -32,7 +36,7 @@ def read(session: Any, cluster: str, secrets: Path) -> dict[str, Any]:
     launched = {
         one["InstanceId"]: one
         for one in members
-        if one.get("KeyName") == cluster and PLANNED.fullmatch(tag(one, "Name"))
+        if prefix_of(one, cluster) and PLANNED.fullmatch(tag(one, "Name"))
     }
     # These secrets belong to a cluster that was built, and it is not here.
     is_missing = not members and (secrets / "system-identifier").is_file()
@@ -67,6 +71,8 @@ def read(session: Any, cluster: str, secrets: Path) -> dict[str, Any]:
                 "az": one["Placement"]["AvailabilityZone"],
                 "vpc": one["VpcId"],
                 "subnet": one["SubnetId"],
+                "iam_prefix": prefix_of(one, cluster),
+                "profile": one.get("IamInstanceProfile", {}).get("Arn", "").partition(":instance-profile")[2],
             }
             for one in launched.values()
         ],
@@ -81,19 +87,25 @@ def instances(ec2: Any, cluster: str) -> list[dict[str, Any]]:
     return sorted(found, key=lambda one: tag(one, "Name"))
 
 
+def prefix_of(instance: Mapping[str, Any], cluster: str) -> str:
+    """Return the instance's primacy_iam_prefix, or an empty string if Primacy did not launch it."""
+    return tag(instance, PREFIX) or (cluster if instance.get("KeyName") == cluster else "")
+
+
 def _volumes(ec2: Any, launched: dict[str, Any]) -> list[dict[str, Any]]:
     filters = [{"Name": "attachment.instance-id", "Values": list(launched)}]
     return [
         {
             "name": f"the volume {volume['VolumeId']} of {tag(launched[attached['InstanceId']], 'Name')}",
-            "device": attached["Device"],
+            "is_root": attached["Device"] != DATA_DEVICE,
             "gib": volume["Size"],
             "key": volume.get("KmsKeyId", ""),
         }
         for page in ec2.get_paginator("describe_volumes").paginate(Filters=filters)
         for volume in page["Volumes"]
         for attached in volume["Attachments"]
-        if attached["InstanceId"] in launched and attached["Device"] in ("/dev/xvda", "/dev/sdf")
+        if attached["InstanceId"] in launched
+        and attached["Device"] in (launched[attached["InstanceId"]]["RootDeviceName"], DATA_DEVICE)
     ]
 
 
@@ -133,7 +145,7 @@ def _other_regions(session: Any, ec2: Any, cluster: str) -> list[str]:
         return [region for region, has in zip(regions, threads.map(has_cluster, clients), strict=True) if has]
 
 
-def tag(resource: dict[str, Any], key: str) -> str:
+def tag(resource: Mapping[str, Any], key: str) -> str:
     return next((str(one["Value"]) for one in resource.get("Tags", ()) if one["Key"] == key), "")
 
 

@@ -50,6 +50,8 @@ _APPLIED = """
     primacy_pgdg primacy_pgdg_url primacy_pgdg_key primacy_pgdg_fingerprint
     app_host_tcp_retries2 cluster_secrets_renew_days primacy_replication_auth primacy_certificate_names
     primacy_secrets_parameters primacy_writer_dns
+    primacy_tags primacy_iam_boundary primacy_iam_policies primacy_security_group_ids
+    primacy_deletion_protection
     primacy_data_volume_max_gib primacy_data_volume_iops primacy_data_volume_throughput
     host_base_packages host_base_time_servers host_base_journal_max host_base_sysctls host_base_masked_units
     primacy_sns_topic primacy_webhook_url primacy_slack_url
@@ -85,6 +87,18 @@ _ROWS = (
     ("primacy_azs primacy_private_cidrs primacy_public_cidrs", Kind.REFUSED, _ZONES),
     ("primacy_private_subnet_ids primacy_public_subnet_ids", Kind.REFUSED, _ZONES),
     ("primacy_kms_key", Kind.REFUSED, f"A volume keeps its key. For another key, {_RESTORE}."),
+    (
+        "primacy_iam_prefix",
+        Kind.REFUSED,
+        "IAM cannot rename a role. `-e check_may_differ=primacy_iam_prefix` gives the running instances new"
+        " roles, and leaves the old ones behind.",
+    ),
+    (
+        "primacy_iam_path",
+        Kind.REFUSED,
+        "IAM cannot move a role. Another path needs another `primacy_iam_prefix`.",
+    ),
+    ("primacy_app_host", Kind.APPLIED, "An existing application host is kept until you terminate it."),
     ("primacy_data_volume_gib", Kind.APPLIED, "A higher value grows the volumes. They never shrink."),
     ("provision_root_volume_gib", Kind.REFUSED, _GROW),
     (
@@ -146,7 +160,7 @@ _ROWS = (
         "Applies to new instances. Run `change_instance_type.yml` for existing ones.",
     ),
     (
-        "provision_image_owner provision_image_name",
+        "primacy_image_id provision_image_owner provision_image_name",
         Kind.CREATION,
         "Applies to new instances; replace the others.",
     ),

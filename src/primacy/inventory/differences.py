@@ -29,6 +29,7 @@ def in_aws(wanted: Values, found: Values, hosts: Sequence[Values]) -> Iterator[D
         )
     yield from _vpc(wanted, found) or _subnets(wanted, found)
     yield from _volumes(wanted, found)
+    yield from _iam(wanted, found)
 
 
 def _elsewhere(wanted: Values, found: Values, hosts: Sequence[Values]) -> Iterator[Difference]:
@@ -87,10 +88,21 @@ def _subnets(wanted: Values, found: Values) -> Iterator[Difference]:
             yield Difference(f"primacy_{one['kind']}_cidrs", cidr, one["cidr"], f"the subnet {one['name']}")
 
 
+def _iam(wanted: Values, found: Values) -> Iterator[Difference]:
+    prefix = str(wanted.get("primacy_iam_prefix") or wanted["primacy_cluster"])
+    path = wanted.get("primacy_iam_path") or "/"
+    for one in (one for one in found["instances"] if one["role"] == "db"):
+        if one["iam_prefix"] != prefix:
+            yield Difference("primacy_iam_prefix", prefix, one["iam_prefix"], one["name"])
+        folder, _, profile = one["profile"].rpartition("/")
+        if profile == f"{prefix}-db" and f"{folder}/" != path:  # any other profile is the user's
+            yield Difference("primacy_iam_path", path, f"{folder}/", f"the instance profile {profile}")
+
+
 def _volumes(wanted: Values, found: Values) -> Iterator[Difference]:
     # The smallest counts, because an operator may have grown one node's volume in an emergency.
     setting = "provision_root_volume_gib"
-    volumes = [one for one in found["volumes"] if one["device"] == "/dev/xvda"]
+    volumes = [one for one in found["volumes"] if one["is_root"]]
     smallest = min(volumes, key=lambda one: one["gib"], default=None)
     if smallest and setting in wanted and int(float(wanted[setting])) != smallest["gib"]:
         yield Difference(setting, wanted[setting], smallest["gib"], smallest["name"])

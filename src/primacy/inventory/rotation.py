@@ -7,10 +7,6 @@ from typing import Any
 
 from . import Refused, roles
 
-# IAM allows a role 10,240 characters of inline policies, of which this many are for secrets and buckets.
-POLICY_CHARS = 5500
-ARN_CHARS = 100  # of a secret's ARN, without the role's name
-
 
 def rotated(declared: Sequence[Mapping[str, Any]] | None) -> list[dict[str, Any]]:
     """Return {name, logins, rotate_days, keeps_login} for each role with `rotate_days`. Raises Refused."""
@@ -22,21 +18,9 @@ def rotated(declared: Sequence[Mapping[str, Any]] | None) -> list[dict[str, Any]
     ]
 
 
-def policy_chars(values: Mapping[str, Any]) -> int:
-    """Return the characters that the rotated roles take in the nodes' IAM policy."""
-    return sum(len(role["name"]) + ARN_CHARS for role in rotated(values.get("postgresql_roles")))
-
-
 def check(values: Mapping[str, Any]) -> None:
     """Refuse a rotation that has nowhere to publish its passwords. Raises Refused."""
-    found = rotated(values.get("postgresql_roles"))
-    if policy_chars(values) > POLICY_CHARS:
-        raise Refused(
-            "RotationRefused",
-            f"{len(found)} roles have rotate_days, more than the nodes' IAM policy can name.",
-            "rotate at most 50 roles, or fewer if their names are long.",
-        )
-    for role in found:
+    for role in rotated(values.get("postgresql_roles")):
         if values.get("primacy_secrets") != "secrets-manager":
             raise Refused(
                 "RotationRefused",

@@ -10,7 +10,7 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
-from primacy.preflight import backups, caller, controller, instances, network, permissions
+from primacy.preflight import backups, caller, controller, governance, instances, network, permissions
 from primacy.preflight.connect_endpoint import ConnectEndpoint
 from primacy.preflight.findings import Finding, Problem, Unknown
 
@@ -53,6 +53,9 @@ def look(wish: dict[str, Any]) -> dict[str, object]:
         "the image": there.image,
         "the nodes' architecture": there.architecture,
         "the instance types": there.offerings,
+        "the nodes' instance type": there.nvme,
+        "the managed policies": lambda: governance.policies(clients["iam"], wish),
+        "the security groups": lambda: governance.security_groups(clients["ec2"], wish, there.vpcs()),
         "the vCPU quota": lambda: there.quota(clients["service-quotas"]),
         "the caller's permissions": rights,
         "the Instance Connect Endpoint": lambda: endpoint.look(new=there.is_new()),

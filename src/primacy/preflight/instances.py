@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from primacy.controller import images
+from primacy.controller.read_cluster import DATA_DEVICE
 from primacy.preflight.findings import Finding, Problem
 
 # "Running On-Demand Standard (A, C, D, H, I, M, R, T, Z) instances", in vCPUs.
@@ -37,18 +38,34 @@ class Instances:
         """Return the network interface IDs of the cluster's instances."""
         return {i["NetworkInterfaceId"] for found in self._ours for i in found["NetworkInterfaces"]}
 
+    def vpcs(self) -> set[str]:
+        return {found["VpcId"] for found in self._ours}
+
     def image(self) -> list[Finding]:
-        """Check that there is an image for the architecture of each role's instance type."""
-        owner, name = self._wish["image"]["owner"], self._wish["image"]["name"]
-        told: dict[Finding, None] = {}
+        """Check that there is a suitable image for the architecture of each role's instance type."""
+        told: list[Finding] = []
         for role in sorted({machine["role"] for machine in self._missing}):
-            wanted = images.architecture(self._ec2, self._wish["types"][role])
-            if not wanted:
-                continue  # `offerings` reports an unknown type
-            found = images.newest(self._ec2, owner, pattern := images.pattern(name, wanted))
-            if wanted not in found:
-                told[self._other_image(role, wanted, found) if found else self._no_image(pattern)] = None
-        return list(told)
+            if wanted := images.architecture(self._ec2, self._wish["types"][role]):  # see `offerings`
+                look = self._named_image if self._wish["image"].get("id") else self._newest_image
+                told += look(role, wanted)
+        return list(dict.fromkeys(told))
+
+    def nvme(self) -> list[Finding]:
+        """Check that a new node can find its data volume."""
+        name = self._wish["types"]["db"]
+        if not any(machine["role"] == "db" for machine in self._missing) or not images.lacks_nvme(
+            self._ec2, name
+        ):
+            return []
+        return [
+            Problem(
+                "InstanceTypeWithoutNvme",
+                "primacy_instance_types.db",
+                f"{name}, which does not attach EBS volumes as NVMe devices",
+                "a Nitro type, because a node finds its data volume by its NVMe serial number",
+                "Choose a type such as t3, m7i, r7i or i4i.",
+            )
+        ]
 
     def architecture(self) -> list[Finding]:
         """Check that a new node has the others' architecture, as physical replication requires."""
@@ -117,6 +134,52 @@ class Instances:
     def _instances(self) -> list[dict[str, Any]]:
         pages = self._ec2.get_paginator("describe_instances").paginate(PaginationConfig={"PageSize": 500})
         return [i for page in pages for r in page["Reservations"] for i in r["Instances"]]
+
+    def _newest_image(self, role: str, wanted: str) -> list[Problem]:
+        owner, name = self._wish["image"]["owner"], self._wish["image"]["name"]
+        found = images.newest(self._ec2, owner, pattern := images.pattern(name, wanted))
+        if wanted in found:
+            return self._unfit(images.by_id(self._ec2, found[wanted]))
+        return [self._other_image(role, wanted, found) if found else self._no_image(pattern)]
+
+    def _named_image(self, role: str, wanted: str) -> list[Problem]:
+        image_id = self._wish["image"]["id"]
+        if not (image := images.by_id(self._ec2, image_id)):
+            expected = f"an available AMI in {self._wish['region']} that this account may launch"
+            remedy = (
+                "An AMI has another ID in each region. Copy it here, or have it shared with this account."
+            )
+            return [Problem("ImageMissing", "primacy_image_id", image_id, expected, remedy)]
+        if image["Architecture"] == wanted:
+            return self._unfit(image)
+        return [
+            Problem(
+                "ImageArchitectureDiffers",
+                f"primacy_image_id for the role {role}",
+                f"{image_id} ({image['Architecture']})",
+                f"an {wanted} image, because primacy_instance_types.{role} is {self._wish['types'][role]}",
+                f"Set primacy_instance_types.{role} to an {image['Architecture']} type: all use this AMI.",
+            )
+        ]
+
+    def _unfit(self, image: dict[str, Any]) -> list[Problem]:
+        if not image:
+            return []  # deregistered a moment ago
+        name, sizes_gib = f"image {image['ImageId']} ({image.get('Name')})", images.volumes_gib(image)
+        if system := images.other_system(image):
+            remedy = "Name a Debian image in primacy_image_id or provision_image_name, or remove the setting."
+            return [Problem("DistributionUnsupported", name, system, "Debian", remedy)]
+        if DATA_DEVICE in sizes_gib:
+            remedy = "Create the AMI from an instance without a volume on that device."
+            return [
+                Problem("ImageUnfit", name, f"has {DATA_DEVICE}", "that device free for the data", remedy)
+            ]
+        needs_gib, has_gib = sizes_gib.get(image["RootDeviceName"], 0), self._wish["image"].get("root_gib")
+        if has_gib and has_gib < needs_gib:
+            expected = f"at most provision_root_volume_gib, which is {has_gib}"
+            remedy = f"Set provision_root_volume_gib: {needs_gib}."
+            return [Problem("ImageUnfit", name, f"has a root volume of {needs_gib} GiB", expected, remedy)]
+        return []
 
     def _other_image(self, role: str, wanted: str, found: dict[str, str]) -> Problem:
         return Problem(

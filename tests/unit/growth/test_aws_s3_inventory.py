@@ -37,8 +37,6 @@ def test_a_key_must_be_an_arn_and_everything_must_fit_the_policy() -> None:
         variables.problems({"primacy_s3_import_buckets": ["a.b-c"], "primacy_s3_kms_keys": [KEY]}, {}) == []
     )
     assert "not the ARN" in variables.problems({"primacy_s3_kms_keys": ["alias/mine"]}, {})[0]
-    many = [f"bucket-{number}" for number in range(200)]
-    assert "do not fit" in variables.problems({"primacy_s3_export_buckets": many}, {})[0]
 
 
 def test_the_nodes_may_use_each_bucket_only_in_its_direction() -> None:

@@ -54,13 +54,14 @@ AWS: dict[str, Any] = {
         {"id": "s-3", "name": "blue-public-a", "kind": "public", "az": "a", "cidr": "10.0.1.0/24"},
     ],
     "instances": [
-        {"name": "db1", "role": "db", "az": "a", "vpc": "vpc-1", "subnet": "s-1"},
+        {"name": "db1", "role": "db", "az": "a", "vpc": "vpc-1", "subnet": "s-1"}
+        | {"iam_prefix": "blue", "profile": "/blue-db"},
         {"name": "nat-a", "role": "nat", "az": "a", "vpc": "vpc-1", "subnet": "s-3"},
     ],
     "volumes": [
-        {"name": "root", "device": "/dev/xvda", "gib": 16, "key": f"{KEY}own"},
-        {"name": "grown by hand", "device": "/dev/sdf", "gib": 300, "key": f"{KEY}own"},
-        {"name": "data", "device": "/dev/sdf", "gib": 100, "key": f"{KEY}own"},
+        {"name": "root", "is_root": True, "gib": 16, "key": f"{KEY}own"},
+        {"name": "grown by hand", "is_root": False, "gib": 300, "key": f"{KEY}own"},
+        {"name": "data", "is_root": False, "gib": 100, "key": f"{KEY}own"},
     ],
 }
 AGENT = {
@@ -98,6 +99,8 @@ REFUSED: list[tuple[str, Any]] = [
     ("primacy_private_subnet_ids", ["s-8", "s-9"]),
     ("primacy_public_subnet_ids", ["s-8", "s-9"]),
     ("provision_root_volume_gib", 20),
+    ("primacy_iam_prefix", "blue-eu"),
+    ("primacy_iam_path", "/databases/"),
     ("primacy_kms_key", ""),
     ("primacy_kms_key", f"{KEY}other"),
     ("primacy_backup_bucket", "mine"),

@@ -53,7 +53,6 @@ def test_an_entry_that_may_miss_the_logins_is_refused_only_with_rotation(entry: 
         {"postgresql_roles": [APP | {"password_file": None}]},
         {"postgresql_roles": [APP | {"name": "x" * 62}]},
         {"postgresql_roles": [{"name": "app_b"}, APP]},
-        {"postgresql_roles": [APP | {"name": f"app{n}"} for n in range(60)]},
     ],
 )
 def test_a_rotation_that_cannot_work_is_refused(values: dict[str, object]) -> None:

@@ -46,7 +46,9 @@ provision_machines: >-
   {{- machines.append({'name': provision_node_names[loop.index0], 'role': 'db', 'az': az}) -}}
   {%- endfor -%}
   {{- machines.extend(provision_replicas) -}}
+  {%- if primacy_app_host | default(true) | bool -%}
   {{- machines.append({'name': 'app1', 'role': 'app', 'az': provision_azs | last}) -}}
+  {%- endif -%}
   {%- for az in provision_quorum_azs -%}
   {{- machines.append({'name': 'quorum1', 'role': 'quorum', 'az': az}) -}}
   {%- endfor -%}
@@ -60,29 +62,13 @@ provision_quorum_azs: >-
   {{ (provision_azs | difference(provision_node_azs))[:1]
   if provision_ha_stack == 'pacemaker' and provision_node_count | int == 2
   and groups['quorum'] | default([]) | difference(['quorum1']) | length == 0 else [] }}
-provision_new_types: >-
-  {{ provision_machines | rejectattr('name', 'in', provision_before.instances | map(attribute='tags.Name', default='') | list)
-  | map(attribute='role') | map('extract', provision_instance_types) | unique | list }}
 
 provision_tags: "{{ primacy_own_tags }}"
 
-# All volumes are encrypted gp3. The data volume is kept when its instance is terminated.
-provision_root_volume:
-  device_name: /dev/xvda
-  ebs: >-
-    {{ {'volume_type': 'gp3', 'volume_size': provision_root_volume_gib | int, 'delete_on_termination': true}
-    | combine(provision_encryption) }}
-provision_data_volume:
-  device_name: /dev/sdf
-  ebs: >-
-    {{ {'volume_type': 'gp3', 'volume_size': [provision_data_volume_gib | int, provision_largest.stdout | default(0) | int,
-    partner_found.volume_gib | default(0) | int] | max,
-    'delete_on_termination': false} | combine(provision_encryption, provision_data_volume_speed) }}
 provision_data_volume_speed: >-
   {{ {'iops': primacy_data_volume_iops | default(0) | int, 'throughput': primacy_data_volume_throughput | default(0) | int}
   | dict2items | selectattr('value') | items2dict }}
 # Without a key, a volume uses the account's default EBS key.
-provision_encryption: "{{ {'encrypted': true} | combine({'kms_key_id': provision_key_arn} if provision_key_arn else {}) }}"
 provision_key_arn: >-
   {{ provision_made_key.key_arn | default('') if provision_kms_key == 'create' else provision_kms_key }}
 provision_key_alias: alias/primacy-{{ provision_cluster }}
