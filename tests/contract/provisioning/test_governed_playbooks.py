@@ -112,7 +112,7 @@ def test_a_new_partner_counts_towards_the_size_of_the_policies(region: Region) -
         "primacy_fencing": {"method": "stop-instance"},
         "primacy_monitoring": ["cloudwatch"],
         "postgresql_roles": [
-            {"name": f"service{n:03}", "password_file": f"s{n}", "rotate_days": 30} for n in range(50)
+            {"name": f"service{n:03}", "password_file": f"s{n}", "rotate_days": 30} for n in range(60)
         ],
     }
     run(region, "provision/policy_size", **settings)
