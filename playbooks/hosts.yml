@@ -66,7 +66,7 @@
     - role: host_base
 
 - name: Start installing clients on the application hosts, in parallel with the nodes
-  hosts: app:&up
+  hosts: ~^app$:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -197,7 +197,7 @@
       when: inventory_hostname in primacy_pool_hosts
 
 - name: Set up the application hosts
-  hosts: app:&up
+  hosts: ~^app$:&up
   any_errors_fatal: true
   become: true
   gather_facts: false

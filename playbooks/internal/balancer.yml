@@ -21,7 +21,7 @@
       when: primacy_secrets | default('') == 'secrets-manager' and provision__balanced is defined
 
 - name: Verify that a client can read through the load balancer
-  hosts: app:&up
+  hosts: ~^app$:&up
   any_errors_fatal: true
   become: true
   gather_facts: false
@@ -36,4 +36,25 @@
       delay: 5
       when:
         - primacy_has_reader_balancer and not ansible_check_mode
+        - primacy_app_user not in primacy_rotated_roles | rejectattr('keeps_login') | map(attribute='name')
+
+- name: Verify that from a node, in a cluster without an application host
+  hosts: "{{ 'prove_primary' if 'prove_primary' in groups else '!all' }}"
+  any_errors_fatal: true
+  become: true
+  gather_facts: false
+  roles:
+    - role: primacy # for its settings
+  tasks:
+    - name: Read through the load balancer
+      ansible.builtin.include_role:
+        name: app_host
+        tasks_from: from_node
+      vars:
+        app_host__check: >-
+          {{ {'host': primacy_reader_balancer_names[0], 'port': postgresql_port | default(5432),
+          'in_recovery': ['t', 'f'], 'wait_s': 300} }}
+      when:
+        - primacy_has_reader_balancer and not ansible_check_mode and not primacy_app_host | bool
+        - groups['prove_standby'] is defined # a target cannot reach itself through the load balancer
         - primacy_app_user not in primacy_rotated_roles | rejectattr('keeps_login') | map(attribute='name')

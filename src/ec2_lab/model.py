@@ -216,6 +216,7 @@ class Network:
     interfaces: tuple[Interface, ...] = ()
     balancers: tuple[Balancer, ...] = ()
     peerings: tuple[Peering, ...] = ()
+    records: tuple[tuple[str, str], ...] = ()  # (name, address) in private hosted zones
 
 
 @dataclass(frozen=True, slots=True)

@@ -39,7 +39,7 @@ EXCEPTIONS = {
     "src/primacy/hosts/try_server.py": "a new, empty server, whose settings it tries",
 }
 # Sessions of an application's role, or without SQL.
-UNPRIVILEGED = re.compile(r"service=|replication=yes|--version")
+UNPRIVILEGED = re.compile(r"app_host_user|service=|replication=yes|--version")
 
 
 def files(*patterns: str) -> dict[str, str]:

@@ -23,7 +23,7 @@
       amazon.aws.iam_policy:
         region: "{{ primacy_region }}"
         iam_type: role
-        iam_name: "{{ primacy_cluster }}-db"
+        iam_name: "{{ primacy_iam_prefix }}-db"
         policy_name: partner
         state: absent
       when: partner_former != ''

@@ -213,8 +213,8 @@ argument_specs:
         type: dict
         description:
           - >-
-            Instance type per role: `db`, `app`, `nat`, `quorum` for the quorum host of a two-node Pacemaker cluster (default
-            `t3.nano`), and `mon` for the Prometheus host (default `t3.micro`).
+            Instance type per role: `db`, `app` (default `t3.small`), `nat` (default `t3.micro`), `quorum` for the quorum host of a
+            two-node Pacemaker cluster (default `t3.nano`), and `mon` for the Prometheus host (default `t3.micro`).
       primacy_data_volume_gib:
         type: int
         description:

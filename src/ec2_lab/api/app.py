@@ -234,6 +234,8 @@ class ApiFrontend:
             own = web_identity.answer(call) or self.quotas.answer(call) or secrets.answer(call)
             answer = own or self._ask_moto(environ)
             self.new_keys.note(call, answer)
+            if call.service == "route53" and not call.action.startswith(("Get", "List")):
+                self.engine.apply()  # for the VPCs' resolver
             # CloudFormation and Auto Scaling also change EC2 state, though rarely.
             changes = call.service in ("cloudformation", "autoscaling") and not call.action.startswith(_READS)
             return answer, self.engine.follow(call) if changes else []

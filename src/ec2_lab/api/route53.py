@@ -4,13 +4,16 @@ Simulated:
 - [documented] calls on a hosted zone are authorized on its ARN; a change also has the normalized names, the
   types and the actions of its records as condition keys <Route 53 developer guide: IAM policy conditions>
 - [assumed (AWS: within 60 s)] a change is INSYNC at once
-- [not simulated] DNS queries for a zone's records: read them through the API
+- [assumed (AWS: only in its VPCs)] the A records of a private zone with a VPC resolve in every VPC
 """
 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
+from typing import Any
 
+from ec2_lab.api import ACCOUNT
 from ec2_lab.api.policies import Request
 
 SERVICE = "route53"
@@ -39,6 +42,16 @@ def parse(method: str, path: str) -> tuple[str, dict[str, str]]:
     named = _RESOURCE.search(below)
     action = _ACTIONS.get(method + " " + _RESOURCE.sub(r"\1/ID", below), f"{method} {path}")
     return action, {"Resource": named[0]} if named else {}
+
+
+def records(ec2: Any) -> Iterator[tuple[str, str]]:
+    """Yield name and address of each A record in the private zones of this region's VPCs."""
+    from moto.backends import get_backend
+
+    for zone in get_backend("route53")[ACCOUNT]["aws"].zones.values():
+        if any(vpc_id in ec2.vpcs for vpc in zone.vpcs for vpc_id in vpc.values()):
+            for one in (one for one in zone.rrsets if one.type == "A"):
+                yield from ((one.name.lower().rstrip("."), address) for address in one.records)
 
 
 def request(action: str, resource: str, body: bytes) -> Request:

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Set
 from dataclasses import fields
 from typing import Any
 
-from ec2_lab.api import balancers, peering
+from ec2_lab.api import balancers, peering, route53
 from ec2_lab.api.moto_patches import primary
 from ec2_lab.api.moto_volumes import device_gib
 from ec2_lab.api.peering import vpc_networks
@@ -71,6 +71,7 @@ def _of_region(backend: Any, plugged: Set[str]) -> Network:
         interfaces=tuple(interface(eni) for eni in backend.enis.values()),
         balancers=balancers.view(backend),
         peerings=tuple(peering.view(backend)),
+        records=tuple(route53.records(backend)),
     )
 
 

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from . import Refused, rotation
+from . import Refused
 
 _BUCKET = re.compile(r"[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]")
 # The buckets that any cluster creates for its backups and their copy.
@@ -33,13 +32,6 @@ def check(values: Mapping[str, Any]) -> None:
         if not _KEY.fullmatch(str(key)):
             what = f"primacy_s3_kms_keys has '{key}', which is not the ARN of a key."
             raise Refused("S3Refused", what, "`aws kms describe-key --key-id NAME` shows it.")
-    chars = len(json.dumps(statements(imports, exports, keys), separators=(",", ":")))
-    if (imports or exports) and chars + rotation.policy_chars(values) > rotation.POLICY_CHARS:
-        raise Refused(
-            "S3Refused",
-            f"{len(imports) + len(exports)} buckets and {len(keys)} keys do not fit the nodes' IAM policy.",
-            "declare fewer, or rotate fewer passwords.",
-        )
 
 
 def statements(imports: Sequence[str], exports: Sequence[str], keys: Sequence[str]) -> list[dict[str, Any]]:

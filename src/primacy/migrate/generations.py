@@ -20,6 +20,7 @@ from failover_agent import session_options
 from primacy.cli.choose import choose
 from primacy.cli.connection import Cluster, Host
 from primacy.cli.errors import Failure
+from primacy.controller import protection
 from primacy.migrate.playbooks import Say, play
 
 ROLE = "primacy_migration"
@@ -129,6 +130,7 @@ def remove_old(cluster: Cluster, yes: bool, say: Say) -> None:
         found = ec2.get_paginator("describe_instances").paginate(InstanceIds=ids)
         query = "Reservations[].Instances[].BlockDeviceMappings[] | [?DeviceName=='/dev/sdf'].Ebs.VolumeId"
         volumes = sorted(found.search(query))
+        protection.lift(ec2, ids)
         ec2.terminate_instances(InstanceIds=ids)
         ec2.get_waiter("instance_terminated").wait(
             InstanceIds=ids, WaiterConfig={"Delay": 2, "MaxAttempts": 450}

@@ -1,7 +1,12 @@
 ---
 # Variables derived from the inventory. Set only those that docs/reference/settings.md describes.
 # The tags of what is ours, and the environment of programs that create resources (src/primacy/ownership/rule.py).
-primacy_custom_tags: "{{ dict(primacy_tags | default({}, true) | zip((primacy_tags | default({}, true)).values() | map('string'))) }}"
+primacy_custom_tags: >-
+  {%- set texts = {} -%}
+  {%- for key, value in (primacy_tags | default({}, true)).items() -%}
+  {{- texts.update({key | string: value | string | lower if value is boolean else value | string}) -}}
+  {%- endfor -%}
+  {{ texts }}
 primacy_own_tags: "{{ primacy_custom_tags | combine({'primacy:cluster': primacy_cluster, 'primacy:region': primacy_region}) }}"
 primacy_tag_environment: {PRIMACY_TAGS: "{{ primacy_custom_tags | to_json }}"}
 primacy_has_pacemaker: "{{ ha_stack | default('pgpool') == 'pacemaker' }}"

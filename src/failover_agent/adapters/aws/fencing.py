@@ -174,7 +174,7 @@ class StopInstance:
                 "kms:CreateGrant",
                 value=f"{instance_id} stopped right after it was started ({_WITHOUT_KEY})",
                 expected="permission for this node's IAM role on the key of that instance's volumes",
-                hint="Set primacy_kms_key to the key's ARN and run playbooks/provision.yml. Then start it"
+                hint="Run playbooks/provision.yml, and check that the key's policy allows it. Then start it"
                 f" again: aws ec2 start-instances --instance-ids {instance_id}",
             )
 
