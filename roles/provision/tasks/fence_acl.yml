@@ -2,7 +2,7 @@
 # Created in advance, so that a failover creates nothing. No subnet uses the ACL until a node is fenced.
 - name: Look up the fencing network ACL
   amazon.aws.ec2_vpc_nacl_info:
-    filters: {vpc-id: "{{ provision_vpc.vpc.id }}", "tag:Name": "{{ provision_cluster }}-fence"}
+    filters: {vpc-id: "{{ provision_vpc.vpc.id }}", tag:primacy:cluster: "{{ provision_cluster }}", tag:primacy:acl: fence}
   register: provision_fence_acls
 
 # Only if it is missing: on an existing ACL, the module would move its subnets back to the default ACL and unfence a node.

@@ -1,28 +1,19 @@
 ---
-# Rules that others added are kept, because unknown clients may depend on them.
-- name: Create a security group per role
-  amazon.aws.ec2_security_group:
-    name: "{{ provision_cluster }}-{{ item.name }}"
-    description: "{{ item.description }}"
-    vpc_id: "{{ provision_vpc.vpc.id }}"
-    rules: "{{ item.rules }}"
-    purge_rules: false
-    purge_rules_egress: false
-    tags: "{{ provision_tags | combine({'Name': provision_cluster ~ '-' ~ item.name}) }}"
-    purge_tags: false
-  loop: "{{ provision_security_groups }}"
-  loop_control: {label: "{{ item.name }}"}
-  async: "{{ provision_async }}"
-  poll: 0
-  changed_when: false
-  register: provision_group_jobs
+- name: Create a security group per role, with its rules
+  ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
+    argv: ["{{ ansible_playbook_python }}", -mprimacy.network, groups]
+    stdin: "{{ provision_network_request | combine({'groups': provision_security_groups}) | to_json }}"
+  environment: "{{ primacy_tag_environment }}"
+  register: provision_groups
+  changed_when: provision_groups.rc == 0 and (provision_groups.stdout | from_json).changed
+  check_mode: false
 
-- name: Wait for the security groups
-  ansible.builtin.include_tasks: wait.yml
-  vars:
-    provision_jobs: "{{ provision_group_jobs.results }}"
+- name: Report the rules for networks that the inventory no longer has
+  ansible.builtin.debug:
+    msg: {revoked: "{{ (provision_groups.stdout | from_json).revoked }}"}
+  when: (provision_groups.stdout | from_json).revoked | length > 0
 
 - name: Record the security group IDs
   ansible.builtin.set_fact:
-    provision_group_ids: >-
-      {{ dict(provision_security_groups | map(attribute='name') | zip(provision_finished | map(attribute='group_id'))) }}
+    provision_group_ids: "{{ (provision_groups.stdout | from_json).ids }}"

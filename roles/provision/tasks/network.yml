@@ -21,6 +21,7 @@
   ansible.builtin.include_tasks: gateway.yml
   when: provision_subnets | selectattr('public') | length > 0
 
+# The module takes any subnet with this CIDR block. The role ownership has refused a foreign one.
 - name: Create the subnets
   amazon.aws.ec2_vpc_subnet:
     vpc_id: "{{ provision_vpc.vpc.id }}"

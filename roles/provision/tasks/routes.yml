@@ -9,11 +9,14 @@
 - name: Create a private route table per zone, with its default route, and a public one
   amazon.aws.ec2_vpc_route_table:
     vpc_id: "{{ provision_vpc.vpc.id }}"
+    # By ID, because a lookup by tags would create a second table whenever primacy_tags changes.
+    lookup: "{{ 'id' if provision_table_id else 'tag' }}"
+    route_table_id: "{{ provision_table_id or omit }}"
     subnets: "{{ item.subnets | map('extract', provision_subnet_ids) | difference(provision_subnets_with_table) }}"
     purge_subnets: false
     routes: >-
       {{ [{'dest': '0.0.0.0/0'} | combine(item.target)]
-      if item.target and provision_table_name not in provision_ways_out else [] }}
+      if item.target and provision_table_id not in provision_ways_out else [] }}
     purge_routes: false
     tags: "{{ provision_tags | combine({'Name': provision_table_name, 'primacy:table': item.kind}) }}"
     purge_tags: false
@@ -25,6 +28,7 @@
   register: provision_table_jobs
   vars:
     provision_table_name: "{{ provision_cluster }}-{{ item.name }}"
+    provision_table_id: "{{ provision_own_tables[provision_table_name] | default('') }}"
 
 - name: Wait for the route tables
   ansible.builtin.include_tasks: wait.yml

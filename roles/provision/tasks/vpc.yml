@@ -1,4 +1,5 @@
 ---
+# The module takes any VPC of this name and CIDR block. The role ownership has refused a foreign one.
 - name: Create the VPC
   amazon.aws.ec2_vpc_net:
     name: "{{ provision_cluster }}"

@@ -1,11 +1,10 @@
-"""Create or delete a cluster's EC2 Instance Connect Endpoint, for which amazon.aws has no module.
+"""Create a cluster's EC2 Instance Connect Endpoint, for which amazon.aws has no module.
 
-Usage: connect_endpoint create REGION CLUSTER VPC_ID VPC_CIDR SUBNET_ID…, the preferred subnet first
-       connect_endpoint delete REGION CLUSTER VPC_ID SUBNET_ID…, the subnets that are about to be deleted
-Both print {"changed", "awaited"}: the IDs of the endpoints that EC2 is still working on.
+Usage: connect_endpoint create REGION CLUSTER VPC_ID SUBNET_ID…, the preferred subnet first
+Prints {"changed", "awaited"}: the IDs of the endpoints that EC2 is still working on.
        connect_endpoint state REGION ID. Prints the state and EC2's message; nothing for an unlisted endpoint.
 
-A VPC can have one endpoint. One without the cluster's tag is used as it is, and never deleted.
+A VPC can have one endpoint, so an existing one is used as it is. primacy.network decides when to delete it.
 """
 
 from __future__ import annotations
@@ -13,17 +12,20 @@ from __future__ import annotations
 import json
 import sys
 import time
-from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-TAG = "primacy:cluster"
+from primacy.network.vpc import CONNECT, STEP_S, Part, Vpc, once_visible, tagged
+from primacy.ownership.rule import CLUSTER, Owner
+
+TAG = CLUSTER
 USABLE = ("create-complete", "update-in-progress", "update-complete", "update-failed")
 CREATING, DELETING = "create-in-progress", "delete-in-progress"
-STEP_S, PATIENCE_S, CONSISTENT_WITHIN_S = 2.0, 900.0, 60.0
+PATIENCE_S = 900.0
 
 Endpoint = dict[str, Any]
 
@@ -36,15 +38,15 @@ def endpoints(ec2: Any, vpc_id: str = "") -> list[Endpoint]:
     return [one for one in listed if one["State"] != "delete-complete"]
 
 
-def is_ours(endpoint: Endpoint, cluster: str) -> bool:
-    return {"Key": TAG, "Value": cluster} in endpoint.get("Tags", ())
+def is_ours(endpoint: Endpoint, owner: Owner) -> bool:
+    return Part(CONNECT, id_of(endpoint), endpoint).is_from(owner)
 
 
 def id_of(endpoint: Endpoint) -> str:
     return str(endpoint["InstanceConnectEndpointId"])
 
 
-def create(ec2: Any, cluster: str, vpc_id: str, cidr: str, *subnets: str) -> dict[str, object]:
+def create(ec2: Any, owner: Owner, vpc_id: str, *subnets: str) -> dict[str, object]:
     """Start to create an endpoint, unless the VPC has one. One of ours that failed is replaced."""
     found = endpoints(ec2, vpc_id)
     if any(one["State"] in USABLE for one in found):
@@ -52,19 +54,19 @@ def create(ec2: Any, cluster: str, vpc_id: str, cidr: str, *subnets: str) -> dic
     if coming := [id_of(one) for one in found if one["State"] == CREATING]:
         return {"changed": False, "awaited": coming}
     for one in found:
-        if one["State"] != DELETING and is_ours(one, cluster):
+        if one["State"] != DELETING and is_ours(one, owner):
             ec2.delete_instance_connect_endpoint(InstanceConnectEndpointId=id_of(one))
-        if one["State"] == DELETING or is_ours(one, cluster):
+        if one["State"] == DELETING or is_ours(one, owner):
             _wait_until(ec2, id_of(one), ("", "delete-complete", "delete-failed"))
     failed = {one["SubnetId"] for one in found if one["State"] == "create-failed"}
     subnet = min(subnets, key=lambda one: one in failed)
     try:
-        made = _once_visible(
+        made = once_visible(
             ec2.create_instance_connect_endpoint,
             SubnetId=subnet,
-            SecurityGroupIds=[_group(ec2, cluster, vpc_id, cidr)],
+            SecurityGroupIds=[_group(ec2, owner, vpc_id)],
             PreserveClientIp=False,  # the hosts accept SSH only from the VPC's addresses
-            TagSpecifications=_tags("instance-connect-endpoint", cluster),
+            TagSpecifications=tagged("instance-connect-endpoint", owner, f"{owner.cluster}-connect"),
         )
     except ClientError as error:
         if "LimitExceeded" not in error.response["Error"]["Code"]:
@@ -78,28 +80,14 @@ def create(ec2: Any, cluster: str, vpc_id: str, cidr: str, *subnets: str) -> dic
     return {"changed": True, "awaited": [id_of(made["InstanceConnectEndpoint"])]}
 
 
-def delete(ec2: Any, cluster: str, vpc_id: str, *subnets: str) -> dict[str, object]:
-    """Start to delete our endpoint. Exits if another one keeps a subnet from being deleted."""
-    changed, awaited = False, []
-    for one in endpoints(ec2, vpc_id):
-        name, ours = id_of(one), is_ours(one, cluster)
-        if not ours and one["SubnetId"] not in subnets:
-            continue
-        awaited.append(name)
-        if one["State"] == DELETING:
-            continue
-        if not ours:
-            raise SystemExit(
-                f"ConnectEndpointInTheWay: {name} was not created for '{cluster}' and is kept, so its subnet"
-                f" {one['SubnetId']} cannot be deleted. HINT: aws ec2 delete-instance-connect-endpoint"
-                f" --region {ec2.meta.region_name} --instance-connect-endpoint-id {name}, then run this"
-                " playbook again."
-            )
-        if one["State"].endswith("-in-progress"):
-            _wait_until(ec2, name, ("create-complete", "create-failed", "update-complete", "update-failed"))
-        ec2.delete_instance_connect_endpoint(InstanceConnectEndpointId=name)
-        changed = True
-    return {"changed": changed, "awaited": awaited}
+def delete(ec2: Any, name: str) -> None:
+    """Start to delete an endpoint. EC2 accepts that only while it is not working on it."""
+    found = state(ec2, name)[0]
+    if found in (DELETING, "delete-complete", ""):
+        return
+    if found.endswith("-in-progress"):
+        _wait_until(ec2, name, ("create-complete", "create-failed", "update-complete", "update-failed"))
+    ec2.delete_instance_connect_endpoint(InstanceConnectEndpointId=name)
 
 
 def state(ec2: Any, name: str) -> tuple[str, str]:
@@ -109,27 +97,27 @@ def state(ec2: Any, name: str) -> tuple[str, str]:
     return (found[0]["State"], found[0].get("StateMessage", "")) if found else ("", "")
 
 
-def _group(ec2: Any, cluster: str, vpc_id: str, cidr: str) -> str:
+def _group(ec2: Any, owner: Owner, vpc_id: str) -> str:
     """Return the ID of the endpoint's security group, which allows nothing but SSH into the VPC."""
-    name = f"{cluster}-connect"
+    name = f"{owner.cluster}-connect"
     filters = [{"Name": "vpc-id", "Values": [vpc_id]}, {"Name": "group-name", "Values": [name]}]
     found = ec2.describe_security_groups(Filters=filters)["SecurityGroups"] or [
         ec2.create_security_group(
             GroupName=name,
             Description="SSH from the Instance Connect Endpoint into the VPC",
             VpcId=vpc_id,
-            TagSpecifications=_tags("security-group", cluster),
+            TagSpecifications=tagged("security-group", owner, name),
         )
     ]
     group = str(found[0]["GroupId"])
-    ssh = {"IpProtocol": "tcp", "FromPort": 22, "ToPort": 22, "IpRanges": [{"CidrIp": cidr}]}
+    ssh = {"IpProtocol": "tcp", "FromPort": 22, "ToPort": 22}
     everything = {"IpProtocol": "-1", "IpRanges": [{"CidrIp": "0.0.0.0/0"}]}
-    for change, rule in (
-        (ec2.authorize_security_group_egress, ssh),
-        (ec2.revoke_security_group_egress, everything),
-    ):
+    tags = tagged("security-group-rule", owner)
+    authorize = partial(ec2.authorize_security_group_egress, TagSpecifications=tags)
+    changes = [(authorize, ssh | {"IpRanges": [{"CidrIp": block}]}) for block in Vpc(ec2, vpc_id).blocks()]
+    for change, rule in (*changes, (ec2.revoke_security_group_egress, everything)):
         try:
-            _once_visible(change, GroupId=group, IpPermissions=[rule])
+            once_visible(change, GroupId=group, IpPermissions=[rule])
         except ClientError as error:  # an earlier run may have made this change
             if error.response["Error"]["Code"] not in (
                 "InvalidPermission.Duplicate",
@@ -137,24 +125,6 @@ def _group(ec2: Any, cluster: str, vpc_id: str, cidr: str) -> str:
             ):
                 raise
     return group
-
-
-def _tags(kind: str, cluster: str) -> list[dict[str, object]]:
-    tags = [{"Key": TAG, "Value": cluster}, {"Key": "Name", "Value": f"{cluster}-connect"}]
-    return [{"ResourceType": kind, "Tags": tags}]
-
-
-def _once_visible(call: Callable[..., Any], **parameters: object) -> Any:
-    """Repeat the call while EC2 does not yet know a security group or subnet that was just created."""
-    deadline = time.monotonic() + CONSISTENT_WITHIN_S
-    while True:
-        try:
-            return call(**parameters)
-        except ClientError as error:
-            early = error.response["Error"]["Code"] in ("InvalidGroup.NotFound", "InvalidSubnetID.NotFound")
-            if not early or time.monotonic() > deadline:
-                raise
-        time.sleep(STEP_S)
 
 
 def _wait_until(ec2: Any, name: str, states: tuple[str, ...]) -> None:
@@ -172,7 +142,7 @@ def main(verb: str, region: str, *words: str) -> str:
     ec2 = boto3.client("ec2", region_name=region, config=Config(retries={"mode": "standard"}))
     if verb == "state":
         return " ".join(state(ec2, *words)).strip()
-    return json.dumps(create(ec2, *words) if verb == "create" else delete(ec2, *words))
+    return json.dumps(create(ec2, Owner.from_environment(words[0], region), *words[1:]))
 
 
 if __name__ == "__main__":

@@ -16,7 +16,10 @@ from primacy.controller.connect_endpoint import (
     id_of,
     is_ours,
 )
+from primacy.network.vpc import VPC, Vpc, created_by
+from primacy.ownership.rule import Owner
 from primacy.preflight.findings import Finding, Problem
+from primacy.preflight.shared_network import admits, node_networks, shut_out
 
 PER_REGION = 5  # EC2 User Guide, "Quotas for EC2 Instance Connect Endpoint"
 SSH = 22
@@ -28,6 +31,7 @@ class ConnectEndpoint:
     def __init__(self, ec2: Any, wish: dict[str, Any]) -> None:
         self._ec2 = ec2
         self._wish = wish
+        self._owner = Owner(wish["cluster"], wish["region"])
 
     def is_to_be_made(self) -> bool:
         if not self._wish.get("connect_endpoint"):
@@ -45,14 +49,13 @@ class ConnectEndpoint:
         if not here:
             return list(self._of_the_quota())
         here = [one for one in here if one["State"] in (*USABLE, CREATING)] or here
-        others = [one for one in here if not is_ours(one, self._wish["cluster"]) and one["State"] != DELETING]
+        others = [one for one in here if not is_ours(one, self._owner) and one["State"] != DELETING]
         return [problem for one in others for problem in self._of_another(one, new=new)]
 
     def _in_the_vpc(self) -> list[Endpoint]:
         vpcs = [self._wish["network"]["vpc_id"]]
         if not vpcs[0]:
-            ours = [{"Name": "tag:primacy:cluster", "Values": [self._wish["cluster"]]}]
-            vpcs = [vpc["VpcId"] for vpc in self._ec2.describe_vpcs(Filters=ours)["Vpcs"]]
+            vpcs = [vpc.id for vpc in created_by(self._ec2, VPC, self._owner)]
         return [one for vpc in vpcs for one in endpoints(self._ec2, vpc)]
 
     def _of_the_quota(self) -> Iterator[Problem]:
@@ -77,22 +80,22 @@ class ConnectEndpoint:
             remedy = f"aws ec2 modify-instance-connect-endpoint {named} --no-preserve-client-ip"
             expected = "its own address as the source, because the hosts accept SSH only from the VPC"
             yield _unusable(name, "preserves client addresses", expected, remedy)
-        elif new and not self._lets_ssh_out(groups := endpoint["SecurityGroupIds"]):
+        elif new and not self._lets_ssh_out(endpoint):
+            groups = endpoint["SecurityGroupIds"]
             remedy = (
                 f"aws ec2 authorize-security-group-egress --region {self._wish['region']} --group-id"
                 f" {groups[0]} --protocol tcp --port {SSH} --cidr {self._wish['network']['cidr']}"
             )
-            yield _unusable(name, f"{', '.join(groups)} allows no outbound SSH", "a rule for it", remedy)
+            yield _unusable(
+                name, f"{', '.join(groups)} allows no SSH to the nodes", "an outbound rule", remedy
+            )
 
-    def _lets_ssh_out(self, groups: list[str]) -> bool:
-        found = self._ec2.describe_security_groups(GroupIds=groups)["SecurityGroups"]
-        return any(
-            rule["IpProtocol"] == "-1"
-            or (rule["IpProtocol"] == "tcp" and rule["FromPort"] <= SSH <= rule["ToPort"])
-            for group in found
-            for rule in group["IpPermissionsEgress"]
-            if rule.get("IpRanges") or rule.get("PrefixListIds")  # no rule can name our groups yet
-        )
+    def _lets_ssh_out(self, endpoint: Endpoint) -> bool:
+        """No rule can name the cluster's security groups yet."""
+        found = self._ec2.describe_security_groups(GroupIds=endpoint["SecurityGroupIds"])["SecurityGroups"]
+        rules = [rule for group in found for rule in group["IpPermissionsEgress"] if admits(rule, SSH)]
+        networks = node_networks(Vpc(self._ec2, endpoint["VpcId"]), self._wish["network"])
+        return any(rule.get("PrefixListIds") for rule in rules) or not shut_out(rules, networks)
 
 
 def _unusable(name: str, value: str, expected: str, remedy: str) -> Problem:

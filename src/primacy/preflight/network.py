@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import ipaddress
-import re
 from collections.abc import Iterator
 from typing import Any
 
 from botocore.exceptions import ClientError
 
+from primacy.network.vpc import EVERYWHERE, Part
+from primacy.ownership.rule import Owner
 from primacy.preflight.findings import Finding, Problem, Unknown
-
-EVERYWHERE = "0.0.0.0/0"
 
 
 class Named:
@@ -19,7 +18,7 @@ class Named:
 
     def __init__(self, ec2: Any, wish: dict[str, Any], ours: set[str]) -> None:
         self._ec2 = ec2
-        self._cluster = wish["cluster"]
+        self._owner = Owner(wish["cluster"], wish["region"])
         self._wish = wish["network"]
         self._ours = ours
         self._here = [{"Name": "vpc-id", "Values": [self._wish["vpc_id"]]}]
@@ -80,23 +79,6 @@ class Named:
                         f"an address outside {cidr}, another CIDR block of {vpc['VpcId']}",
                         "Choose an address that no connected network uses, such as 172.16.52.1.",
                     )
-        yield from self._of_names(vpc["VpcId"])
-
-    def _of_names(self, vpc_id: str) -> Iterator[Finding]:
-        wanted = {"enableDnsSupport": "DynamoDB"}
-        if self._wish["way_out"] == "endpoints":
-            wanted["enableDnsHostnames"] = "the interface endpoint for EC2"
-        for attribute, found_by_it in wanted.items():
-            dns = self._ec2.describe_vpc_attribute(VpcId=vpc_id, Attribute=attribute)
-            if not dns[attribute[0].upper() + attribute[1:]]["Value"]:
-                option = re.sub("([A-Z])", r"-\1", attribute).lower()
-                yield Problem(
-                    "DnsOff",
-                    vpc_id,
-                    f"{attribute} is off",
-                    f"on: without it hosts cannot resolve {found_by_it}",
-                    f"aws ec2 modify-vpc-attribute --vpc-id {vpc_id} --{option}",
-                )
 
     def _of_subnets(self) -> Iterator[Finding]:
         for setting in ("private", "public"):
@@ -113,15 +95,15 @@ class Named:
                     )
 
     def _of_groups(self) -> Iterator[Finding]:
-        names = [f"{self._cluster}-{role}" for role in ("db", "app", "nat", "api", "mon")]
+        names = [f"{self._owner.cluster}-{role}" for role in ("db", "app", "nat", "api", "mon")]
         for group in self._all("describe_security_groups", "SecurityGroups"):
-            if group["GroupName"] in names and _tags(group).get("primacy:cluster") != self._cluster:
+            if group["GroupName"] in names and not self._is_own(group):
                 yield Problem(
                     "SecurityGroupTaken",
                     f"security group {group['GroupName']} ({group['GroupId']})",
                     "not created for this cluster",
                     "an unused name",
-                    "Choose another name for primacy_cluster, also in aws_ec2.yml.",
+                    "Choose another name for primacy_cluster.",
                 )
 
     def _of_tables(self) -> Iterator[Finding]:
@@ -159,7 +141,8 @@ class Named:
             for endpoint in self._wish["endpoints"]:
                 if to == EVERYWHERE or not _within(endpoint["vip"], to) or self._is_ours(route):
                     continue
-                if to == f"{endpoint['vip']}/32" and route["State"] == "active":
+                # A route to a stopped instance is a blackhole, but its cluster will need it again.
+                if to == f"{endpoint['vip']}/32" and (route["State"] == "active" or route.get("InstanceId")):
                     yield Problem(
                         "VirtualIpTaken",
                         f"virtual IP of '{endpoint['name']}'",
@@ -219,8 +202,7 @@ class Named:
                 )
         for cidr in map(ipaddress.IPv4Network, wanted):
             for subnet in self._subnets.values():
-                ours = _tags(subnet).get("primacy:cluster") == self._cluster
-                if not ours and cidr.overlaps(ipaddress.IPv4Network(subnet["CidrBlock"])):
+                if not self._is_own(subnet) and cidr.overlaps(ipaddress.IPv4Network(subnet["CidrBlock"])):
                     yield Problem(
                         "SubnetTaken",
                         f"CIDR block {cidr} of a new subnet",
@@ -254,6 +236,9 @@ class Named:
         main = [table["RouteTableId"] for link, table in links if link.get("Main")]
         return str((own + main)[0])
 
+    def _is_own(self, found: dict[str, Any]) -> bool:
+        return Part("", "", found).is_from(self._owner)
+
     def _is_ours(self, route: dict[str, Any]) -> bool:
         return route.get("NetworkInterfaceId") in self._ours
 
@@ -266,7 +251,3 @@ def _target(route: dict[str, Any]) -> str:
     """Return the ID of the route's target: a gateway, peering connection or network interface."""
     keys = ("NatGatewayId", "TransitGatewayId", "VpcPeeringConnectionId", "NetworkInterfaceId", "GatewayId")
     return next((str(route[key]) for key in keys if route.get(key)), "something else")
-
-
-def _tags(found: dict[str, Any]) -> dict[str, str]:
-    return {tag["Key"]: tag["Value"] for tag in found.get("Tags", ())}

@@ -12,6 +12,8 @@ from tests.unit.roles.region import PlayFailed, Region, empty_region
 
 from ec2_lab.api import connect_endpoints
 from primacy.controller import connect_endpoint
+from primacy.network.__main__ import run
+from primacy.ownership.rule import Owner
 from primacy.preflight.connect_endpoint import ConnectEndpoint
 from primacy.preflight.findings import Problem
 
@@ -29,9 +31,17 @@ def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Region]:
 
 
 def create(region: Region, *subnets: str) -> dict[str, Any]:
-    return connect_endpoint.create(
-        region.ec2, "primacy", region.lab.vpc, CIDR, *subnets or [region.lab.subnet]
-    )
+    owner = Owner("primacy", "eu-central-1")
+    return connect_endpoint.create(region.ec2, owner, region.lab.vpc, *subnets or [region.lab.subnet])
+
+
+def remove(region: Region) -> list[str]:
+    """Tear down the lab's network as the cluster's own, and return the IDs of what is kept."""
+    lab = region.lab
+    tags = [{"Key": "primacy:cluster", "Value": "primacy"}]
+    region.ec2.create_tags(Resources=[lab.vpc, lab.subnet, lab.table], Tags=tags)
+    request = {"vpc_id": lab.vpc, "named": [], "private": []}
+    return [one["id"] for one in run(lab.client, Owner("primacy", "eu-central-1"), "remove", request)["kept"]]
 
 
 def by_hand(region: Region, subnet: str = "", **more: object) -> str:
@@ -74,7 +84,7 @@ def test_an_endpoint_of_the_user_is_awaited_used_and_kept(
 
     assert refusals(region) == []
     assert create(region) == {"changed": False, "awaited": []}
-    assert connect_endpoint.delete(region.ec2, "primacy", region.lab.vpc) == {"changed": False, "awaited": []}
+    assert remove(region) == [region.lab.subnet, region.lab.table, region.lab.vpc]
     assert states(region.ec2) == ["create-complete"]
 
 
@@ -121,31 +131,10 @@ def test_a_failure_is_reported_and_the_next_run_tries_another_subnet(region: Reg
     assert states(region.ec2) == ["delete-complete", "create-complete"]
 
 
-@pytest.mark.playbook
-def test_teardown_stops_at_an_endpoint_of_the_user_and_goes_on_once_it_is_deleted(region: Region) -> None:
-    region.ec2.create_tags(
-        Resources=[region.lab.table], Tags=[{"Key": "primacy:cluster", "Value": "primacy"}]
-    )
-    theirs = by_hand(region)
-    settings: dict[str, Any] = {"teardown_vpc_id": region.lab.vpc, "ansible_ssh_common_args": TUNNEL}
-
-    with pytest.raises(PlayFailed, match=rf"ConnectEndpointInTheWay:\s+{theirs}"):
-        region.play("teardown", "network", **settings)
-    assert states(region.ec2) == ["create-complete"]
-
-    region.ec2.delete_instance_connect_endpoint(InstanceConnectEndpointId=theirs)
-    region.play("teardown", "network", **settings)
-    assert region.ec2.describe_vpcs()["Vpcs"] == []
-
-
-@pytest.mark.playbook
 def test_teardown_deletes_our_endpoint_after_the_inventory_has_stopped_using_it(region: Region) -> None:
-    region.ec2.create_tags(
-        Resources=[region.lab.table], Tags=[{"Key": "primacy:cluster", "Value": "primacy"}]
-    )
     create(region)
 
-    region.play("teardown", "network", teardown_vpc_id=region.lab.vpc)
+    assert remove(region) == []
 
     assert states(region.ec2) == ["delete-complete"]
     assert region.ec2.describe_vpcs()["Vpcs"] == []

@@ -9,6 +9,7 @@ import pytest
 from tests.unit.roles.region import Region, empty_region
 
 from ec2_lab.model import API_ADDRESS
+from primacy.network.vpc import Vpc
 
 pytestmark = pytest.mark.playbook
 
@@ -21,6 +22,7 @@ WISH: dict[str, Any] = {
     "primacy_vpc_cidr": "10.7.0.0/16",
     "primacy_private_cidrs": ["10.7.11.0/24", "10.7.12.0/24"],
     "primacy_public_cidrs": ["10.7.1.0/24", "10.7.2.0/24"],
+    "primacy_tags": {"team": "payments"},
     "provision_needless_groups": [],
     "provision_standing": {"instances": []},
 }
@@ -45,7 +47,9 @@ def left(region: Region) -> list[object]:
 
 def test_a_nat_gateway_and_an_interface_endpoint_lead_out_and_leave_nothing_behind(tmp_path: Path) -> None:
     with empty_region(tmp_path) as region:
-        region.play("provision", "network", "nat_gateways", "interface_endpoint", "routes", **WISH)
+        region.play(
+            "provision", "network", "nat_gateways", "interface_endpoint", "routes", "endpoints", **WISH
+        )
 
         (gateway,) = region.ec2.describe_nat_gateways()["NatGateways"]
         public = gateway["NatGatewayAddresses"][0]["PublicIp"]
@@ -55,6 +59,11 @@ def test_a_nat_gateway_and_an_interface_endpoint_lead_out_and_leave_nothing_behi
         assert sorted(kind for kind, _ in egresses) == ["internet", "nat", "nat"]
         assert {target for kind, target in egresses if kind == "nat"} == {public}
         assert {found[f"{API_ADDRESS}/32"] for found in routes} == {("service", "api")}
+        ours = [part for part in Vpc(region.ec2, vpc(region)).all() if part.creator]
+        assert {(part.tags["team"], part.tags["primacy:region"]) for part in ours} == {
+            ("payments", "eu-central-1")
+        }
+        assert region.asked("CreateTags") == [], "the creating calls have the tags"
 
         region.play("teardown", "network", teardown_vpc_id=vpc(region))
 

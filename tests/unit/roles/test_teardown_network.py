@@ -13,7 +13,7 @@ pytestmark = pytest.mark.playbook
 def test_a_vpc_goes_although_a_node_was_cut_off_in_it(tmp_path: Path) -> None:
     with empty_region(tmp_path) as region:
         ec2, tags = region.ec2, [{"Key": "primacy:cluster", "Value": "primacy"}]
-        ec2.create_tags(Resources=[region.lab.table], Tags=tags)
+        ec2.create_tags(Resources=[region.lab.vpc, region.lab.subnet, region.lab.table], Tags=tags)
         spec = [{"ResourceType": "network-acl", "Tags": tags}]
         fence = ec2.create_network_acl(VpcId=region.lab.vpc, TagSpecifications=spec)["NetworkAcl"][
             "NetworkAclId"

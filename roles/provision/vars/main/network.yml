@@ -72,38 +72,51 @@ provision_nat_interfaces: >-
   {{ dict(provision_nats | map(attribute='tags.Name')
   | zip(provision_nats | map(attribute='network_interfaces.0.network_interface_id'))) }}
 
-# Names and IDs of the route tables with a working default route, including one that an agent moved to another zone's NAT instance.
+# IDs of the route tables with a working default route, including one that an agent moved to another zone's NAT instance.
 provision_ways_out: >-
-  {%- set names = [] -%}
+  {%- set ids = [] -%}
   {%- set away = provision_standing.instances | rejectattr('state.name', 'in', ['pending', 'running'])
   | map(attribute='instance_id') | list -%}
   {%- for table in provision_tables_before.route_tables -%}
   {%- for route in table.routes if route.destination_cidr_block | default('') == '0.0.0.0/0'
   and route.state == 'active' and route.instance_id | default('') not in away
   and (provision_way_out != 'nat-gateway' or route.instance_id | default('') not in provision_nat_ids) -%}
-  {{- names.extend([table.id, table.tags.Name | default('')]) -}}
+  {{- ids.append(table.id) -}}
   {%- endfor -%}
   {%- endfor -%}
-  {{ names }}
+  {{ ids }}
+# The IDs of the cluster's own route tables, by name.
+provision_own_tables: >-
+  {%- set own = {} -%}
+  {%- for table in provision_tables_before.route_tables if table.tags['primacy:cluster'] | default('') == provision_cluster -%}
+  {{- own.update({table.tags.Name | default(''): table.id}) -}}
+  {%- endfor -%}
+  {{ own }}
 # Subnets that already have a route table, which an operator may have changed.
 provision_subnets_with_table: >-
   {{ provision_tables_before.route_tables | map(attribute='associations') | flatten
   | selectattr('subnet_id', 'defined') | map(attribute='subnet_id') }}
 
-# Per service, the nodes' route tables that lack a gateway endpoint.
-provision_tables_without: >-
-  {%- set without = {} -%}
-  {%- for service in ['dynamodb', 's3'] -%}
-  {{- without.update({service: provision_node_table_ids | difference(provision_endpoints.vpc_endpoints
-  | selectattr('service_name', 'equalto', 'com.amazonaws.' ~ provision_region ~ '.' ~ service)
-  | map(attribute='route_table_ids') | flatten)}) -}}
-  {%- endfor -%}
-  {{ without }}
-# The cluster's own gateway endpoints, by service.
-provision_own_endpoints: >-
-  {%- set own = provision_endpoints.vpc_endpoints
-  | selectattr('tags', 'contains', {'key': 'primacy:cluster', 'value': provision_cluster}) | list -%}
-  {{ dict(own | map(attribute='service_name') | map('split', '.') | map('last') | zip(own | map(attribute='vpc_endpoint_id'))) }}
+# Credentials come from instance metadata, and DynamoDB and S3 have gateway endpoints.
+provision_interface_services: >-
+  {{ ['ec2'] + (['monitoring', 'logs'] if primacy_has_cloudwatch else []) + (['sns'] if primacy_sns_topic else [])
+  + (['sts', 'sts-oidc'] if postgresql_iam_logins | default([]) else []) + (['secretsmanager'] if primacy_rotated_roles else []) }}
+provision_endpoint_urls: "{{ primacy_endpoint_urls | default({}, true) | dict2items | selectattr('value') | map(attribute='key') | list }}"
+provision_has_issuer_zones: "{{ 'sts-oidc' in provision_interface_services and 'sts_oidc' not in provision_endpoint_urls }}"
+# For the checks before anything changes: src/primacy/preflight/shared_network.py and src/primacy/ownership/network.py.
+provision_network_needs:
+  groups: "{{ provision_security_groups }}"
+  group_ids: "{{ primacy_security_group_ids }}"
+  services: "{{ provision_interface_services if provision_way_out == 'endpoints' else [] }}"
+  urls: "{{ provision_endpoint_urls }}"
+  writer_dns: "{{ primacy_writer_name }}"
+# The start of every request to src/primacy/network.
+provision_network_request:
+  cluster: "{{ provision_cluster }}"
+  region: "{{ provision_region }}"
+  vpc_id: "{{ provision_vpc.vpc.id }}"
+  check: "{{ ansible_check_mode }}"
+
 # Excludes tables that only other subnets use: those get the routes to the virtual IPs and nothing else.
 provision_node_table_ids: >-
   {{ provision_route_table_ids

@@ -1,9 +1,10 @@
 ---
+# The groups as src/primacy/network/groups.py takes them.
 provision_security_groups: >-
   {%- set wanted = [] -%}
   {%- for group in provision_all_groups | rejectattr('name', 'in', provision_needless_groups) -%}
   {%- set ports = [9100, 9187, primacy_monitor_port | int] if group.name == 'db' else [9100] -%}
-  {%- set scrapes = [{'proto': 'tcp', 'ports': ports, 'cidr_ip': provision_scrapers}] if provision_scrapers else [] -%}
+  {%- set scrapes = [{'proto': 'tcp', 'ports': ports, 'from': provision_scrapers}] if provision_scrapers else [] -%}
   {%- set partner = provision_partner_rules if group.name == 'db' else [] -%}
   {{- wanted.append(group if group.name == 'api' else group | combine({'rules': group.rules + scrapes + partner})) -}}
   {%- endfor -%}
@@ -11,8 +12,8 @@ provision_security_groups: >-
 # By address, because a rule cannot name a security group of another region.
 provision_partner_rules: >-
   {{ [{'proto': 'tcp', 'ports': [failover_agent_replication_port | default(5433) | int, provision_peer_port],
-  'cidr_ip': primacy_pair.network}] if primacy_pair | default({}) else [] }}
-# mon1's subnet, not its security group: groups are created in parallel, and deleted in any order. Scrapes also need a certificate.
+  'from': [primacy_pair.network]}] if primacy_pair | default({}) else [] }}
+# mon1's subnet, not its security group: groups are deleted in any order. Scrapes also need a certificate.
 provision_scrapers: >-
   {%- set subnet = provision_subnets | rejectattr('public') | last -%}
   {{ ([provision_vpc_cidr if subnet.id else subnet.cidr] if provision_has_prometheus else [])
@@ -26,34 +27,34 @@ provision_all_groups:
   - name: db
     description: PostgreSQL from the VPC, replication and agents among the nodes
     rules:
-      - {proto: tcp, ports: [22], cidr_ip: "{{ provision_vpc_cidr }}"}
+      - {proto: tcp, ports: [22], from: ["{{ provision_vpc_cidr }}"]}
       - proto: tcp
         ports: "{{ [postgresql_port | default(5432) | int] + ([provision_check_port | int] if provision_check_port | int else []) }}"
-        cidr_ip: "{{ [provision_vpc_cidr] | union(provision_client_networks) }}"
-      - {proto: tcp, ports: ["{{ provision_pool_port }}"], cidr_ip: "{{ [provision_vpc_cidr] | union(provision_client_networks) }}"}
+        from: "{{ [provision_vpc_cidr] | union(provision_client_networks) }}"
+      - {proto: tcp, ports: ["{{ provision_pool_port }}"], from: "{{ [provision_vpc_cidr] | union(provision_client_networks) }}"}
       - proto: tcp
         ports: "{{ [failover_agent_replication_port | default(5433) | int, provision_peer_port, primacy_monitor_port | int] }}"
-        group_name: "{{ provision_cluster }}-db"
+        from: [self]
       - proto: udp
         ports: "{{ [provision_peer_port] + ([5405] if provision_ha_stack == 'pacemaker' else []) }}" # Corosync
-        group_name: "{{ provision_cluster }}-db"
+        from: [self]
   - name: app
     description: Nothing but SSH from the VPC
-    rules: [{proto: tcp, ports: [22], cidr_ip: "{{ provision_vpc_cidr }}"}]
+    rules: [{proto: tcp, ports: [22], from: ["{{ provision_vpc_cidr }}"]}]
   - name: nat
     description: Everything the VPC sends out
-    rules: [{proto: all, cidr_ip: "{{ provision_vpc_cidr }}"}]
+    rules: [{proto: "-1", from: ["{{ provision_vpc_cidr }}"]}]
   - name: quorum
     description: The third vote of two nodes, and SSH from the VPC
     rules:
-      - {proto: tcp, ports: [22], cidr_ip: "{{ provision_vpc_cidr }}"}
-      - {proto: tcp, ports: [5403], cidr_ip: "{{ provision_vpc_cidr }}"}
+      - {proto: tcp, ports: [22], from: ["{{ provision_vpc_cidr }}"]}
+      - {proto: tcp, ports: [5403], from: ["{{ provision_vpc_cidr }}"]}
   - name: mon
     description: SSH from the VPC
-    rules: [{proto: tcp, ports: [22], cidr_ip: "{{ provision_vpc_cidr }}"}]
+    rules: [{proto: tcp, ports: [22], from: ["{{ provision_vpc_cidr }}"]}]
   - name: api
     description: EC2's interface endpoint, from the VPC
-    rules: [{proto: tcp, ports: [443], cidr_ip: "{{ provision_vpc_cidr }}"}]
+    rules: [{proto: tcp, ports: [443], from: [vpc]}] # every CIDR block, because private DNS serves the whole VPC
 
 # The security group allows every network that pg_hba.conf allows.
 provision_client_networks: >-
