@@ -11,7 +11,7 @@
   check_mode: false
   vars:
     teardown__request:
-      cluster: "{{ teardown_cluster }}"
+      cluster: "{{ teardown_cluster | string }}"
       region: "{{ teardown_region }}"
       vpc_id: "{{ item }}"
       named: "{{ [teardown_named_vpc_id] + teardown_named_ids }}"

@@ -109,7 +109,7 @@ class Dependents:
     @cached_property
     def _fixtures(self) -> dict[str, Part]:
         """The instance, gateway or endpoint that each network interface belongs to."""
-        found = {}
+        found: dict[str, Part] = {}
         for part in self.vpc.all(INSTANCE, NAT, ENDPOINT, CONNECT):
             links = part.fields.get("NetworkInterfaces") or part.fields.get("NatGatewayAddresses") or ()
             ids = [link.get("NetworkInterfaceId") for link in links]
@@ -207,7 +207,8 @@ class Dependents:
         """True if a host that can reach a gateway, an endpoint or a NAT instance may depend on it."""
         if part.kind == GATEWAY:
             return True
-        is_younger, is_cluster = _since(host) >= self._since(part), bool(host.creator)
+        is_in_ours = any(self.parts[subnet].is_from(self.owner) for subnet in _subnets(host))
+        is_younger, is_cluster = is_in_ours or _since(host) >= self._since(part), bool(host.creator)
         # Only a cluster with `primacy_way_out: endpoints` has this group.
         by_endpoints = any(group["GroupName"] == f"{host.creator}-api" for group in self.vpc.all(GROUP))
         if part.kind == CONNECT:
@@ -221,7 +222,7 @@ class Dependents:
         return by_endpoints or (not has_egress and (is_younger or is_cluster))
 
     def _since(self, part: Part) -> datetime:
-        """A NAT instance may have been restarted or replaced, so its cluster's oldest instance counts."""
+        """A NAT instance may have been replaced, so its cluster's oldest instance counts."""
         if part.kind == INSTANCE:
             return min(_since(one) for one in self.vpc.all(INSTANCE) if one.creator == part.creator)
         times = (part.fields.get(name) for name in ("CreateTime", "CreationTimestamp", "CreatedAt"))
@@ -229,8 +230,10 @@ class Dependents:
 
 
 def _since(host: Part) -> datetime:
-    since = host.fields.get("LaunchTime") or host.fields.get("Attachment", {}).get("AttachTime")
-    return _whole_seconds(since or UNKNOWN_AGE)
+    """Every start resets an instance's LaunchTime, but not the time at which its volumes were attached."""
+    links = [one.get("Ebs", {}) for one in host.fields.get("BlockDeviceMappings", ())]
+    times = [link.get("AttachTime") for link in (*links, host.fields.get("Attachment", {}))]
+    return _whole_seconds(min(filter(None, [host.fields.get("LaunchTime"), *times]), default=UNKNOWN_AGE))
 
 
 def _whole_seconds(time: datetime) -> datetime:

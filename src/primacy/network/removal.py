@@ -122,10 +122,9 @@ def _withdraw_routes(found: Dependents, doomed: Collection[Part]) -> bool:
     for table in found.vpc.all(TABLE):
         for route in table["Routes"]:
             target = next((held[name] for name in targets(route) if name in held), None)
-            if target in doomed:
-                is_spare = (
-                    target.kind != ENDPOINT and table not in doomed
-                )  # an endpoint takes its routes along
+            if target and target in doomed:
+                # An endpoint takes its routes along.
+                is_spare = target.kind != ENDPOINT and table not in doomed
             elif target:
                 is_spare = target.kind in (NAT, ENDPOINT) and not found.routes_for_others(table, target)
             else:

@@ -115,7 +115,7 @@ class SharedNetwork:
         flaws = [None if one.is_from(self._owner) else self._flaw(vpc, one, service) for one in found]
         if not flaws or not all(flaws):
             return
-        flaw = next(filter(None, flaws))
+        flaw: Finding = next(one for one in flaws if one)
         if isinstance(flaw, Problem) and any(one.is_from(self._owner) for one in vpc.all(INSTANCE)):
             flaw = Unknown(f"whether the nodes can use the {flaw.object}", f"{flaw.value}. {flaw.remedy}")
         yield flaw

@@ -1,18 +1,17 @@
-"""Clusters' networks in the lab's API, built without Ansible, with the tags of this version or of a release."""
+"""Clusters' networks in the lab's API, built without Ansible, with today's tags or a release's."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
 from typing import Any
 
-from tests.unit.ec2_lab.api_fakes import until
-from tests.unit.ec2_lab.api_lab import Lab
-
 from primacy.controller import connect_endpoint
 from primacy.network.__main__ import run
 from primacy.network.vpc import EVERYWHERE, NAT, Vpc, listed
 from primacy.ownership import network
 from primacy.ownership.rule import REGION, Owner, Standing, tag_list
+from tests.unit.ec2_lab.api_fakes import until
+from tests.unit.ec2_lab.api_lab import Lab
 
 HOME, ZONE, CIDR = "eu-central-1", "eu-central-1a", "10.7.0.0/16"
 
@@ -46,8 +45,14 @@ class Cluster:
         """Tag what the finder yields, and return the kinds of what it finds foreign."""
         request = {
             **self.named,
-            **{"public": [], "shared": [], "cidr": CIDR, "way_out": self.way_out, "isolates": True},
-            **{"private_cidrs": ["10.7.11.0/24"], "public_cidrs": ["10.7.1.0/24"], "groups": ["db"]},
+            "public": [],
+            "shared": [],
+            "cidr": CIDR,
+            "way_out": self.way_out,
+            "isolates": True,
+            "private_cidrs": ["10.7.11.0/24"],
+            "public_cidrs": ["10.7.1.0/24"],
+            "groups": ["db"],
             "services": ["ec2"] if self.way_out == "endpoints" else [],
             "connect_endpoint": True,
             **changes,
@@ -139,7 +144,7 @@ def contents(ec2: Any, vpc_id: str) -> dict[str, str]:
     }
 
 
-def their_vpc(ec2: Any) -> dict[str, str]:
+def their_vpc(ec2: Any) -> dict[str, Any]:
     """Create a VPC of somebody else, and return a cluster's settings for it."""
     vpc = ec2.create_vpc(CidrBlock=CIDR)["Vpc"]["VpcId"]
     ec2.modify_vpc_attribute(VpcId=vpc, EnableDnsHostnames={"Value": True})

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 
 from ec2_lab.api import connect_endpoints, moto_gateways
+from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 
 
 @pytest.fixture

@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from tests.contract.provisioning.neighbours import CIDR, HOME, ZONE, Cluster, contents, their_vpc
-from tests.contract.provisioning.network_lab import ec2, lab
-from tests.unit.ec2_lab.api_lab import Lab
 
 from primacy.network.vpc import ACL, GROUP, INSTANCE, SUBNET, VPC, Vpc
 from primacy.ownership.rule import tag_list
 from primacy.preflight.findings import Finding, Problem
 from primacy.preflight.shared_network import SharedNetwork
+from tests.contract.provisioning.neighbours import CIDR, HOME, ZONE, Cluster, contents, their_vpc
+from tests.contract.provisioning.network_lab import ec2, lab
+from tests.unit.ec2_lab.api_lab import Lab
 
 __all__ = ["ec2", "lab"]
 
@@ -48,7 +48,7 @@ def admitted(ec2: Any, group_id: str, port: int = 5432) -> set[str]:
 def test_a_foreign_vpc_of_the_clusters_name_is_refused_unless_the_inventory_names_it(
     lab: Lab, ec2: Any
 ) -> None:
-    named: dict[str, Any] = their_vpc(ec2)
+    named = their_vpc(ec2)
     ec2.create_tags(Resources=[named["vpc"]], Tags=tag_list({"Name": "shop"}))
     was = contents(ec2, named["vpc"])
 
@@ -136,7 +136,7 @@ def test_new_and_existing_rules_are_counted_against_the_quota(lab: Lab, ec2: Any
 
 
 def test_the_endpoints_group_admits_every_block_of_the_vpc(lab: Lab, ec2: Any) -> None:
-    named: dict[str, Any] = their_vpc(ec2)
+    named = their_vpc(ec2)
     ec2.associate_vpc_cidr_block(VpcId=named["vpc"], CidrBlock="100.64.0.0/16")
 
     shop = Cluster(lab, ec2, "shop", "endpoints", **named).build()
@@ -188,7 +188,7 @@ def with_logins(cluster: Cluster) -> bool:
 
 
 def test_an_issuers_name_points_to_the_endpoint_until_its_last_user_leaves(lab: Lab, ec2: Any) -> None:
-    named: dict[str, Any] = their_vpc(ec2)
+    named = their_vpc(ec2)
     shop, crm = (Cluster(lab, ec2, name, "endpoints", **named).build() for name in ("shop", "crm"))
     route53 = lab.client("route53")
 

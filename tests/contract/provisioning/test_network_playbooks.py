@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tests.contract.provisioning.neighbours import Cluster, contents
-from tests.unit.roles.region import ROOT, PlayFailed, Region, empty_region
 
 from primacy.network.vpc import TABLE, Vpc
 from primacy.ownership.rule import tag_list
+from tests.contract.provisioning.neighbours import Cluster, contents
+from tests.unit.roles.region import ROOT, PlayFailed, Region, empty_region
 
 pytestmark = pytest.mark.playbook
 

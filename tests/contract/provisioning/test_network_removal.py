@@ -8,9 +8,6 @@ from typing import Any
 
 import pytest
 from moto.core.utils import utcnow
-from tests.contract.provisioning.neighbours import ZONE, Cluster, contents, their_vpc
-from tests.contract.provisioning.network_lab import ec2, lab
-from tests.unit.ec2_lab.api_lab import VIP, Lab
 
 from primacy.network import removal
 from primacy.network.vpc import (
@@ -26,6 +23,9 @@ from primacy.network.vpc import (
     VPC,
     Vpc,
 )
+from tests.contract.provisioning.neighbours import ZONE, Cluster, contents, their_vpc
+from tests.contract.provisioning.network_lab import ec2, lab
+from tests.unit.ec2_lab.api_lab import VIP, Lab
 
 __all__ = ["ec2", "lab"]
 
@@ -103,7 +103,7 @@ def test_what_a_foreign_resource_in_the_clusters_vpc_needs_is_kept_and_named(
 def test_a_neighbour_keeps_its_paths_and_removes_them_as_the_last_user(
     lab: Lab, ec2: Any, way_out: str, released: str
 ) -> None:
-    named: dict[str, Any] = their_vpc(ec2)
+    named = their_vpc(ec2)
     empty = contents(ec2, named["vpc"])
     shop = Cluster(lab, ec2, "shop", way_out, is_released=released == "shop", **named).build(connect=True)
     crm = Cluster(lab, ec2, "crm", way_out, is_released=released == "crm", **named).build(connect=True)
@@ -149,7 +149,7 @@ def test_a_vpc_that_a_neighbour_names_is_deleted_by_its_creators_next_teardown(
 def test_the_last_user_finishes_after_a_crash_that_followed_the_nat_gateways_deletion(
     lab: Lab, ec2: Any
 ) -> None:
-    named: dict[str, Any] = their_vpc(ec2)
+    named = their_vpc(ec2)
     empty = contents(ec2, named["vpc"])
     shop, crm = (Cluster(lab, ec2, name, **named).build() for name in ("shop", "crm"))
     shop.tear_down()
@@ -167,7 +167,7 @@ def test_the_last_user_finishes_after_a_crash_that_followed_the_nat_gateways_del
 
 
 def test_a_cluster_that_was_built_again_keeps_what_it_had_left_to_a_neighbour(lab: Lab, ec2: Any) -> None:
-    named: dict[str, Any] = their_vpc(ec2)
+    named = their_vpc(ec2)
     shop, crm = (Cluster(lab, ec2, name, **named).build() for name in ("shop", "crm"))
     shop.tear_down()
     was = paths(shop.build())
@@ -177,9 +177,17 @@ def test_a_cluster_that_was_built_again_keeps_what_it_had_left_to_a_neighbour(la
     assert paths(shop) == was
 
 
+def test_a_host_that_came_later_keeps_the_endpoints_of_a_named_subnet(lab: Lab, ec2: Any) -> None:
+    named = their_vpc(ec2)
+    shop = Cluster(lab, ec2, "shop", "endpoints", **named).build()
+    instance(shop)
+
+    assert shop.tear_down() == sorted([ENDPOINT, GROUP])
+
+
 @pytest.mark.parametrize("way_out", ["nat-instances", "nat-gateway", "endpoints"])
 def test_a_host_that_was_there_before_the_cluster_keeps_nothing(lab: Lab, ec2: Any, way_out: str) -> None:
-    named: dict[str, Any] = their_vpc(ec2)
+    named = their_vpc(ec2)
     shop = Cluster(lab, ec2, "shop", way_out, **named)
     lab.api.engine.backend.get_instance(instance(shop)).launch_time = utcnow() - timedelta(days=1)
     was = contents(ec2, shop.vpc)

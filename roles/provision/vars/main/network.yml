@@ -88,7 +88,7 @@ provision_ways_out: >-
 # The IDs of the cluster's own route tables, by name.
 provision_own_tables: >-
   {%- set own = {} -%}
-  {%- for table in provision_tables_before.route_tables if table.tags['primacy:cluster'] | default('') == provision_cluster -%}
+  {%- for table in provision_tables_before.route_tables if table.tags['primacy:cluster'] | default('') == provision_cluster | string -%}
   {{- own.update({table.tags.Name | default(''): table.id}) -}}
   {%- endfor -%}
   {{ own }}
@@ -112,7 +112,7 @@ provision_network_needs:
   writer_dns: "{{ primacy_writer_name }}"
 # The start of every request to src/primacy/network.
 provision_network_request:
-  cluster: "{{ provision_cluster }}"
+  cluster: "{{ provision_cluster | string }}"
   region: "{{ provision_region }}"
   vpc_id: "{{ provision_vpc.vpc.id }}"
   check: "{{ ansible_check_mode }}"
