@@ -56,7 +56,7 @@ class Dependents:
 
     @cached_property
     def held(self) -> set[Part]:
-        """What this cluster may delete: its own, and what it uses of an abandoned network."""
+        """The resources that this cluster may delete: its own, and the abandoned ones that it uses."""
         every = [p for p in self.parts.values() if p.kind not in (INSTANCE, PEERING) and not _is_default(p)]
         abandoned = {part for part in every if self.is_abandoned(part) and part.kind != VPC}
         used = [part for part in abandoned if self.owner.uses(part.tags) and part.id not in self._named]

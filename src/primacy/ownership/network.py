@@ -100,7 +100,7 @@ def _needs_public_subnets(vpc: Vpc, request: Request) -> bool:
 
 
 def _reused(vpc: Vpc, request: Request) -> Iterator[Part]:
-    """Yield the existing resources that the cluster will depend on, whoever created them."""
+    """Yield the existing resources that the cluster will depend on, foreign ones included."""
     subnets = {*request["private"], *request["public"]}
     routed = {target for s in subnets for route in vpc.table_of(s)["Routes"] for target in targets(route)}
     ids = subnets | routed | set(request["shared"])
