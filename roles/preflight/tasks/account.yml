@@ -39,6 +39,7 @@
         shared: "{{ preflight_shared_route_table_ids }}"
         endpoints: "{{ preflight_endpoints }}"
         way_out: "{{ preflight_way_out }}"
+      needs: "{{ provision_network_needs | default({}) }}"
       fencing: "{{ preflight_fencing.method | default('none') }}"
       reader_balancer: "{{ primacy_has_reader_balancer | default(false) and not primacy_reader_balancer_names }}" # is to be created
       cloudwatch: "{{ primacy_has_cloudwatch | default(false) }}"

@@ -16,6 +16,8 @@ teardown_snapshot_within_s: 604800
 teardown_confirm: ""
 # IDs of the data volumes to delete permanently. All others are kept.
 teardown_data_volumes: []
+# Terminate the NAT instances even if others' egress goes through them.
+teardown_cut_egress: false
 # Also delete the cluster's log groups in CloudWatch.
 teardown_logs: false
 # Also delete the cluster's secrets in Secrets Manager.

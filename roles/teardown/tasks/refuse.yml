@@ -94,3 +94,6 @@
     filters:
       tag:primacy:cluster: "{{ teardown_cluster }}"
   register: teardown_vpcs
+
+- name: Check who else depends on the cluster's egress
+  ansible.builtin.import_tasks: egress.yml

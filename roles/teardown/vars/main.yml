@@ -1,17 +1,4 @@
 ---
-teardown_here: >-
-  {{ {'vpc-id': teardown_vpc_id}
-  | combine({'tag:primacy:cluster': teardown_cluster} if teardown_vpc_id == teardown_named_vpc_id else {}) }}
-teardown_own_subnets: "{{ teardown_subnets.subnets | rejectattr('id', 'in', teardown_named_ids) }}"
-# A route table that serves a retained subnet is kept, whatever its tags.
-teardown_used_table_ids: >-
-  {%- set used = [] -%}
-  {%- for table in teardown_tables.route_tables if teardown_vpc_id == teardown_named_vpc_id
-  and table.associations | selectattr('subnet_id', 'defined') | map(attribute='subnet_id')
-  | intersect(teardown_named_ids) -%}
-  {{- used.append(table.id) -}}
-  {%- endfor -%}
-  {{ used }}
 teardown_backup_bucket: "{{ ['primacy', teardown_cluster, teardown_caller.account, teardown_region] | join('-') }}"
 # Nodes that report themselves as primary, in the generation with the clients; another node's view may be out of date.
 teardown_primaries: >-

@@ -13,6 +13,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from primacy.preflight import backups, caller, controller, governance, instances, network, permissions
 from primacy.preflight.connect_endpoint import ConnectEndpoint
 from primacy.preflight.findings import Finding, Problem, Unknown
+from primacy.preflight.shared_network import SharedNetwork
 
 CALL_TIMEOUT_S = 8
 SERVICES = ("ec2", "iam", "service-quotas", "sts")
@@ -49,6 +50,7 @@ def look(wish: dict[str, Any]) -> dict[str, object]:
         return caller.rights(clients, wish, wanted)
 
     looks: dict[str, Callable[[], list[Finding]]] = {
+        "DNS, endpoints and rules": SharedNetwork(clients["ec2"], clients["service-quotas"], wish).look,
         "the VPC": network.Named(clients["ec2"], wish, there.interfaces()).look,
         "the image": there.image,
         "the nodes' architecture": there.architecture,
