@@ -27,6 +27,7 @@ NEW_PRIMARY_S = 60.0
 CHECK_AT_FIRST_S, CHECK_S = 2.0, 30.0
 LONGEST_BACKOFF_S = 16.0
 TIMEOUT_S = 5.0
+LOSSES, LOSSES_WITHIN_S = 3, 300.0  # a deposed primary's late call explains fewer
 
 
 class WriterRecord:
@@ -51,36 +52,55 @@ class WriterRecord:
         }
         self._may_replace = may_replace
         self._serving_since, self._due, self._backoff_s = math.inf, -math.inf, 1.0
-        self.problem = ""  # why the last check on a serving primary failed
+        self._failure = ""  # why the last check on a serving primary failed
+        self._had_it, self._taken_by = False, ""
+        self._losses: list[float] = []  # when the record was found to have left this primary
+
+    @property
+    def problem(self) -> str:
+        """Why the name may not point to this serving primary; empty if it does."""
+        if self._failure or len(self._losses) < LOSSES:
+            return self._failure
+        return (
+            f"{self._name} keeps being changed, last to {self._taken_by}. Another cluster may have the same"
+            " primacy_writer_dns"
+        )
 
     def turn(self, now: float) -> None:
         if not self._serves():
-            self._serving_since, self._due, self._backoff_s, self.problem = math.inf, -math.inf, 1.0, ""
+            self._serving_since, self._due, self._backoff_s = math.inf, -math.inf, 1.0
+            self._failure, self._had_it, self._losses = "", False, []
             return
         self._serving_since = min(self._serving_since, now)
         if now < self._due:
             return
-        before, self.problem = self.problem, self._converge()
-        if self.problem:  # Throttling and PriorRequestNotComplete ask for this; nothing else suffers from it
+        self._losses = [at for at in self._losses if now - at < LOSSES_WITHIN_S]
+        before = self.problem
+        self._failure = self._converge(now)
+        if self.problem not in ("", before):
+            self._log("writer-dns-failed", why=self.problem)
+        if self._failure:  # Throttling and PriorRequestNotComplete ask for this; nothing else suffers from it
             self._due = now + random.uniform(self._backoff_s / 2, self._backoff_s)  # noqa: S311  # jitter
             self._backoff_s = min(2 * self._backoff_s, LONGEST_BACKOFF_S)
-            if self.problem != before:
-                self._log("writer-dns-failed", why=self.problem)
         else:
             is_new = now - self._serving_since < NEW_PRIMARY_S
             self._due, self._backoff_s = now + (CHECK_AT_FIRST_S if is_new else CHECK_S), 1.0
 
-    def _converge(self) -> str:
+    def _converge(self, now: float) -> str:
         """Check the record, change it if it differs, and verify it. Returns the problem, if any."""
         try:
             found = self._read()
             addresses = {value["Value"] for value in found.get("ResourceRecords", ())}
+            had_it, self._had_it = self._had_it, self._address in addresses
+            if had_it and not self._had_it:
+                self._losses, self._taken_by = [*self._losses, now], ", ".join(sorted(addresses)) or "nothing"
             if found == self._wanted or not (self._may_replace(addresses) and self._serves()):
                 return ""
             change = {"Action": "UPSERT", "ResourceRecordSet": self._wanted}
             self._route53().change_resource_record_sets(
                 HostedZoneId=self._zone, ChangeBatch={"Changes": [change]}
             )
+            self._had_it = True
             self._log("writer-dns-changed", name=self._name, address=self._address)
             return "" if self._read() == self._wanted else f"{self._name} differs again after its change"
         except (BotoCoreError, ClientError) as error:

@@ -149,6 +149,22 @@ def test_a_late_call_of_the_deposed_primary_is_repaired(zone: Zone, at: int, wit
     assert zone.addresses() == {NAME: ["10.1.1.10"]}
 
 
+def test_a_record_that_keeps_leaving_the_primary_is_reported_until_it_stays(zone: Zone) -> None:
+    production, copy = Node(zone, "10.0.1.10"), Node(zone, "10.0.1.20")
+    production.run(0, 100)
+    zone.put(NAME, "10.0.1.11")  # once, as by a deposed primary
+    production.run(100, 200)
+    assert production.record.problem == ""
+
+    for now in range(200, 300):
+        production.record.turn(now)
+        copy.record.turn(now)
+    assert "10.0.1.20" in production.record.problem
+
+    production.run(300, 700)
+    assert production.record.problem == ""
+
+
 @pytest.mark.parametrize("refusal", ["Throttling", "PriorRequestNotComplete"])
 def test_a_refused_change_is_reported_and_repeated_with_growing_pauses(zone: Zone, refusal: str) -> None:
     node = Node(zone, "10.1.1.10")
