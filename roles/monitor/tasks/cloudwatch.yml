@@ -6,6 +6,7 @@
     chdir: "{{ role_path }}/../../src"
     argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.cloudwatch, "{{ monitor__step }}"]
     stdin: "{{ monitor__cloudwatch_wish | to_json }}"
+  environment: "{{ primacy_tag_environment }}"
   register: monitor__cloudwatch
   changed_when: monitor__cloudwatch.rc == 0 and (monitor__cloudwatch.stdout | from_json).changed | length > 0
   check_mode: false # the program has its own

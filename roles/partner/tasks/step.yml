@@ -5,6 +5,7 @@
     chdir: "{{ role_path }}/../../src"
     argv: ["{{ ansible_playbook_python }}", -m, primacy.partner, "{{ partner__step }}"]
     stdin: "{{ partner__wish | combine(partner__more | default({})) | to_json }}"
+  environment: "{{ primacy_tag_environment }}"
   check_mode: false # the program changes nothing then
   register: partner__done
   changed_when: partner__done.rc == 0 and (partner__done.stdout | from_json).changed
@@ -15,7 +16,7 @@
     msg: "{{ partner__done.stderr or partner__done.msg }}"
   when: partner__done.rc != 0
 
-- name: Report a service that does not answer
+- name: Report a service that does not answer, or a resource that is kept
   ansible.builtin.debug:
     msg: "{{ (partner__done.stdout | from_json).warning }}"
   when: "'warning' in partner__done.stdout | from_json"

@@ -4,7 +4,7 @@
   ansible.builtin.import_tasks: step.yml
   vars:
     partner__step: name
-    partner__more: {name: "{{ partner__name }}", region: "{{ primacy_region }}", vpc_id: "{{ partner__vpc_id | default('') }}"}
+    partner__more: {name: "{{ partner__name }}", vpc_id: "{{ partner__vpc_id | default('') }}"}
 
 - name: Store the zone's ID
   ansible.builtin.include_role:

@@ -30,6 +30,10 @@ partner__nodes: >-
 partner__state: >-
   {{ partner__nodes | select | map(attribute='pair_state') | select | first | default('unattached' if partner__nodes else '') }}
 partner__wish:
+  cluster: "{{ primacy_cluster }}"
+  region: "{{ primacy_region }}"
+  # The existing subnets and route tables that the inventory names.
+  named: "{{ primacy_private_subnet_ids | default([]) + primacy_shared_route_table_ids | default([]) }}"
   directory: "{{ primacy_secrets_dir | expanduser | realpath }}"
   check_mode: "{{ ansible_check_mode }}"
   partner: "{{ primacy_partner }}"

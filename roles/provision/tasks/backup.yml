@@ -15,14 +15,15 @@
       - "{{ provision_backup_bucket_name }}"
       - "{{ provision_cluster }}"
       - "{{ provision_backup_kms_key }}"
+  environment: "{{ primacy_tag_environment }}"
   register: provision_made_bucket
-  changed_when: (provision_made_bucket.stdout | from_json).changed | length > 0
+  changed_when: provision_made_bucket.rc == 0 and (provision_made_bucket.stdout | from_json).changed | length > 0
   when: provision_backup_bucket == 'create' and not ansible_check_mode
 
 - name: Allow the nodes to read and write backups, but not to delete them permanently
   amazon.aws.iam_policy:
     iam_type: role
-    iam_name: "{{ provision_cluster }}-db"
+    iam_name: "{{ primacy_iam_prefix }}-db"
     policy_name: backup
     policy_json: "{{ lookup('ansible.builtin.template', 'backup-policy.json.j2') }}"
     state: present

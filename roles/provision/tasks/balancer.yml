@@ -6,6 +6,7 @@
     argv: >-
       {{ [ansible_playbook_python, '-mprimacy.controller.reader_balancer', provision__balancer[0], provision_region, provision_cluster,
       provision_secrets_dir | expanduser | realpath] + provision__balancer[1:] | map('string') | list }}
+  environment: "{{ primacy_tag_environment }}"
   register: provision__balanced
   changed_when: provision__balanced.rc == 0 and (provision__balanced.stdout | from_json).changed | length > 0
   when: not ansible_check_mode

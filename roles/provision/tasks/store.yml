@@ -1,19 +1,18 @@
 ---
-# In check mode the module creates a change set, which needs another IAM permission and shows up in the stack's history.
-- name: Look up the lease table's stack in check mode
-  amazon.aws.cloudformation_info:
-    stack_name: primacy-store-{{ provision_store_table }}
-  register: provision_stack
-  when: ansible_check_mode
-
-# Uses CloudFormation, because amazon.aws has no module for DynamoDB tables. Clusters share one table (the partition key is the cluster's
-# name), so the table outlives the stack.
+# Clusters share one table (the partition key is the cluster's name), so a stack's tags must be merged, which amazon.aws cannot do.
 - name: Create the lease table with CloudFormation
-  amazon.aws.cloudformation:
-    stack_name: primacy-store-{{ provision_store_table }}
-    state: present
-    template_body: "{{ lookup('ansible.builtin.file', 'store.yml') }}"
-    template_parameters:
-      TableName: "{{ provision_store_table }}"
-    tags: {primacy: store}
-  when: provision_stack is skipped or provision_stack.cloudformation | length == 0
+  ansible.builtin.command:
+    chdir: "{{ role_path }}/../../src"
+    argv:
+      - "{{ ansible_playbook_python }}"
+      - -mprimacy.controller.lease_table
+      - "{{ 'check' if ansible_check_mode else 'apply' }}"
+      - "{{ provision_region }}"
+      - "{{ provision_store_table }}"
+      - "{{ provision_cluster }}"
+    stdin: "{{ lookup('ansible.builtin.file', 'store.yml') }}"
+    stdin_add_newline: false
+  environment: "{{ primacy_tag_environment }}"
+  register: provision__table
+  changed_when: provision__table.rc == 0 and (provision__table.stdout | from_json).changed | length > 0
+  check_mode: false

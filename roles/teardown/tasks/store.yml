@@ -1,5 +1,5 @@
 ---
-- name: Delete the cluster's items from the lease table
+- name: Delete the cluster's items from the lease table, and table and stack with their last user
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
     argv:
@@ -9,12 +9,10 @@
       - "{{ teardown_store_table }}"
       - "{{ teardown_cluster }}"
   register: teardown_forgotten
-  changed_when: (teardown_forgotten.stdout | from_json).changed
+  changed_when: teardown_forgotten.rc == 0 and (teardown_forgotten.stdout | from_json).changed
   when: teardown_left.volumes | length == 0 and not ansible_check_mode
 
-# Deleting the stack does not delete the table; the previous task did that if the table was empty.
-- name: Delete the lease table's stack
-  amazon.aws.cloudformation:
-    stack_name: primacy-store-{{ teardown_store_table }}
-    state: absent
-  when: teardown_forgotten is not skipped and (teardown_forgotten.stdout | from_json).table == 'gone'
+- name: Report why the lease table is kept
+  ansible.builtin.debug:
+    msg: The table {{ teardown_store_table }} was kept, because {{ (teardown_forgotten.stdout | from_json).why }}.
+  when: teardown_forgotten is not skipped and (teardown_forgotten.stdout | from_json).table == 'kept'

@@ -10,8 +10,10 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-import boto3
 from botocore.exceptions import ClientError
+
+from primacy.ownership.guard import DENIED, Taken, clients, complete_tags, refuse_foreign, unless
+from primacy.ownership.rule import Owner, Resource, Tags, tag_list, tags_from
 
 ENDED_AFTER_DAYS = 7
 RULE = {
@@ -44,15 +46,38 @@ def encryption(kms_key: str) -> dict[str, Any]:
     return {"ApplyServerSideEncryptionByDefault": how, "BucketKeyEnabled": bool(kms_key)}
 
 
-def settle(s3: Any, region: str, bucket: str, cluster: str, kms_key: str) -> Iterator[str]:
-    """Apply and yield each change. Versioning comes last, so it marks a fully configured bucket."""
+def find(s3: Any, bucket: str) -> Resource | None:
+    if not there(lambda: s3.head_bucket(Bucket=bucket)):
+        return None
+    tags = tags_from((there(lambda: s3.get_bucket_tagging(Bucket=bucket)) or {}).get("TagSet"))
+
+    def add_tags(missing: Tags) -> None:  # S3 replaces the whole set
+        s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": tag_list({**tags, **missing})})
+
+    remedy = "choose another primacy_cluster, or name a bucket in primacy_backup_bucket."
+    return Resource("bucket", bucket, tags, add_tags, remedy)
+
+
+def _create(s3: Any, region: str, bucket: str, owner: Owner) -> None:
+    """Tags in the creating call need s3:TagResource, which a released controller's policy lacks."""
+    where = {"LocationConstraint": region} if region != "us-east-1" else {}
+    tagged = where | {"Tags": tag_list(owner.tags())}
+    excuses = () if owner.custom_tags else DENIED
+    if not unless(lambda: s3.create_bucket(Bucket=bucket, CreateBucketConfiguration=tagged), *excuses):
+        s3.create_bucket(Bucket=bucket, **({"CreateBucketConfiguration": where} if where else {}))
+    if (made := find(s3, bucket)) and not owner.tags().items() <= made.tags.items():
+        made.add_tags(owner.tags())
+
+
+def settle(s3: Any, region: str, bucket: str, owner: Owner, kms_key: str) -> Iterator[str]:
+    """Apply and yield each change. Versioning comes last, so it marks a complete bucket. Raises Taken."""
     named = {"Bucket": bucket}
-    if not there(lambda: s3.head_bucket(**named)):
-        where = {"CreateBucketConfiguration": {"LocationConstraint": region}} if region != "us-east-1" else {}
-        s3.create_bucket(**named, **where)
-        tags = [{"Key": "primacy:cluster", "Value": cluster}]
-        s3.put_bucket_tagging(**named, Tagging={"TagSet": tags})
+    refuse_foreign(owner, existing := find(s3, bucket))
+    if existing is None:
+        _create(s3, region, bucket, owner)
         yield "bucket"
+    elif complete_tags(existing, owner):
+        yield "tags"
     if not there(lambda: s3.get_public_access_block(**named)):
         s3.put_public_access_block(**named, PublicAccessBlockConfiguration=PRIVATE)
         yield "public access"
@@ -84,7 +109,13 @@ def there(look: Any) -> Any:
         return None
 
 
+def main(region: str, bucket: str, cluster: str, kms_key: str) -> None:
+    owner = Owner.from_environment(cluster, region)
+    try:
+        json.dump({"changed": list(settle(clients(owner)("s3"), region, bucket, owner, kms_key))}, sys.stdout)
+    except Taken as taken:
+        sys.exit(str(taken))
+
+
 if __name__ == "__main__":
-    region, bucket, cluster, kms_key = sys.argv[1:]
-    client = boto3.client("s3", region_name=region)
-    json.dump({"changed": list(settle(client, region, bucket, cluster, kms_key))}, sys.stdout)
+    main(*sys.argv[1:])

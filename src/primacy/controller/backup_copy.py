@@ -1,26 +1,39 @@
 """Start or stop replicating the backup bucket to a second region, and print what changed.
 
-Usage: backup_copy.py REGION BUCKET JSON, with the copy's cluster, region, bucket, kms_key and role. {} stops
-replication and keeps the copy. S3 replicates only new objects, so this program copies the existing ones.
+Usage: backup_copy.py REGION BUCKET CLUSTER JSON, with `provision_backup_copy` of roles/provision. Without a
+region, it stops replication and keeps the copy. S3 replicates only new objects, so this program copies the
+existing ones.
 """
 
 from __future__ import annotations
 
+import hashlib
 import json
 import re
 import sys
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-import boto3
-from botocore.exceptions import ClientError
-
+from primacy.controller import backup_bucket, backup_role
 from primacy.controller.backup_bucket import settle, there
+from primacy.ownership.guard import (
+    DENIED,
+    Client,
+    Taken,
+    clients,
+    complete_tags,
+    is_foreign,
+    refuse_foreign,
+    unless,
+)
+from primacy.ownership.rule import CLUSTER, REGION, Owner, Resource
 
 RULE, PREFIX = "primacy-copy", "primacy/"
 REPLICATED_WITHIN = timedelta(minutes=15)  # typically
+NAME_MAX = 63
 
 
 def rule_for(copy: Mapping[str, str]) -> dict[str, Any]:
@@ -39,60 +52,112 @@ def rule_for(copy: Mapping[str, str]) -> dict[str, Any]:
     return rule
 
 
-def replicate(s3: Any, bucket: str, copy: Mapping[str, str]) -> Iterator[str]:
-    """Apply and yield each change."""
-    rules = _rules(s3, bucket, is_needed=bool(copy))
-    own = next((rule for rule in rules if rule["ID"] == RULE), None)
-    if len(rules) > bool(own) and (own or copy):
+def find_copy(client: Client, owner: Owner, bucket: str, region: str) -> tuple[str, Resource | None]:
+    """Return the name of the copy's bucket in a region, and that bucket if it exists.
+
+    The first cluster of a name gets primacy-CLUSTER-ACCOUNT-REGION-copy. For its namesakes in other regions,
+    CLUSTER is followed by their own region.
+    """
+    account = bucket.removesuffix(f"-{owner.region}").rpartition("-")[2]
+    s3, suffix = client("s3", region), f"-{account}-{region}-copy"
+    usual, second = f"primacy-{owner.cluster}{suffix}", f"primacy-{owner.cluster}-{owner.region}"
+    if len(second + suffix) > NAME_MAX:
+        digest = hashlib.sha256(second.encode()).hexdigest()[:6]
+        second = second[: NAME_MAX - len(suffix + digest)] + digest
+    second += suffix
+    # The second name may be outside the controller's policy, or belong to a cluster named shop-eu-west-1.
+    found_second = unless(lambda: backup_bucket.find(s3, second), "403")
+    if found_second and not is_foreign(found_second, owner):
+        return second, found_second
+    found = backup_bucket.find(s3, usual)
+    if found is None or found.tags.get(CLUSTER) != owner.cluster:
+        return usual, found and replace(found, remedy="choose another primacy_backup_copy_region.")
+    if not is_foreign(found, owner) and (
+        REGION in found.tags or _is_our_released_copy(client, owner, bucket, s3, usual)
+    ):
+        return usual, found
+    return second, found_second
+
+
+def _is_our_released_copy(client: Client, owner: Owner, bucket: str, other: Any, copy: str) -> bool:
+    """It has no region tag. It is ours if we replicate to it, or if nobody does and it has our backups."""
+    if destination(client("s3"), bucket) == copy:
+        return True
+    role = backup_role.name_of(owner.cluster)
+    is_unused = unless(lambda: not is_foreign(backup_role.find(client("iam"), role), owner), *DENIED)
+    return bool(is_unused) and _system(other, copy, owner) in ([], _system(client("s3"), bucket, owner))
+
+
+def destination(s3: Any, bucket: str) -> str:
+    """Return the bucket to which our rule replicates, or an empty string."""
+    rules = _replication(s3, bucket, is_needed=False).get("Rules", ())
+    return next((_destination(rule)[0] for rule in rules if rule.get("ID") == RULE), "")
+
+
+def replicate(client: Client, owner: Owner, bucket: str, copy: Mapping[str, str]) -> Iterator[str]:
+    """Apply and yield each change. Raises Taken."""
+    s3, is_wanted = client("s3"), bool(copy.get("region"))
+    refuse_foreign(owner, backup_bucket.find(s3, bucket))
+    before = _replication(s3, bucket, is_needed=is_wanted)
+    own = next((rule for rule in before.get("Rules", ()) if rule.get("ID") == RULE), None)
+    if len(before.get("Rules", ())) > bool(own) and (own or is_wanted):
         sys.exit(
             f"ReplicationOfYourOwn: the bucket {bucket} has replication rules other than {RULE}. Nothing was"
             " changed. HINT: remove them; or remove that rule and leave primacy_backup_copy_region empty."
         )
-    if copy:
-        other = boto3.client("s3", region_name=copy["region"])
-        yield from settle(other, copy["region"], copy["bucket"], copy["cluster"], copy["kms_key"])
-        wanted = rule_for(copy)
-        is_new = own is None or _destination(own) != _destination(wanted)
-        if is_new:
-            _refuse_other_system(s3, bucket, other, copy)
-            configuration = {"Role": copy["role"], "Rules": [wanted]}
-            s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration=configuration)
-            yield "replication"
-        yield from _catch_up(s3, bucket, other, copy["bucket"], timedelta() if is_new else REPLICATED_WITHIN)
+    if is_wanted:
+        yield from _start(client, owner, bucket, copy, before)
     elif own:
-        if found := there(lambda: s3.head_bucket(Bucket=_destination(own)[0])):
-            region = found["ResponseMetadata"]["HTTPHeaders"]["x-amz-bucket-region"]
-            other = boto3.client("s3", region_name=region)
-            yield from _catch_up(s3, bucket, other, _destination(own)[0], timedelta())
+        name = _destination(own)[0]
+        if found := there(lambda: s3.head_bucket(Bucket=name)):
+            other = client("s3", found["ResponseMetadata"]["HTTPHeaders"]["x-amz-bucket-region"])
+            if not is_foreign(kept := backup_bucket.find(other, name), owner):
+                complete_tags(kept, owner)  # without the rule, nothing else shows whose a released copy is
+                yield from _catch_up(s3, bucket, other, name, timedelta())
+        # The rule goes last, because it names the role.
+        yield from backup_role.delete(client("iam"), owner, before["Role"].rpartition("/")[2])
         s3.delete_bucket_replication(Bucket=bucket)
         yield "replication ended"
 
 
-def _refuse_other_system(s3: Any, bucket: str, other: Any, copy: Mapping[str, str]) -> None:
-    """Exit if the copy holds another system's backups: their WAL file names would collide."""
-
-    def system(client: Any, name: str) -> list[bytes]:
-        found = there(
-            lambda: client.get_object(Bucket=name, Key=f"{PREFIX}backup/{copy['cluster']}/backup.info")
-        )
-        return re.findall(rb"^db-system-id=(\d+)", found["Body"].read(), re.MULTILINE) if found else []
-
-    if system(other, copy["bucket"]) not in ([], system(s3, bucket)):
-        sys.exit(
-            f"BackupsOfAnotherCluster: the bucket {copy['bucket']} has the backups of an earlier cluster of"
+def _start(
+    client: Client, owner: Owner, bucket: str, copy: Mapping[str, str], before: Mapping[str, Any]
+) -> Iterator[str]:
+    s3, other, iam = client("s3"), client("s3", copy["region"]), client("iam")
+    name, found = find_copy(client, owner, bucket, copy["region"])
+    copy, role = {**copy, "bucket": name}, backup_role.name_of(copy["iam_prefix"])
+    refuse_foreign(owner, found, backup_role.find(iam, role))
+    wanted = rule_for(copy)
+    is_new = [_destination(rule) for rule in before.get("Rules", ())] != [_destination(wanted)]
+    if is_new and _system(other, name, owner) not in ([], _system(s3, bucket, owner)):
+        sys.exit(  # their WAL file names would collide
+            f"BackupsOfAnotherCluster: the bucket {name} has the backups of an earlier cluster of"
             f" this name. HINT: if they are no longer needed, delete its backup/ and archive/."
         )
+    yield from settle(other, copy["region"], name, owner, copy["kms_key"])
+    source = {"bucket": bucket, "region": owner.region, "kms_key": copy["source_kms_key"]}
+    yield from backup_role.settle(iam, owner, copy, backup_role.policy_for(source, copy))
+    arn = iam.get_role(RoleName=role)["Role"]["Arn"]
+    if is_new or before["Role"] != arn:
+        if (former := before.get("Role", arn).rpartition("/")[2]) != role:
+            yield from backup_role.delete(iam, owner, former)
+        s3.put_bucket_replication(Bucket=bucket, ReplicationConfiguration={"Role": arn, "Rules": [wanted]})
+        is_new = True
+        yield "replication"
+    yield from _catch_up(s3, bucket, other, name, timedelta() if is_new else REPLICATED_WITHIN)
 
 
-def _rules(s3: Any, bucket: str, is_needed: bool) -> list[dict[str, Any]]:
-    """Return the replication rules. A controller that uses no copy needs no permission to read them."""
-    try:
-        found = there(lambda: s3.get_bucket_replication(Bucket=bucket))
-    except ClientError as error:
-        if is_needed or error.response["Error"]["Code"] != "AccessDenied":
-            raise
-        return []
-    return list(found["ReplicationConfiguration"]["Rules"]) if found else []
+def _system(s3: Any, bucket: str, owner: Owner) -> list[bytes]:
+    """Return the system identifier of the cluster's backups in a bucket, as a list of one or none."""
+    found = there(lambda: s3.get_object(Bucket=bucket, Key=f"{PREFIX}backup/{owner.cluster}/backup.info"))
+    return re.findall(rb"^db-system-id=(\d+)", found["Body"].read(), re.MULTILINE) if found else []
+
+
+def _replication(s3: Any, bucket: str, is_needed: bool) -> dict[str, Any]:
+    """Return the replication's Role and Rules. A controller that uses no copy needs no permission for it."""
+    excuses = () if is_needed else DENIED
+    found = unless(lambda: there(lambda: s3.get_bucket_replication(Bucket=bucket)), *excuses)
+    return dict(found["ReplicationConfiguration"]) if found else {}
 
 
 def _destination(rule: Mapping[str, Any]) -> tuple[str, str]:
@@ -125,7 +190,13 @@ def _objects(s3: Any, bucket: str) -> dict[str, datetime]:
     return {found["Key"]: found["LastModified"] for page in pages for found in page.get("Contents", ())}
 
 
+def main(region: str, bucket: str, cluster: str, copy: str) -> None:
+    owner = Owner.from_environment(cluster, region)
+    try:
+        json.dump({"changed": list(replicate(clients(owner), owner, bucket, json.loads(copy)))}, sys.stdout)
+    except Taken as taken:
+        sys.exit(str(taken))
+
+
 if __name__ == "__main__":
-    source_region, source, wanted_copy = sys.argv[1:]
-    changed = replicate(boto3.client("s3", region_name=source_region), source, json.loads(wanted_copy))
-    json.dump({"changed": list(changed)}, sys.stdout)
+    main(*sys.argv[1:])

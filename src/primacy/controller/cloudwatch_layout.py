@@ -106,7 +106,7 @@ def dashboard(
     cluster: str, region: str, nodes: Sequence[str], alarm_arns: Sequence[str], has_partner: bool = False
 ) -> Json:
     """Return the dashboard's body. CloudWatch places widgets without coordinates in their order."""
-    widgets = [_widget("alarm", GRID_WIDTH, 3, title=f"Alarms of {cluster}", alarms=list(alarm_arns))]
+    widgets = [_widget("alarm", GRID_WIDTH, 3, title=_title(cluster), alarms=list(alarm_arns))]
     for title, metrics in (_GRAPHS | (_OF_PAIR if has_partner else {})).items():
         lines = [line for metric in metrics for line in _lines(metric, cluster, nodes)]
         stat = "Minimum" if "Serving" in metrics else "Maximum"  # or a failover would not show
@@ -119,6 +119,16 @@ def dashboard(
         )
         widgets.append(_widget("log", GRID_WIDTH, 6, title=title, region=region, query=query, view="table"))
     return {"widgets": widgets}
+
+
+def is_dashboard_of(body: Json, cluster: str) -> bool:
+    """True if the body has the alarm widget with which `dashboard` begins."""
+    found = ((one.get("type"), one.get("properties", {}).get("title")) for one in body.get("widgets", ()))
+    return ("alarm", _title(cluster)) in found
+
+
+def _title(cluster: str) -> str:
+    return f"Alarms of {cluster}"
 
 
 def _widget(kind: str, width: int, height: int, **properties: object) -> Json:

@@ -1,6 +1,7 @@
-"""Delete one cluster's items from the DynamoDB table, and the table itself if no other cluster uses it.
+"""Delete one cluster's items from the lease table, and table and stack if no other cluster uses them.
 
-Usage: forget_cluster.py REGION TABLE CLUSTER. Prints {"changed", "items", "table": "kept" | "gone"}.
+Usage: forget_cluster.py REGION TABLE CLUSTER. Prints {"changed", "items", "table": "kept" | "gone"}, and
+`why` a table is kept.
 """
 
 from __future__ import annotations
@@ -9,25 +10,39 @@ import json
 import sys
 from typing import Any
 
-import boto3
+from primacy.controller import lease_table
+from primacy.ownership.guard import DENIED, Client, clients, is_foreign, unless
+from primacy.ownership.rule import Owner
 
 
-def forget(client: Any, table: str, cluster: str) -> dict[str, object]:
-    """Delete the cluster's items. The table is kept if it holds any others."""
-    try:
-        items = _keys_of(client, table, cluster) + _keys_of_later_generations(client, table, cluster)
+def forget(client: Client, name: str, owner: Owner) -> dict[str, object]:
+    """A cluster uses the table while it has its tag or any item in it; releases wrote no tags."""
+    dynamodb, (table, stack), items = client("dynamodb"), lease_table.find(client, name), []
+    if is_foreign(table, owner):
+        return {"changed": False, "items": 0, "table": "kept", "why": "Primacy did not create it"}
+    if table:
+        items = _keys_of(dynamodb, name, owner.cluster)
+        items += _keys_of_later_generations(dynamodb, name, owner.cluster)
         for key in items:
-            client.delete_item(TableName=table, Key=key)
-        others = client.scan(TableName=table, Limit=1, ConsistentRead=True)
-        if others["Items"] or "LastEvaluatedKey" in others:
-            return {"changed": bool(items), "items": len(items), "table": "kept"}
-        client.update_table(TableName=table, DeletionProtectionEnabled=False)
-        client.get_waiter("table_exists").wait(TableName=table, WaiterConfig={"Delay": 1})
-        client.delete_table(TableName=table)
-        client.get_waiter("table_not_exists").wait(TableName=table, WaiterConfig={"Delay": 1})
-    except client.exceptions.ResourceNotFoundException:
-        return {"changed": False, "items": 0, "table": "gone"}
-    return {"changed": True, "items": len(items), "table": "gone"}
+            dynamodb.delete_item(TableName=name, Key=key)
+        others = dynamodb.scan(TableName=name, Limit=1, ConsistentRead=True)
+        if (users := owner.other_users(table.tags)) or others["Items"] or "LastEvaluatedKey" in others:
+            changed = owner.uses(table.tags) and _untag(dynamodb, name, owner)
+            why = f"it is still used by {', '.join(users) or 'other clusters'}"
+            return {"changed": changed or bool(items), "items": len(items), "table": "kept", "why": why}
+        dynamodb.update_table(TableName=name, DeletionProtectionEnabled=False)
+        dynamodb.get_waiter("table_exists").wait(TableName=name, WaiterConfig={"Delay": 1})
+        dynamodb.delete_table(TableName=name)
+        dynamodb.get_waiter("table_not_exists").wait(TableName=name, WaiterConfig={"Delay": 1})
+    if has_stack := stack is not None and not is_foreign(stack, owner):
+        lease_table.delete_stack(client("cloudformation"), name)
+    return {"changed": bool(table) or has_stack, "items": len(items), "table": "gone"}
+
+
+def _untag(dynamodb: Any, name: str, owner: Owner) -> bool:
+    """A released controller's policy does not allow this; the tag then only keeps an empty table."""
+    tag = {"ResourceArn": lease_table.table_tags(dynamodb, name)[0], "TagKeys": list(owner.user_tag())}
+    return unless(lambda: dynamodb.untag_resource(**tag), *DENIED) is not None
 
 
 def _keys_of(client: Any, table: str, cluster: str) -> list[dict[str, Any]]:
@@ -55,5 +70,6 @@ def _keys_of_later_generations(client: Any, table: str, cluster: str) -> list[di
 
 
 if __name__ == "__main__":
-    region, table, cluster = sys.argv[1:]
-    print(json.dumps(forget(boto3.client("dynamodb", region_name=region), table, cluster)))
+    region, table_name, cluster_name = sys.argv[1:]
+    leaving = Owner(cluster_name, region)
+    print(json.dumps(forget(clients(leaving), table_name, leaving)))

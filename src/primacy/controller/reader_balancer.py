@@ -18,7 +18,8 @@ import json
 import re
 import sys
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -26,7 +27,8 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-from primacy.controller.connect_endpoint import TAG
+from primacy.ownership.guard import is_foreign, is_ours, objection, unless
+from primacy.ownership.rule import Owner, Resource, tag_list, tags_from
 from primacy.secret_store.directory import write
 
 STEP_S, PATIENCE_S = 2.0, 600.0
@@ -45,7 +47,12 @@ GROUP_ATTRIBUTES = {
     "target_health_state.unhealthy.connection_termination.enabled": "false",
     "target_health_state.unhealthy.draining_interval_seconds": "360000",
 }
-BALANCER_ATTRIBUTES = {"load_balancing.cross_zone.enabled": "true"}
+BALANCER_ATTRIBUTES = {
+    "load_balancing.cross_zone.enabled": "true",
+    # A client then uses one address. Through two, sessions with the same source port could meet on a node.
+    "dns_record.client_routing_policy": "availability_zone_affinity",
+}
+KINDS = {"TargetGroup": "target group", "LoadBalancer": "load balancer"}
 
 
 def name_of(cluster: str) -> str:
@@ -54,17 +61,46 @@ def name_of(cluster: str) -> str:
     return re.sub(r"[^A-Za-z0-9]+", "-", f"reader-{cluster[:16]}-{digest}")
 
 
+def resources(elb: Any, owner: Owner) -> Iterator[Resource]:
+    """Yield the target group, the balancer and its listeners. Those of a release have no tags."""
+    for kind in KINDS:
+        found, resource = _look_up(elb, kind, name_of(owner.cluster))
+        yield from [resource] if resource else []
+        if found and kind == "LoadBalancer" and is_ours(resource, owner):
+            for listener in elb.describe_listeners(LoadBalancerArn=found["LoadBalancerArn"])["Listeners"]:
+                one = _resource(elb, "listener", listener["ListenerArn"])
+                yield replace(one, implied_tags=owner.tags())
+
+
+def _look_up(elb: Any, kind: str, name: str) -> tuple[dict[str, Any] | None, Resource | None]:
+    describe = elb.describe_target_groups if kind == "TargetGroup" else elb.describe_load_balancers
+    listed = unless(lambda: describe(Names=[name]), f"{kind}NotFound")
+    found = listed[f"{kind}s"][0] if listed else None
+    return found, _resource(elb, KINDS[kind], found[f"{kind}Arn"]) if found else None
+
+
+def _resource(elb: Any, kind: str, arn: str) -> Resource:
+    return Resource(
+        kind,
+        arn,
+        tags_from(elb.describe_tags(ResourceArns=[arn])["TagDescriptions"][0].get("Tags")),
+        lambda tags: elb.add_tags(ResourceArns=[arn], Tags=tag_list(tags)),
+        "choose another primacy_cluster, or set primacy_reader_balancer: false.",
+    )
+
+
 class ReaderBalancer:
     """A cluster's balancer. Every method can be repeated after an interruption."""
 
     def __init__(self, elb: Any, ec2: Any, cluster: str, secrets_dir: Path) -> None:
-        self._elb, self._ec2, self._cluster, self._name = elb, ec2, cluster, name_of(cluster)
+        self._elb, self._ec2, self._name = elb, ec2, name_of(cluster)
+        self._owner = Owner.from_environment(cluster, elb.meta.region_name)
         self._record = secrets_dir / "reader-balancer"
         self.changed: list[str] = []
 
     def create(self, vpc_id: str, port: str, check_port: str, *subnets: str) -> None:
         """Start to create the balancer, without targets. AWS takes a few minutes to activate it."""
-        elb, named = self._elb, {"Name": self._name, "Tags": [{"Key": TAG, "Value": self._cluster}]}
+        elb, named = self._elb, {"Name": self._name, "Tags": tag_list(self._owner.tags())}
         group, balancer = self._find("TargetGroup"), self._find("LoadBalancer")
         if not self._record.exists():
             write(self._record, b"")
@@ -91,9 +127,8 @@ class ReaderBalancer:
         self._set_attributes("load_balancer", of_balancer, BALANCER_ATTRIBUTES)
         if all(one["Port"] != int(port) for one in elb.describe_listeners(**of_balancer)["Listeners"]):
             forward = [{"Type": "forward", **of_group}]
-            self._change(
-                elb.create_listener, **of_balancer, Protocol="TCP", Port=int(port), DefaultActions=forward
-            )
+            listener = {"Protocol": "TCP", "Port": int(port), "DefaultActions": forward}
+            self._change(elb.create_listener, **of_balancer, **listener, Tags=named["Tags"])
         if self._record.read_text() != balancer["DNSName"]:
             write(self._record, balancer["DNSName"].encode())
             self.changed.append("record")
@@ -128,8 +163,9 @@ class ReaderBalancer:
 
     def delete(self) -> None:
         """Delete the balancer, and wait until its interfaces no longer block the subnets' deletion."""
-        group, balancer = self._find("TargetGroup"), self._find("LoadBalancer")
-        if balancer:
+        (group, of_group), (balancer, of_balancer) = (_look_up(self._elb, k, self._name) for k in KINDS)
+        has_namesake = is_foreign(of_balancer, self._owner)
+        if balancer and not has_namesake:
             self._change(self._elb.delete_load_balancer, LoadBalancerArn=balancer["LoadBalancerArn"])
 
         def interfaces() -> str:
@@ -137,28 +173,17 @@ class ReaderBalancer:
             found = self._ec2.describe_network_interfaces(Filters=ours)["NetworkInterfaces"]
             return ", ".join(f"its interface {one['NetworkInterfaceId']} remains" for one in found)
 
-        self._wait(interfaces, "run")
-        if group:
+        if not has_namesake:
+            self._wait(interfaces, "run")
+        if group and is_ours(of_group, self._owner):
             self._change(self._elb.delete_target_group, TargetGroupArn=group["TargetGroupArn"])
         self._record.unlink(missing_ok=True)
 
     def _find(self, kind: str) -> dict[str, Any] | None:
-        """Return the LoadBalancer or TargetGroup, if it exists. Exits if it is not this cluster's."""
-        elb = self._elb
-        describe = elb.describe_target_groups if kind == "TargetGroup" else elb.describe_load_balancers
-        try:
-            found: dict[str, Any] = describe(Names=[self._name])[f"{kind}s"][0]
-        except ClientError as error:
-            if error.response["Error"]["Code"] != f"{kind}NotFound":
-                raise
-            return None
-        arn = found[f"{kind}Arn"]
-        tags = elb.describe_tags(ResourceArns=[arn])["TagDescriptions"][0].get("Tags", ())
-        if {"Key": TAG, "Value": self._cluster} not in tags:
-            raise SystemExit(
-                f"BalancerNameTaken: {arn} lacks the tag {TAG}={self._cluster}, so it was left as it is."
-                " HINT: delete it, or add the tag if it belongs to this cluster."
-            )
+        """Return the LoadBalancer or TargetGroup, if it exists. Exits if it is foreign."""
+        found, resource = _look_up(self._elb, kind, self._name)
+        if resource and is_foreign(resource, self._owner):
+            raise SystemExit("BalancerNameTaken: {} HINT: {}".format(*objection(resource, self._owner)))
         return found
 
     def _states(self, group: Mapping[str, Any]) -> dict[str, str]:

@@ -4,21 +4,20 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from ipaddress import ip_network
 from typing import Any
 
 from botocore.exceptions import ClientError
 
 from primacy.controller.read_cluster import instances, tag
-from primacy.partner import Refused
+from primacy.ownership.rule import tag_list
+from primacy.partner import Refused, peering
 from primacy.partner.description import Description
+from primacy.partner.peering import Json, Side
 
-TAG = "primacy:pair"
 ALIVE = ["initiating-request", "pending-acceptance", "provisioning", "active"]
 ACTIVE_WITHIN_S = 120
-
-
-def pair_name(own: Description, other: Description) -> str:
-    return "+".join(sorted((own["cluster"], other["cluster"])))
+GATEWAYS = ("TransitGatewayId", "CoreNetworkArn", "LocalGatewayId", "GatewayId", "NetworkInterfaceId")
 
 
 def nodes(ec2: Any, cluster: str) -> dict[str, Any]:
@@ -55,40 +54,100 @@ def peerings(ec2: Any, vpc_id: str, other_vpc_id: str) -> list[dict[str, Any]]:
     ]
 
 
-def connect(ec2: Any, far_ec2: Any, own: Description, other: Description, tables: Sequence[str]) -> list[str]:
-    """Route the partner's network in these tables, and return what changed.
+def named_tables(ec2: Any, named: Sequence[str]) -> list[Json]:
+    """Return these route tables, and those that these subnets use."""
 
-    A working route is kept, also one through a transit gateway or a peering connection of the user's.
+    def tables(**filters: list[str]) -> list[Json]:
+        asked = [{"Name": name, "Values": values} for name, values in filters.items()]
+        return list(ec2.describe_route_tables(Filters=asked)["RouteTables"])
+
+    subnets, ids = ([one for one in named if one.startswith(kind)] for kind in ("subnet-", "rtb-"))
+    found = tables(**{"route-table-id": ids}) if ids else []
+    found += tables(**{"association.subnet-id": subnets}) if subnets else []
+    if rest := set(subnets) - {one.get("SubnetId") for table in found for one in table["Associations"]}:
+        for subnet in ec2.describe_subnets(Filters=[{"Name": "subnet-id", "Values": sorted(rest)}])[
+            "Subnets"
+        ][:1]:
+            found += tables(**{"vpc-id": [subnet["VpcId"]], "association.main": ["true"]})
+    return found
+
+
+def unrouted(tables: Sequence[Json], cidr: str, via: str) -> list[Json]:
+    """Return the tables that need a route to the peering. Raises Refused if `via` has yet to choose.
+
+    A working route for exactly this network is kept, whatever its target. A wider one to a gateway may or
+    may not reach the partner, and a route to the peering would bypass it, and any firewall behind it.
     """
+    lacking = [table for table in tables if _route(table, cidr).get("State") != "active"]
+    for table in lacking:
+        name, (wider, gateway) = table["RouteTableId"], _covering(table, cidr)
+        if gateway and not via:
+            raise Refused(
+                f"the route table {name} sends {wider}, and so the partner's {cidr}, to {gateway}",
+                "in both inventories, add `via: gateway` to primacy_partner if that reaches the partner, or"
+                " `via: peering` to bypass it for all subnets of that table",
+            )
+        if via == "gateway" and (not gateway or _route(table, cidr)):
+            raise Refused(
+                f"primacy_partner has `via: gateway`, but the route table {name} cannot reach {cidr}",
+                "add a working route, or write `via: peering`",
+            )
+    return [] if via == "gateway" else lacking
+
+
+def _covering(table: Json, cidr: str) -> tuple[str, str]:
+    """Return the destination and the gateway of the narrowest route that contains the network, if any."""
+    routes = {
+        ip_network(route["DestinationCidrBlock"]): route
+        for route in table["Routes"]
+        if route.get("State") == "active" and route.get("DestinationCidrBlock")
+    }
+    wider = [
+        one for one in routes if one.overlaps(ip_network(cidr)) and one.prefixlen < ip_network(cidr).prefixlen
+    ]
+    if not wider:
+        return "", ""
+    narrowest = max(wider, key=lambda one: one.prefixlen)
+    kind, target = next(((k, routes[narrowest][k]) for k in GATEWAYS if routes[narrowest].get(k)), ("", ""))
+    is_egress = target.startswith("igw-") or (kind == "NetworkInterfaceId" and narrowest.prefixlen == 0)
+    return str(narrowest), "" if is_egress else target
+
+
+def connect(near: Side, far: Side, cidr: str, tables: Sequence[str], via: str = "") -> list[str]:
+    """Route the partner's network in these tables, and return what changed. Raises Refused."""
+    ec2 = near.ec2
     found = ec2.describe_route_tables(RouteTableIds=list(tables))["RouteTables"]
-    routes = {table["RouteTableId"]: _route(table, other["network"]) for table in found}
-    changed = [table for table, route in routes.items() if route.get("State") != "active"]
-    peering = _peer(ec2, far_ec2, own, other) if changed else ""
-    for table in changed:
-        (ec2.replace_route if routes[table] else ec2.create_route)(
-            RouteTableId=table, DestinationCidrBlock=other["network"], VpcPeeringConnectionId=peering
+    lacking = unrouted(found, cidr, via)
+    alive = next(iter(peerings(ec2, near.vpc_id, far.vpc_id)), None)
+    name = _peer(near, far, alive) if lacking else (alive or {}).get("VpcPeeringConnectionId", "")
+    routed = [t for t in found if t in lacking or _route(t, cidr).get("VpcPeeringConnectionId") == name]
+    # The tags come first, so that an interrupted run leaves no route that seems to be somebody else's.
+    is_tagged = routed and peering.record_use(near, far, name, [table["RouteTableId"] for table in routed])
+    for table in lacking:
+        (ec2.replace_route if _route(table, cidr) else ec2.create_route)(
+            RouteTableId=table["RouteTableId"], DestinationCidrBlock=cidr, VpcPeeringConnectionId=name
         )
-    return changed
+    return [table["RouteTableId"] for table in lacking] + [name] * bool(is_tagged)
 
 
-def _route(table: dict[str, Any], cidr: str) -> dict[str, Any]:
+def _route(table: Json, cidr: str) -> Json:
     return next((route for route in table["Routes"] if route.get("DestinationCidrBlock") == cidr), {})
 
 
-def _peer(ec2: Any, far_ec2: Any, own: Description, other: Description) -> str:
+def _peer(near: Side, far: Side, found: Json | None) -> str:
     """Return the ID of an active peering connection, after requesting and accepting one if necessary."""
-    tags = [{"Key": TAG, "Value": pair_name(own, other)}]
-    peering = (
-        next(iter(peerings(ec2, own["vpc_id"], other["vpc_id"])), None)
+    ec2, tags = near.ec2, tag_list(near.owner.shared_tags() | peering.MARK)
+    found = (
+        found
         or ec2.create_vpc_peering_connection(
-            VpcId=own["vpc_id"],
-            PeerVpcId=other["vpc_id"],
-            PeerRegion=other["region"],
+            VpcId=near.vpc_id,
+            PeerVpcId=far.vpc_id,
+            PeerRegion=far.owner.region,
             TagSpecifications=[{"ResourceType": "vpc-peering-connection", "Tags": tags}],
         )["VpcPeeringConnection"]
     )
-    name, status = str(peering["VpcPeeringConnectionId"]), peering["Status"]
-    accepter = ec2 if peering["AccepterVpcInfo"]["VpcId"] == own["vpc_id"] else far_ec2
+    name, status = str(found["VpcPeeringConnectionId"]), found["Status"]
+    accepter = ec2 if found["AccepterVpcInfo"]["VpcId"] == near.vpc_id else far.ec2
     deadline = time.monotonic() + ACTIVE_WITHIN_S
     while status["Code"] != "active":
         if status["Code"] not in ALIVE or time.monotonic() > deadline:
@@ -99,25 +158,22 @@ def _peer(ec2: Any, far_ec2: Any, own: Description, other: Description) -> str:
         try:
             if status["Code"] == "pending-acceptance":
                 accepter.accept_vpc_peering_connection(VpcPeeringConnectionId=name)
-            (peering,) = ec2.describe_vpc_peering_connections(VpcPeeringConnectionIds=[name])[
-                "VpcPeeringConnections"
-            ]
-            status = peering["Status"]
+            told = ec2.describe_vpc_peering_connections(VpcPeeringConnectionIds=[name])
+            status = told["VpcPeeringConnections"][0]["Status"]
         except ClientError as error:  # each region learns of a change a little later
             if not error.response["Error"]["Code"].endswith(("NotFound", "InvalidStateTransition")):
                 raise
         time.sleep(0 if status["Code"] == "active" else 1)
-    if accepter is far_ec2 and tag(peering, TAG):  # tags are per region
-        far_ec2.create_tags(Resources=[name], Tags=tags)
     return name
 
 
-def disconnect(ec2: Any, own: Description, other: Description, client_cidrs: Sequence[str]) -> list[str]:
-    """Delete the partner's security group rules, and Primacy's peering with its routes. Returns their IDs."""
-    in_vpc, cidr, changed = {"Name": "vpc-id", "Values": [own["vpc_id"]]}, other["network"], []
-    named = {"Name": "group-name", "Values": [f"{own['cluster']}-db"]}
+def revoke(near: Side, own: Description, cidr: str, client_cidrs: Sequence[str]) -> list[str]:
+    """Delete the partner's rules from the nodes' security group. Returns its ID if there were any."""
+    ec2, changed = near.ec2, []
     of_nodes = {own["equal"][f"failover_agent_{kind}_port"] for kind in ("replication", "peer")}
-    for group in ec2.describe_security_groups(Filters=[in_vpc, named])["SecurityGroups"]:
+    for group in near.listed("security_groups", "SecurityGroups"):
+        if group["GroupName"] != f"{own['cluster']}-db" or not near.owns(group):
+            continue
         rules = [
             {key: rule[key] for key in ("IpProtocol", "FromPort", "ToPort")}
             | {"IpRanges": [{"CidrIp": cidr}]}
@@ -128,13 +184,24 @@ def disconnect(ec2: Any, own: Description, other: Description, client_cidrs: Seq
         if rules:
             ec2.revoke_security_group_ingress(GroupId=group["GroupId"], IpPermissions=rules)
             changed.append(group["GroupId"])
-    alive = peerings(ec2, own["vpc_id"], other["vpc_id"])
-    users = {one["VpcPeeringConnectionId"] for one in alive if not tag(one, TAG)}
-    for table in ec2.describe_route_tables(Filters=[in_vpc])["RouteTables"]:
-        if _route(table, cidr).get("VpcPeeringConnectionId") not in (None, *users):
-            ec2.delete_route(RouteTableId=table["RouteTableId"], DestinationCidrBlock=cidr)
-            changed.append(table["RouteTableId"])
-    for name in {one["VpcPeeringConnectionId"] for one in alive} - users:
-        ec2.delete_vpc_peering_connection(VpcPeeringConnectionId=name)
-        changed.append(name)
     return changed
+
+
+def disconnect(near: Side, far: Side, cidr: str, named: Sequence[str]) -> tuple[list[str], str]:
+    """Leave the peering, and delete our routes to one that is gone. Returns what changed, and what stays."""
+    ids = [table["RouteTableId"] for table in named_tables(near.ec2, named)]
+    alive = [one["VpcPeeringConnectionId"] for one in peerings(near.ec2, near.vpc_id, far.vpc_id)]
+    changed, why = peering.leave(near, far, alive[0], cidr, ids) if alive else ([], "")
+    for table in near.listed("route_tables", "RouteTables"):
+        name, route = table["RouteTableId"], _route(table, cidr)
+        if (
+            (dead := route.get("VpcPeeringConnectionId"))
+            and route["State"] == "blackhole"
+            and dead not in alive
+        ):
+            tags = near.tags(dead)  # AWS forgets a deleted peering after two hours
+            is_named = name in ids and (not tags or peering.is_primacys(tags))
+            if near.owns(table) or is_named or peering.ROUTE + name in tags:
+                near.ec2.delete_route(RouteTableId=name, DestinationCidrBlock=cidr)
+                changed.append(name)
+    return changed, why and f"The peering connection {alive[0]} was kept, because {why}."

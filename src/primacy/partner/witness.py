@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-USER = "primacy:used-by:"
+from primacy.controller.lease_table import table_tags
+from primacy.ownership.guard import is_foreign, refuse_foreign
+from primacy.ownership.rule import RELEASED_USER, USER, Owner, Resource, Tags, tag_list
+
 EACH_SECOND = {"Delay": 1, "MaxAttempts": 120}
 
 
@@ -13,24 +16,34 @@ def table_name(cluster: str, partner: str) -> str:
     return "primacy-witness-" + ".".join(sorted((cluster, partner)))
 
 
-def _users(dynamodb: Any, name: str) -> tuple[str, set[str]]:
-    """Return the table's ARN, which is empty if it does not exist, and the clusters that use it."""
-    try:
-        arn = dynamodb.describe_table(TableName=name)["Table"]["TableArn"]
-    except dynamodb.exceptions.ResourceNotFoundException:
-        return "", set()
-    keys = (tag["Key"] for tag in dynamodb.list_tags_of_resource(ResourceArn=arn)["Tags"])
-    return arn, {key.removeprefix(USER) for key in keys if key.startswith(USER)}
+def find(dynamodb: Any, owner: Owner, partner: Owner, *, is_new_pair: bool = False) -> Resource | None:
+    """Only the pair may share it: a pair of the same names in other regions would share its term (X1).
+
+    A release recorded no regions, so its table is foreign to a new pair.
+    """
+    name = table_name(owner.cluster, partner.cluster)
+    arn, tags = table_tags(dynamodb, name)
+    users = {key: value for key, value in tags.items() if key.startswith(USER)}
+    is_of_pair = all(owner.uses({key: users[key]}) or partner.uses({key: users[key]}) for key in users)
+    is_unproven = is_new_pair and set(users.values()) == {RELEASED_USER}
+
+    def add_tags(missing: Tags) -> None:
+        dynamodb.tag_resource(ResourceArn=arn, Tags=tag_list(missing))
+
+    remedy = "choose another primacy_witness_region, or another name for one of the two clusters."
+    may_be_shared = is_of_pair and not is_unproven
+    return Resource("DynamoDB table", name, tags, add_tags, remedy, may_be_shared) if arn else None
 
 
-def use(dynamodb: Any, cluster: str, partner: str) -> list[str]:
-    """Create the table if it is missing, and tag it for this cluster. Returns its name if it changed."""
-    name, tags = table_name(cluster, partner), [{"Key": USER + cluster, "Value": "true"}]
-    arn, users = _users(dynamodb, name)
-    if cluster in users:
-        return []
-    if arn:
-        dynamodb.tag_resource(ResourceArn=arn, Tags=tags)
+def use(dynamodb: Any, owner: Owner, partner: Owner) -> list[str]:
+    """Create the table if it is missing, and tag it. Returns its name if it changed. Raises Taken."""
+    name = table_name(owner.cluster, partner.cluster)
+    refuse_foreign(owner, table := find(dynamodb, owner, partner))
+    if table:
+        wanted = {**owner.custom_tags, **table.tags, **owner.user_tag()}
+        if wanted == table.tags:
+            return []
+        table.add_tags({key: value for key, value in wanted.items() if table.tags.get(key) != value})
     else:
         dynamodb.create_table(
             TableName=name,
@@ -43,22 +56,22 @@ def use(dynamodb: Any, cluster: str, partner: str) -> list[str]:
                 {"AttributeName": "cluster", "KeyType": "HASH"},
                 {"AttributeName": "item", "KeyType": "RANGE"},
             ],
-            Tags=tags,
+            Tags=tag_list(owner.shared_tags()),
         )
     dynamodb.get_waiter("table_exists").wait(TableName=name, WaiterConfig=EACH_SECOND)
     return [name]
 
 
-def leave(dynamodb: Any, cluster: str, partner: str) -> list[str]:
+def leave(dynamodb: Any, owner: Owner, partner: Owner) -> list[str]:
     """Delete the table, unless the partner may still need it for its write permission (X1)."""
-    name = table_name(cluster, partner)
-    arn, users = _users(dynamodb, name)
-    if not arn or users == {partner}:
+    table = find(dynamodb, owner, partner)
+    if table is None or is_foreign(table, owner) or not owner.uses(table.tags):
         return []
-    if partner in users:
-        dynamodb.untag_resource(ResourceArn=arn, TagKeys=[USER + cluster])
+    if owner.other_users(table.tags):
+        arn, _ = table_tags(dynamodb, table.name)
+        dynamodb.untag_resource(ResourceArn=arn, TagKeys=list(owner.user_tag()))
     else:
-        dynamodb.update_table(TableName=name, DeletionProtectionEnabled=False)
-        dynamodb.get_waiter("table_exists").wait(TableName=name, WaiterConfig=EACH_SECOND)
-        dynamodb.delete_table(TableName=name)
-    return [name]
+        dynamodb.update_table(TableName=table.name, DeletionProtectionEnabled=False)
+        dynamodb.get_waiter("table_exists").wait(TableName=table.name, WaiterConfig=EACH_SECOND)
+        dynamodb.delete_table(TableName=table.name)
+    return [table.name]

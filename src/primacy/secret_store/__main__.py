@@ -1,7 +1,8 @@
 """Run one step for roles/cluster_secrets: `python -m primacy.secret_store STEP`.
 
 Reads JSON from standard input: `region`, `cluster`, `directory`, `check_mode`, and for the steps that need
-them `roles`, `endpoints`, `writer_name` and `checks_permissions`. Prints {"changed": …}, and never a secret.
+them `roles`, `endpoints`, `writer_name`, `iam_prefix`, `iam_path` and `checks_permissions`. Prints
+{"changed": …}, and never a secret.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from typing import Any
 import boto3
 from botocore.exceptions import BotoCoreError, ClientError
 
+from primacy.ownership.guard import Taken
 from primacy.preflight import permissions
 from primacy.secret_store import Refused, applications, moves
 from primacy.secret_store.account import Account
@@ -38,7 +40,10 @@ def run(step: str, copy: WorkingCopy, wish: dict[str, Any]) -> bool:
         copy.check_current()
         writer = next(one for one in wish["endpoints"] if one.get("leads_to", "primary") == "primary")
         host = wish.get("writer_name") or writer["vip"]  # only the name follows a switchover between regions
-        return bool(applications.publish(copy.account, copy.root, roles, host, int(writer["port"])))
+        names = applications.Names(
+            wish.get("iam_prefix") or copy.account.cluster, wish.get("iam_path") or "/"
+        )
+        return bool(applications.publish(copy.account, copy.root, roles, (host, int(writer["port"])), names))
     if step == "move-out":
         return moves.move_out(copy, roles)
     return {"store": WorkingCopy.store, "move-in": moves.move_in, "delete": moves.delete}[step](copy)
@@ -49,7 +54,7 @@ def main(step: str, wish: dict[str, Any]) -> None:
         account = Account(boto3.session.Session(region_name=wish["region"]), wish["cluster"])
         with opened(account, Path(wish["directory"])) as copy:
             print(json.dumps({"changed": run(step, copy, wish)}))
-    except Refused as refused:
+    except (Refused, Taken) as refused:
         sys.exit(str(refused))
     except (ClientError, BotoCoreError, OSError) as error:
         sys.exit(

@@ -10,6 +10,9 @@ from typing import Any
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
+from primacy.ownership import keys
+from primacy.ownership.guard import is_foreign, objection, unless
+from primacy.ownership.rule import Owner, Resource, tag_list, tags_from
 from primacy.secret_store import Refused
 
 CURRENT, PREVIOUS, PENDING = "AWSCURRENT", "AWSPREVIOUS", "AWSPENDING"
@@ -22,12 +25,29 @@ def code(error: ClientError) -> str:
     return error.response["Error"]["Code"]
 
 
+def find_secret(manager: Any, name: str, owner: Owner) -> Resource | None:
+    """Our own is left out while it is scheduled for deletion, because it cannot be tagged then."""
+    told = unless(lambda: manager.describe_secret(SecretId=name), "ResourceNotFoundException")
+    found = _resource(manager, told) if told else None
+    return found if told and (not told.get("DeletedDate") or is_foreign(found, owner)) else None
+
+
+def _resource(manager: Any, told: dict[str, Any]) -> Resource:
+    return Resource(
+        "secret",
+        told["Name"],
+        tags_from(told.get("Tags")),
+        lambda tags: manager.tag_resource(SecretId=told["ARN"], Tags=tag_list(tags)),
+    )
+
+
 class Account:
     """The AWS clients for one cluster."""
 
     def __init__(self, session: Any, cluster: str, config: Config = PATIENT) -> None:
         self.cluster, self.region = cluster, str(session.region_name)
-        self.tags = [{"Key": "primacy:cluster", "Value": cluster}]
+        self.owner = Owner.from_environment(cluster, self.region)
+        self.tags, self._key_arn = tag_list(self.owner.tags()), ""
         self._session, self._config = session, config
         self._clients: dict[str, Any] = {}
 
@@ -53,18 +73,13 @@ class Account:
 
     def key(self) -> str:
         """Return the ARN of the secrets' KMS key, which is created if it is missing and is never deleted."""
-        kms, alias = self.client("kms"), f"alias/primacy/{self.cluster}/secrets"
-        try:
-            return str(kms.describe_key(KeyId=alias)["KeyMetadata"]["Arn"])
-        except kms.exceptions.NotFoundException:
-            made = kms.create_key(
-                Description=f"Secrets of the Primacy cluster {self.cluster}",
-                Policy=json.dumps(self._key_policy()),
-                Tags=[{"TagKey": tag["Key"], "TagValue": tag["Value"]} for tag in self.tags],
-            )["KeyMetadata"]
-        kms.enable_key_rotation(KeyId=made["KeyId"])
-        kms.create_alias(AliasName=alias, TargetKeyId=made["KeyId"])
-        return str(made["Arn"])
+        if not self._key_arn:
+            kms, key = self.client("kms"), keys.for_secrets(self.cluster)
+            found = keys.look_up(kms, self.owner, key)
+            self._key_arn = (found or keys.create(kms, self.owner, key, json.dumps(self._key_policy())))[
+                "Arn"
+            ]
+        return self._key_arn
 
     def _key_policy(self) -> dict[str, object]:
         _, partition, _, _, number, _ = self.client("sts").get_caller_identity()["Arn"].split(":", 5)
@@ -112,10 +127,13 @@ class Secret:
         return self.account.client("secretsmanager")
 
     def describe(self) -> Described | None:
+        """Raises Refused if the secret is foreign, as does every method that would change it."""
         try:
             told = self._client.describe_secret(SecretId=self.name)
         except self._client.exceptions.ResourceNotFoundException:
             return None
+        if is_foreign(found := _resource(self._client, told), self.account.owner):
+            raise Refused("ResourceTaken", *objection(found, self.account.owner))
         versions = told.get("VersionIdsToStages", {})
         labels = {label: version for version in versions for label in versions[version]}
         return Described(told["ARN"], bool(told.get("DeletedDate")), labels)
@@ -141,6 +159,7 @@ class Secret:
                 made = {"Name": self.name, "KmsKeyId": self.account.key(), "Tags": self.account.tags}
                 self._client.create_secret(ClientRequestToken=version, **made, **content)
             else:
+                self.describe()
                 self._client.put_secret_value(
                     SecretId=self.name, ClientRequestToken=version, VersionStages=[STAGED], **content
                 )
@@ -162,11 +181,15 @@ class Secret:
         )
 
     def restore(self) -> None:
+        self.describe()
         self._client.restore_secret(SecretId=self.name)
 
     def delete(self) -> bool:
-        """Schedule the deletion. False if there was nothing to delete."""
-        described = self.describe()
+        """Schedule the deletion. False if there was nothing of ours to delete."""
+        try:
+            described = self.describe()
+        except Refused:
+            return False
         if described is None or described.is_deleted:
             return False
         self._client.delete_secret(SecretId=self.name, RecoveryWindowInDays=RECOVERY_DAYS)

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from primacy.secret_store import Refused
+from primacy.ownership.guard import DENIED, is_ours, refuse_foreign, unless
+from primacy.secret_store import Refused, published
 from primacy.secret_store.account import CURRENT, PENDING, PREVIOUS, Account, Secret
+from primacy.secret_store.published import Policy
 
 PARAMETER_BYTES_MAX = 8192
 
@@ -24,9 +27,20 @@ class Role:
     has_parameter: bool = False
 
 
-def publish(account: Account, root: Path, roles: list[Role], host: str, port: int) -> list[str]:
-    """Write what differs, and return the names of the roles for which something did."""
-    changed = []
+@dataclass(frozen=True, slots=True)
+class Names:
+    """`primacy_iam_prefix` and `primacy_iam_path`. An existing policy keeps its path."""
+
+    prefix: str
+    path: str
+
+
+def publish(
+    account: Account, root: Path, roles: list[Role], writer: tuple[str, int], names: Names
+) -> list[str]:
+    """Write what differs, and return the names of the roles for which something did. Raises Taken."""
+    iam, owner, (host, port), changed = account.client("iam"), account.owner, writer, []
+    policies = published.list_policies(iam)
     for role in roles:
         if not (root / "passwords" / role.password_file).is_file():
             continue  # declared since site.yml last ran, so PostgreSQL does not have it either
@@ -40,29 +54,39 @@ def publish(account: Account, root: Path, roles: list[Role], host: str, port: in
             "ca": (root / "ca.crt").read_text(),
         }
         secret = account.secret(f"roles/{role.name}")
-        steps = [_write_secret(secret, login, role.rotates), _write_policy(account, secret, role)]
+        policy = published.find_policy(
+            iam, policies.get(published.policy_name(names.prefix, role.name).lower())
+        )
+        parameter = None
+        if role.has_parameter:
+            parameter = published.find_parameter(account.client("ssm"), owner, secret.name, policy)
+        refuse_foreign(owner, policy.resource if policy else None, parameter)
+        steps = [
+            _write_secret(secret, login, role.rotates),
+            _write_policy(account, secret, role, policy, names),
+        ]
         if role.has_parameter:  # after the policy, which records that there may be one
-            steps.append(_write_parameter(account, secret, json.dumps(login)))
+            steps.append(_write_parameter(account, secret, json.dumps(login), is_new=parameter is None))
         if any(steps):
             changed.append(role.name)
     return changed
 
 
 def withdraw(account: Account) -> bool:
-    """Delete the secrets and parameters of all roles, and the policies that are attached to nothing."""
-    iam, manager, prefix = (
-        account.client("iam"),
-        account.client("secretsmanager"),
-        account.secret("roles/").name,
-    )
-    listed = iam.get_paginator("list_policies").paginate(Scope="Local", PathPrefix=_path(account))
-    changed = False
-    for policy in list(listed.search("Policies[]")):
-        if _names_a_parameter(_document(iam, policy)):
-            changed |= _delete_parameter(account, prefix + policy["PolicyName"].partition(".")[2])
-        if not policy["AttachmentCount"] and not policy.get("PermissionsBoundaryUsageCount"):
-            _delete_old_versions(iam, policy["Arn"])
-            iam.delete_policy(PolicyArn=policy["Arn"])
+    """Delete our secrets and parameters of all roles, and our policies that are attached to nothing."""
+    iam, manager = account.client("iam"), account.client("secretsmanager")
+    prefix, changed = account.secret("roles/").name, False
+    for listed in published.list_policies(iam).values():
+        if not listed["Path"].endswith(published.policy_path("/", account.cluster)):
+            continue
+        policy = unless(partial(published.find_policy, iam, listed), *DENIED)  # a namesake's may be hidden
+        if policy is None or not is_ours(policy.resource, account.owner):
+            continue
+        if policy.names_a_parameter:
+            changed |= _delete_parameter(account, policy)
+        if not listed["AttachmentCount"] and not listed.get("PermissionsBoundaryUsageCount"):
+            _delete_old_versions(iam, listed["Arn"])
+            iam.delete_policy(PolicyArn=listed["Arn"])
             changed = True
     secrets = manager.get_paginator("list_secrets").paginate(Filters=[{"Key": "name", "Values": [prefix]}])
     for name in list(secrets.search("SecretList[].Name")):
@@ -98,7 +122,7 @@ def _write_secret(secret: Secret, login: dict[str, object], rotates: bool) -> bo
     return True
 
 
-def _write_policy(account: Account, secret: Secret, role: Role) -> bool:
+def _write_policy(account: Account, secret: Secret, role: Role, policy: Policy | None, names: Names) -> bool:
     iam, key = account.client("iam"), account.key()
     _, partition, _, region, number, _ = key.split(":", 5)
     arn = f"arn:{partition}:secretsmanager:{region}:{number}:secret:{secret.name}-??????"
@@ -108,21 +132,21 @@ def _write_policy(account: Account, secret: Secret, role: Role) -> bool:
         arn = f"arn:{partition}:ssm:{region}:{number}:parameter/{secret.name}"
         statements += _may_read(["ssm:GetParameter", "ssm:GetParameters"], arn, key, "PARAMETER_ARN")
     wanted = {"Version": "2012-10-17", "Statement": statements}
-    name, text = f"primacy-{account.cluster}.{role.name}", json.dumps(wanted)
-    try:
-        policy = iam.get_policy(PolicyArn=f"arn:{partition}:iam::{number}:policy{_path(account)}{name}")[
-            "Policy"
-        ]
-    except iam.exceptions.NoSuchEntityException:
-        iam.create_policy(PolicyName=name, Path=_path(account), PolicyDocument=text)
+    text = json.dumps(wanted)
+    if policy is None:
+        iam.create_policy(
+            PolicyName=published.policy_name(names.prefix, role.name),
+            Path=published.policy_path(names.path, account.cluster),
+            PolicyDocument=text,
+            Tags=account.tags,
+        )
         return True
-    found = _document(iam, policy)
-    if found == wanted:
+    if policy.document == wanted:
         return False
-    if _names_a_parameter(found) and not role.has_parameter:
-        _delete_parameter(account, secret.name)
-    _delete_old_versions(iam, policy["Arn"])  # IAM keeps five
-    iam.create_policy_version(PolicyArn=policy["Arn"], PolicyDocument=text, SetAsDefault=True)
+    if policy.names_a_parameter and not role.has_parameter:
+        _delete_parameter(account, policy)
+    _delete_old_versions(iam, policy.listed["Arn"])  # IAM keeps five
+    iam.create_policy_version(PolicyArn=policy.listed["Arn"], PolicyDocument=text, SetAsDefault=True)
     return True
 
 
@@ -138,7 +162,7 @@ def _may_read(actions: list[str], arn: str, key: str, context: str) -> list[dict
     ]
 
 
-def _write_parameter(account: Account, secret: Secret, value: str) -> bool:
+def _write_parameter(account: Account, secret: Secret, value: str, *, is_new: bool) -> bool:
     ssm, name = account.client("ssm"), f"/{secret.name}"
     if len(value.encode()) > PARAMETER_BYTES_MAX:
         raise Refused(
@@ -146,37 +170,25 @@ def _write_parameter(account: Account, secret: Secret, value: str) -> bool:
             f"{name} would have {len(value.encode())} bytes, and a parameter holds {PARAMETER_BYTES_MAX}.",
             "shorten ca.crt, or remove the role from primacy_secrets_parameters.",
         )
-    try:
-        if ssm.get_parameter(Name=name, WithDecryption=True)["Parameter"]["Value"] == value:
-            return False
-    except ssm.exceptions.ParameterNotFound:
-        pass
+    if not is_new and ssm.get_parameter(Name=name, WithDecryption=True)["Parameter"]["Value"] == value:
+        return False
     ssm.put_parameter(
         Name=name,
         Value=value,
         Type="SecureString",
         KeyId=account.key(),
         Tier="Intelligent-Tiering",
-        Overwrite=True,
+        **({"Tags": account.tags} if is_new else {"Overwrite": True}),  # SSM refuses both at once
     )
     return True
 
 
-def _delete_parameter(account: Account, secret_name: str) -> bool:
-    return bool(account.client("ssm").delete_parameters(Names=[f"/{secret_name}"]).get("DeletedParameters"))
-
-
-def _path(account: Account) -> str:
-    return f"/primacy/{account.cluster}/"
-
-
-def _document(iam: Any, policy: dict[str, Any]) -> Any:
-    told = iam.get_policy_version(PolicyArn=policy["Arn"], VersionId=policy["DefaultVersionId"])
-    return told["PolicyVersion"]["Document"]
-
-
-def _names_a_parameter(document: object) -> bool:
-    return "ssm:GetParameter" in json.dumps(document)
+def _delete_parameter(account: Account, policy: Policy) -> bool:
+    ssm = account.client("ssm")
+    found = published.find_parameter(ssm, account.owner, policy.secret, policy)
+    if found is None or not is_ours(found, account.owner):
+        return False
+    return bool(ssm.delete_parameters(Names=[found.name]).get("DeletedParameters"))
 
 
 def _delete_old_versions(iam: Any, arn: str) -> None:

@@ -76,6 +76,7 @@ class WorkingCopy:
         try:
             theirs = directory.unpack(version.value)
         except ValueError as error:
+            self.secret.describe()  # refuses it if it is somebody else's
             hint = "move AWSCURRENT back to the previous version."
             raise Refused("SecretUnreadable", f"{self.secret.name} cannot be used: {error}.", hint) from error
         ours = directory.read(self.root)

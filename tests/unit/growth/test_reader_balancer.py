@@ -89,6 +89,14 @@ def test_every_zone_reaches_every_node_and_a_second_run_changes_nothing(account:
     assert account.create() + account.run("register", node) == []
 
 
+def test_a_client_resolves_only_the_address_in_its_own_zone(account: Account) -> None:
+    account.create()
+
+    arn = account.elb.describe_load_balancers()["LoadBalancers"][0]["LoadBalancerArn"]
+    found = account.elb.describe_load_balancer_attributes(LoadBalancerArn=arn)["Attributes"]
+    assert {"Key": "dns_record.client_routing_policy", "Value": "availability_zone_affinity"} in found
+
+
 def test_changed_settings_are_corrected(account: Account) -> None:
     node = account.node()
     account.create()
@@ -168,10 +176,10 @@ def test_a_balancer_of_the_same_name_without_the_tag_is_left_alone(account: Acco
         Name=name_of("shop"), Type="network", Scheme="internal", Subnets=account.subnets
     )
 
-    for step in (account.create, lambda: account.run("delete")):
-        with pytest.raises(SystemExit, match="BalancerNameTaken"):
-            step()
+    with pytest.raises(SystemExit, match="BalancerNameTaken"):
+        account.create()
 
+    assert (account.run("delete"), len(account.elb.describe_load_balancers()["LoadBalancers"])) == ([], 1)
     assert account.elb.describe_target_groups()["TargetGroups"] == []
 
 

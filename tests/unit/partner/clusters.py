@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from tests.unit.ec2_lab.api_lab import IMAGE, Lab
 
+from primacy.ownership.guard import Taken
 from primacy.partner import Refused, shared_secrets
 from primacy.partner.__main__ import run
 
@@ -48,13 +49,13 @@ class Cluster:
 
     def step(self, name: str, /, **more: object) -> dict[str, Any]:
         wish = {"directory": str(self.root), "partner": self.named, "state": self.state, "own": self.own}
-        wish |= {"check_mode": False, "silence": "", "client_cidrs": [], "name": ""}
+        wish |= {"check_mode": False, "silence": "", "client_cidrs": [], "name": "", "cluster": self.name}
         return run(name, wish | {"region": self.region, "vpc_id": self.vpc, "tables": [self.table]} | more)
 
     def refusal(self, name: str = "record", /, **more: object) -> str:
         """Return why the step is refused, and check that it wrote nothing."""
         before = self.files()
-        with pytest.raises((Refused, ExceptionGroup)) as refused:
+        with pytest.raises((Refused, Taken, ExceptionGroup)) as refused:
             self.step(name, **more)
         assert self.files() == before
         return " ".join(map(str, getattr(refused.value, "exceptions", [refused.value])))

@@ -84,6 +84,7 @@ def test_the_partners_rules_go_unless_its_clients_are_admitted_anyway(connected,
     group = shop.ec2.create_security_group(GroupName="shop-db", Description="nodes", VpcId=shop.vpc)[
         "GroupId"
     ]
+    shop.ec2.create_tags(Resources=[group], Tags=[{"Key": "primacy:cluster", "Value": "shop"}])
     for port in (5432, 5433, 8009):
         ranges = [{"CidrIp": "10.1.0.0/16"}, {"CidrIp": "10.2.0.0/16"}]
         rule = {"IpProtocol": "tcp", "FromPort": port, "ToPort": port, "IpRanges": ranges}

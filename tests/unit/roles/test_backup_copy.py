@@ -1,7 +1,6 @@
 """The copy of the backups in a second region, against the lab's S3."""
 
 import contextlib
-from types import SimpleNamespace
 
 import pytest
 from botocore.exceptions import ClientError
@@ -9,8 +8,10 @@ from tests.unit.ec2_lab.s3_lab import fresh_s3
 from tests.unit.ec2_lab.test_api_rights import Node, allow
 
 from primacy.controller import backup_copy as program
+from primacy.ownership.rule import Owner
 from rehearsal.waiting import wait_for
 
+ONE, COPY = "primacy-shop-123456789012-eu-central-1", "primacy-shop-123456789012-eu-west-1-copy"
 INFO = "primacy/backup/shop/backup.info"
 
 
@@ -21,20 +22,21 @@ def s3(tmp_path_factory):
 
 
 @pytest.fixture
-def replicate(s3, monkeypatch):
-    controller = s3.controller()
-    monkeypatch.setattr(
-        program, "boto3", SimpleNamespace(client=lambda _, region_name: s3.controller(region_name))
-    )
-    return lambda bucket, copy: list(program.replicate(controller, bucket, copy))
+def replicate(s3):
+    def client(service, region="eu-central-1"):
+        return s3.region.client(service, region=region)
+
+    return lambda bucket, copy: list(program.replicate(client, Owner("shop", "eu-central-1"), bucket, copy))
 
 
 def source(s3, name, system):
     s3.make_bucket(name)
+    tags = {"TagSet": [{"Key": "primacy:cluster", "Value": "shop"}]}
+    s3.controller().put_bucket_tagging(Bucket=name, Tagging=tags)
     s3.controller().put_bucket_versioning(Bucket=name, VersioningConfiguration={"Status": "Enabled"})
     s3.controller().put_object(Bucket=name, Key=INFO, Body=f"db-system-id={system}\n".encode())
-    role = "arn:aws:iam::123456789012:role/copy"
-    return {"cluster": "shop", "region": "eu-west-1", "bucket": f"{name}-copy", "kms_key": "", "role": role}
+    role = {"iam_prefix": "shop", "iam_path": "/", "iam_boundary": ""}
+    return {"region": "eu-west-1", "kms_key": "", "source_kms_key": ""} | role
 
 
 def keys(client, bucket):
@@ -42,21 +44,21 @@ def keys(client, bucket):
 
 
 def test_old_and_new_objects_arrive_expired_ones_go_and_the_copy_outlives_its_replication(s3, replicate):
-    copy, client = source(s3, "one", 1), s3.controller()
-    client.put_object(Bucket="one", Key="primacy/expired", Body=b"")
+    copy, client = source(s3, ONE, 1), s3.controller()
+    client.put_object(Bucket=ONE, Key="primacy/expired", Body=b"")
 
-    assert "replication" in replicate("one", copy)
-    assert keys(client, "one-copy") == {INFO, "primacy/expired"}
-    assert replicate("one", copy) == []
-    client.put_object(Bucket="one", Key="primacy/new", Body=b"")
-    client.delete_object(Bucket="one", Key="primacy/expired")
-    wait_for("the replicas", lambda: keys(client, "one-copy") == {INFO, "primacy/new"}, 60)
+    assert "replication" in replicate(ONE, copy)
+    assert keys(client, COPY) == {INFO, "primacy/expired"}
+    assert replicate(ONE, copy) == []
+    client.put_object(Bucket=ONE, Key="primacy/new", Body=b"")
+    client.delete_object(Bucket=ONE, Key="primacy/expired")
+    wait_for("the replicas", lambda: keys(client, COPY) == {INFO, "primacy/new"}, 60)
 
-    assert replicate("one", {}) == ["replication ended"]
-    assert replicate("one", {}) == []
-    client.put_object(Bucket="one", Key=INFO, Body=b"db-system-id=2\n")
+    assert replicate(ONE, {}) == ["role deleted", "replication ended"]
+    assert replicate(ONE, {}) == []
+    client.put_object(Bucket=ONE, Key=INFO, Body=b"db-system-id=2\n")
     with pytest.raises(SystemExit, match="BackupsOfAnotherCluster"):
-        replicate("one", copy)
+        replicate(ONE, copy)
 
 
 def test_a_host_that_signs_for_another_region_than_the_buckets_is_refused(s3):

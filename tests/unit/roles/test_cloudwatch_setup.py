@@ -27,7 +27,7 @@ def test_switching_off_removes_the_alarms_and_the_permissions_and_keeps_the_logs
         region.play("provision", "rights", **ON, monitor_log_retention_days=7)
         assert {"cloudwatch", "logs"} <= services_allowed(region)
         for alarm in (*alarms("primacy", ""), *alarms("primacy-2", "")[:1]):
-            cloudwatch.put_metric_alarm(**alarm)
+            cloudwatch.put_metric_alarm(**alarm, Tags=[{"Key": "primacy:cluster", "Value": "primacy"}])
 
         region.play("provision", "rights")
 

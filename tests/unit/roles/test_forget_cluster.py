@@ -10,6 +10,8 @@ import pytest
 from moto import mock_aws
 
 from primacy.controller import forget_cluster
+from primacy.ownership.guard import clients
+from primacy.ownership.rule import Owner
 
 TABLE = "leases"
 
@@ -24,6 +26,7 @@ def client(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
         client.create_table(
             TableName=TABLE,
             DeletionProtectionEnabled=True,
+            Tags=[{"Key": "primacy", "Value": "store"}],
             BillingMode="PAY_PER_REQUEST",
             AttributeDefinitions=[
                 {"AttributeName": name, "AttributeType": "S"} for name in ("cluster", "item")
@@ -37,8 +40,9 @@ def client(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
 
 
 def forget(client: Any, cluster: str) -> dict[str, object]:
-    found: dict[str, object] = forget_cluster.forget(client, TABLE, cluster)
-    return found
+    owner = Owner(cluster, client.meta.region_name)
+    found: dict[str, object] = forget_cluster.forget(clients(owner), TABLE, owner)
+    return {key: value for key, value in found.items() if key != "why"}
 
 
 def put(client: Any, *clusters: str) -> None:

@@ -1,3 +1,17 @@
 ---
 # The request to src/primacy/ownership/services.py.
-ownership_services: {}
+ownership_services:
+  iam_prefix: "{{ primacy_iam_prefix }}"
+  table: "{{ primacy_store_table }}"
+  bucket: "{{ primacy_backup | bool and primacy_backup_bucket == 'create' }}"
+  copy_region: "{{ primacy_backup_copy_region }}"
+  volume_key: "{{ primacy_kms_key | default('') == 'create' }}"
+  secrets: "{{ primacy_secrets == 'secrets-manager' }}"
+  roles: >-
+    {{ postgresql_roles | default([{'name': primacy_app_user, 'password_file': 'app'}])
+    | primacy.primacy.roles_published([], '', primacy_secrets_parameters) if primacy_secrets == 'secrets-manager' else [] }}
+  cloudwatch: "{{ primacy_has_cloudwatch }}"
+  balancer: "{{ primacy_has_reader_balancer }}"
+  writer_name: "{{ primacy_writer_name }}"
+  vpc_id: "{{ primacy_vpc_id | default('') }}"
+  secrets_dir: "{{ primacy_secrets_dir | expanduser | realpath }}"

@@ -1,7 +1,5 @@
 ---
 provision_stanza_name: "{{ provision_cluster }}{{ '' if primacy_generation == 1 else '-g' ~ primacy_generation }}"
-provision_backup_copy_bucket: >-
-  {{ ['primacy', provision_cluster, provision_backup_caller.account, provision_backup_copy_region, 'copy'] | join('-') }}
 # Must match primacy_backup_bucket_name, which the roles on the hosts use.
 provision_backup_bucket_name: >-
   {{ provision_backup_bucket if provision_backup_bucket != 'create'

@@ -1,0 +1,46 @@
+"""End the replication of a cluster's backups, and delete its bucket if that is empty. The copy is kept.
+
+Usage: backup_removal REGION CLUSTER IAM_PREFIX. Prints {"changed", "notes"}.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+
+from primacy.controller import backup_bucket, backup_copy, backup_role
+from primacy.ownership.guard import DENIED, Client, clients, is_foreign, unless
+from primacy.ownership.rule import Owner
+
+
+def remove(client: Client, owner: Owner, iam_prefix: str) -> dict[str, list[str]]:
+    s3, account = client("s3"), client("sts").get_caller_identity()["Account"]
+    name = f"primacy-{owner.cluster}-{account}-{owner.region}"
+    bucket = backup_bucket.find(s3, name)
+    changed: list[str] = []
+    notes: list[str] = []
+    if is_foreign(bucket, owner):
+        notes.append(f"The bucket {name} was left as it is, because it does not belong to this cluster.")
+    elif bucket:
+        if copy := backup_copy.destination(s3, name):
+            notes.append(f"The copy of the backups remains in the bucket {copy} and still incurs charges.")
+        changed += backup_copy.replicate(client, owner, name, {})
+        if unless(lambda: s3.delete_bucket(Bucket=name), "BucketNotEmpty"):  # old versions count too
+            changed.append("bucket deleted")
+        else:
+            notes.append(
+                f"The backups remain in the bucket {name} and still incur charges. To delete them"
+                " permanently, including all old versions, open the bucket in the S3 console and choose"
+                " Empty, then Delete."
+            )
+    # An interrupted run may have left the role. A controller that uses no copy needs no permission for it.
+    role = backup_role.name_of(iam_prefix)
+    if unless(lambda: backup_role.find(client("iam"), role), *DENIED):
+        changed += backup_role.delete(client("iam"), owner, role)
+    return {"changed": changed, "notes": notes}
+
+
+if __name__ == "__main__":
+    region, cluster, prefix = sys.argv[1:]
+    cluster_owner = Owner.from_environment(cluster, region)
+    json.dump(remove(clients(cluster_owner), cluster_owner, prefix), sys.stdout)

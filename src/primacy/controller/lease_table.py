@@ -1,0 +1,142 @@
+"""Create the lease table with CloudFormation, or record the cluster as one more of its users.
+
+Usage: lease_table apply|check REGION TABLE CLUSTER, with the template on standard input. Prints {"changed"}.
+The clusters of a region share table and stack. The table's tags and its items say which clusters use it.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Any
+
+from botocore.exceptions import BotoCoreError, ClientError
+
+from primacy.ownership.guard import SOME_USER, Client, Taken, clients, complete_tags, refuse_foreign, unless
+from primacy.ownership.rule import Owner, Resource, Tags, tag_list, tags_from
+
+MARK = {"primacy": "store"}  # on the stack of every release; CloudFormation copies it to the table
+WITHOUT_TABLE = ("CREATE_FAILED", "ROLLBACK_IN_PROGRESS", "ROLLBACK_FAILED", "ROLLBACK_COMPLETE")
+REMEDY = "choose another primacy_store_table."
+TAGS_MAX = 50
+EVERY_2_S = {"Delay": 2, "MaxAttempts": 300}
+
+
+def stack_name(table: str) -> str:
+    return f"primacy-store-{table}"
+
+
+def table_tags(dynamodb: Any, name: str) -> tuple[str, Tags]:
+    """Return a table's ARN, which is empty if it does not exist, and its tags."""
+    found = unless(lambda: dynamodb.describe_table(TableName=name), "ResourceNotFoundException")
+    if found is None:
+        return "", {}
+    arn = found["Table"]["TableArn"]
+    pages = dynamodb.get_paginator("list_tags_of_resource").paginate(ResourceArn=arn)
+    return arn, tags_from(unless(lambda: list(pages.search("Tags[]")), "ResourceNotFoundException"))
+
+
+def find(client: Client, name: str) -> tuple[Resource | None, Resource | None]:
+    """Return the table and its stack. A stack that failed on somebody else's table proves nothing."""
+    dynamodb, table, stack = client("dynamodb"), None, None
+    described = _describe_stack(client("cloudformation"), name)
+    if described:
+        tags = tags_from(described.get("Tags"))
+        implied = SOME_USER if MARK.items() <= tags.items() else {}
+        stack = Resource("CloudFormation stack", stack_name(name), tags, _by_update, REMEDY, True, implied)
+    arn, tags = table_tags(dynamodb, name)
+    if arn:
+        is_made = stack and stack.implied_tags and described["StackStatus"] not in WITHOUT_TABLE
+        implied = SOME_USER if is_made or MARK.items() <= tags.items() else {}
+
+        def add_tags(missing: Tags) -> None:
+            dynamodb.tag_resource(ResourceArn=arn, Tags=tag_list(missing))
+
+        table = Resource("DynamoDB table", name, tags, add_tags, REMEDY, bool(implied), implied)
+    return table, stack
+
+
+def _by_update(_tags: Tags) -> None:
+    raise AssertionError("a stack names no user, so only `settle` tags it")
+
+
+def _describe_stack(stacks: Any, table: str) -> Any:
+    found = unless(lambda: stacks.describe_stacks(StackName=stack_name(table)), "ValidationError")
+    return found["Stacks"][0] if found else None
+
+
+def settle(client: Client, owner: Owner, name: str, template: str, *, check: bool = False) -> Iterator[str]:
+    """Apply and yield each change. Raises Taken."""
+    table, stack = find(client, name)
+    refuse_foreign(owner, table, stack)
+    if check:
+        yield from ["stack"] * (table is None)
+        return
+    stacks, named = client("cloudformation"), {"StackName": stack_name(name)}
+    status = _describe_stack(stacks, name)["StackStatus"] if stack else ""
+    if status in ("CREATE_IN_PROGRESS", "UPDATE_IN_PROGRESS"):  # an interrupted run, or another cluster's
+        _wait(stacks, status.partition("_")[0].lower(), name)
+        table, stack = find(client, name)
+    parameters = [{"ParameterKey": "TableName", "ParameterValue": name}]
+    # A tag keeps the value that another cluster gave it.
+    tags = tag_list({**owner.custom_tags, **(stack.tags if stack else MARK)})
+    wanted = named | {"TemplateBody": template, "Parameters": parameters, "Tags": tags}
+    if table is None:
+        if stack:  # left by a failed creation or an interrupted teardown
+            delete_stack(stacks, name)
+        stacks.create_stack(**wanted)
+        _wait(stacks, "create", name)
+        yield "stack"
+    elif stack and status not in WITHOUT_TABLE and _update(stacks, wanted):
+        _wait(stacks, "update", name)
+        yield "stack"
+    if _record_user(find(client, name)[0], owner):
+        yield "tags"
+
+
+def _update(stacks: Any, wanted: dict[str, Any]) -> bool:
+    try:
+        stacks.update_stack(**wanted)
+    except ClientError as error:
+        if "No updates are to be performed" not in str(error):
+            raise
+        return False
+    return True
+
+
+def _record_user(table: Resource | None, owner: Owner) -> bool:
+    """On a table that has no room for more tags, the cluster's items alone record it."""
+    if table is None or len({*table.tags, *owner.shared_tags()}) > TAGS_MAX:
+        return False
+    return complete_tags(replace(table, implied_tags=owner.user_tag()), owner)
+
+
+def delete_stack(stacks: Any, table: str) -> None:
+    """The table outlives it."""
+    stacks.delete_stack(StackName=stack_name(table))
+    _wait(stacks, "delete", table)
+
+
+def _wait(stacks: Any, change: str, table: str) -> None:
+    stacks.get_waiter(f"stack_{change}_complete").wait(StackName=stack_name(table), WaiterConfig=EVERY_2_S)
+
+
+def main(mode: str, region: str, table: str, cluster: str) -> None:
+    owner = Owner.from_environment(cluster, region)
+    try:
+        changed = list(settle(clients(owner), owner, table, sys.stdin.read(), check=mode == "check"))
+    except Taken as taken:
+        sys.exit(str(taken))
+    except (BotoCoreError, ClientError) as error:
+        sys.exit(
+            f"LeaseTableUnavailable: cannot set up the table {table}: {error}. HINT: compare your permissions"
+            f" with `primacy iam-policy`. `aws cloudformation describe-stack-events --region {region}"
+            f" --stack-name {stack_name(table)}` shows why a stack failed."
+        )
+    print(json.dumps({"changed": changed}))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

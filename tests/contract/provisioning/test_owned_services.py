@@ -1,0 +1,302 @@
+"""Buckets, tables, keys, secrets and CloudWatch: foreign ones are refused, released ones tagged."""
+
+from __future__ import annotations
+
+import functools
+import json
+import uuid
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from primacy.controller import (
+    backup_bucket,
+    backup_copy,
+    backup_removal,
+    backup_role,
+    lease_table,
+    volume_key,
+)
+from primacy.controller.cloudwatch import CloudWatch, Wish
+from primacy.controller.cloudwatch_layout import alarms, dashboard
+from primacy.controller.forget_cluster import forget
+from primacy.controller.reader_balancer import name_of
+from primacy.ownership import keys, services
+from primacy.ownership.guard import Taken, complete_tags, is_foreign
+from primacy.ownership.rule import Owner, tag_list, tags_from
+from primacy.secret_store import Refused, applications
+from primacy.secret_store.account import Account
+from tests.unit.ec2_lab.s3_lab import fresh_s3
+
+HERE, THERE, COPIES, ACCOUNT = "eu-central-1", "eu-west-1", "eu-north-1", "123456789012"
+TEMPLATE = (Path(__file__).parents[3] / "roles/provision/files/store.yml").read_text()
+TEAM = {"team": "payments"}
+APP = applications.Role("app", "app", "shop", has_parameter=True)
+POLICY = json.dumps(
+    {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "kms:*", "Resource": "*"}]}
+)
+
+
+@pytest.fixture(scope="module")
+def lab(tmp_path_factory):
+    with fresh_s3(tmp_path_factory.mktemp("services")) as made:
+        yield made.region
+
+
+@pytest.fixture(scope="module")
+def aws(lab):
+    return functools.cache(lambda service, region: lab.client(service, region=region))
+
+
+class Cluster:
+    def __init__(self, aws, name, region, root):
+        self.name, self.owner, self.root, self._aws = name, Owner(name, region, TEAM), root, aws
+        self.bucket = f"primacy-{name}-{ACCOUNT}-{region}"
+
+    def __call__(self, service, region=""):
+        return self._aws(service, region or self.owner.region)
+
+    def account(self):
+        session = SimpleNamespace(region_name=self.owner.region, client=lambda service, **_: self(service))
+        return Account(session, self.name)
+
+    def found(self, **request):
+        return list(services.resources(self, self.owner, request))
+
+    def foreign(self, **request):
+        return sorted(one.kind for one in self.found(**request) if is_foreign(one, self.owner))
+
+    def adopts(self, **request):
+        """Tag what is found, and return the kinds that then have all tags."""
+        for one in self.found(**request):
+            complete_tags(one, self.owner)
+        return sorted({one.kind for one in self.found(**request) if one.tags == self.owner.tags()})
+
+    def make_bucket(self, name, region="", **tags):
+        s3 = self("s3", region)
+        s3.create_bucket(Bucket=name, CreateBucketConfiguration={"LocationConstraint": s3.meta.region_name})
+        if tags:
+            s3.put_bucket_tagging(Bucket=name, Tagging={"TagSet": tag_list(tags)})
+
+    def copy(self, **more):
+        list(backup_bucket.settle(self("s3"), self.owner.region, self.bucket, self.owner, ""))
+        wish = {"region": COPIES, "kms_key": "", "source_kms_key": "", "iam_prefix": self.name}
+        wish |= {"iam_path": "/", "iam_boundary": ""} | more
+        return list(backup_copy.replicate(self, self.owner, self.bucket, wish))
+
+    def publish(self, prefix="", path="/"):
+        names = applications.Names(prefix or self.name, path)
+        return applications.publish(self.account(), self.root, [APP], ("172.16.52.1", 5432), names)
+
+    def policies(self):
+        found = self("iam").list_policies(Scope="Local")["Policies"]
+        return sorted(one["Path"] + one["PolicyName"] for one in found if self.name in one["Arn"])
+
+    def cloudwatch(self, **more):
+        return CloudWatch(Wish(HERE, self.name, within_s=0, **more), self("cloudwatch"), self("logs"))
+
+
+@pytest.fixture
+def shop(aws, tmp_path, monkeypatch):
+    monkeypatch.setenv("PRIMACY_TAGS", json.dumps(TEAM))
+    (tmp_path / "passwords").mkdir()
+    for name in ("passwords/app", "ca.crt"):
+        (tmp_path / name).write_text("text")
+    return Cluster(aws, f"s{uuid.uuid4().hex[:6]}", HERE, tmp_path)
+
+
+@pytest.fixture
+def namesake(aws, shop):
+    return Cluster(aws, shop.name, THERE, shop.root)
+
+
+def test_a_foreign_bucket_and_role_are_neither_configured_nor_deleted(shop):
+    shop.make_bucket(shop.bucket)
+    shop("iam").create_role(RoleName=f"{shop.name}-backup-copy", AssumeRolePolicyDocument=POLICY)
+
+    assert shop.foreign(bucket=True, copy_region=COPIES) == ["IAM role", "bucket"]
+    with pytest.raises(Taken):
+        shop.copy()
+    assert backup_removal.remove(shop, shop.owner, shop.name)["changed"] == []
+    assert "Status" not in shop("s3").get_bucket_versioning(Bucket=shop.bucket)
+    assert backup_role.find(shop("iam"), f"{shop.name}-backup-copy")
+
+
+@pytest.mark.parametrize("is_released", [False, True])
+def test_a_namesake_copies_into_the_same_region_with_its_own_bucket_and_role(shop, namesake, is_released):
+    shop.copy()
+    first, role = backup_copy.destination(shop("s3"), shop.bucket), f"{shop.name}-backup-copy"
+    if is_released:
+        released = {"TagSet": tag_list({"primacy:cluster": shop.name})}
+        shop("s3", COPIES).put_bucket_tagging(Bucket=first, Tagging=released)
+        shop("iam").untag_role(RoleName=role, TagKeys=["primacy:region", "team"])
+    assert namesake.foreign(bucket=True, copy_region=COPIES) == ["IAM role"]
+
+    namesake.copy(iam_prefix=f"{shop.name}-west")
+
+    assert first == f"primacy-{shop.name}-{ACCOUNT}-{COPIES}-copy"
+    assert backup_copy.destination(namesake("s3"), namesake.bucket) not in ("", first)
+    assert namesake.copy(iam_prefix=f"{shop.name}-west") == []
+    assert backup_removal.remove(namesake, namesake.owner, shop.name)["changed"].count("role deleted") == 1
+    assert shop.adopts(bucket=True, copy_region=COPIES) == ["IAM role", "bucket"]
+    assert shop.copy() == []
+
+
+def test_the_copys_role_is_created_with_path_boundary_and_tags(shop):
+    boundary = shop("iam").create_policy(PolicyName=uuid.uuid4().hex, PolicyDocument=POLICY)["Policy"]["Arn"]
+
+    shop.copy(iam_path="/db/", iam_boundary=boundary)
+
+    role = shop("iam").get_role(RoleName=f"{shop.name}-backup-copy")["Role"]
+    assert (role["Path"], role["PermissionsBoundary"]["PermissionsBoundaryArn"]) == ("/db/", boundary)
+    assert tags_from(role["Tags"]) == shop.owner.tags()
+
+
+def make_stack(cluster, **tags):
+    cluster("cloudformation").create_stack(
+        StackName=lease_table.stack_name(cluster.name),
+        TemplateBody=TEMPLATE,
+        Parameters=[{"ParameterKey": "TableName", "ParameterValue": cluster.name}],
+        Tags=tag_list(tags),
+    )
+
+
+def test_a_foreign_table_and_stack_are_refused_and_kept_even_if_empty(shop):
+    make_stack(shop, owner="terraform")
+
+    assert shop.foreign(table=shop.name) == ["CloudFormation stack", "DynamoDB table"]
+    with pytest.raises(Taken):
+        list(lease_table.settle(shop, shop.owner, shop.name, TEMPLATE))
+    assert forget(shop, shop.name, shop.owner)["changed"] is False
+    assert len(shop.found(table=shop.name)) == 2
+
+
+@pytest.mark.parametrize("is_released", [False, True])
+def test_the_table_stays_for_a_cluster_that_has_no_lease_yet_and_goes_with_the_last(shop, is_released):
+    if is_released:
+        make_stack(shop, primacy="store")
+    owners = (shop.owner, Owner("crm", HERE, {"team": "sales"}))
+    changes = [bool(list(lease_table.settle(shop, one, shop.name, TEMPLATE))) for one in owners * 2]
+    assert changes == [True, True, False, False]
+    assert shop.found(table=shop.name)[0].tags["team"] == "payments"
+
+    assert [forget(shop, shop.name, one)["table"] for one in owners] == ["kept", "gone"]
+    assert shop.found(table=shop.name) == []
+
+
+KEYS = {
+    "volumes": (keys.for_volumes, lambda one: volume_key.settle(one("kms"), one.owner, POLICY)["key_arn"]),
+    "secrets": (keys.for_secrets, lambda one: one.account().key()),
+}
+
+
+@pytest.mark.parametrize("use", KEYS)
+def test_a_foreign_alias_is_refused(shop, use):
+    key, settle = KEYS[use]
+    theirs = shop("kms").create_key()["KeyMetadata"]["KeyId"]
+    keys.once_visible(lambda: shop("kms").create_alias(AliasName=key(shop.name).alias, TargetKeyId=theirs))
+    keys.once_visible(lambda: shop("kms").describe_key(KeyId=key(shop.name).alias))
+
+    assert shop.foreign(volume_key=True, secrets=True) == ["KMS key"]
+    with pytest.raises(Taken):
+        settle(shop)
+
+
+@pytest.mark.parametrize("use", KEYS)
+def test_a_new_key_is_awaited_and_a_crash_before_its_alias_leaves_no_second_one(shop, use, monkeypatch):
+    monkeypatch.setattr(keys, "STEP_S", 0.01)
+    (key, settle), kms = KEYS[use], shop("kms")
+    missing = (SimpleNamespace(status_code=400), {"Error": {"Code": "NotFoundException"}})
+    answers = {"EnableKeyRotation": [missing, missing], "CreateAlias": [KeyboardInterrupt, missing]}
+
+    def answer(model, **_):
+        given = answers[model.name].pop(0) if answers.get(model.name) else None
+        if given is KeyboardInterrupt:
+            raise KeyboardInterrupt
+        return given
+
+    kms.meta.events.register("before-call", answer)
+    with pytest.raises(KeyboardInterrupt):
+        settle(shop)
+    arn = settle(shop)
+    kms.meta.events.unregister("before-call", answer)
+
+    described = (kms.describe_key(KeyId=one["KeyId"])["KeyMetadata"] for one in kms.list_keys()["Keys"])
+    assert [one["Arn"] for one in described if one["Description"] == key(shop.name).description] == [arn]
+    assert kms.get_key_rotation_status(KeyId=arn)["KeyRotationEnabled"]
+    assert keys.find(kms, key(shop.name)).tags == shop.owner.tags()
+
+
+ROLES = {"secrets": True, "roles": [{"name": "app", "has_parameter": True}]}
+
+
+def test_foreign_secrets_policies_and_parameters_are_refused_and_kept(shop):
+    secret = f"primacy/{shop.name}/roles/app"
+    shop("secretsmanager").create_secret(Name=secret, SecretString="{}")
+    shop("ssm").put_parameter(Name=f"/{secret}", Value="theirs", Type="String")
+    for name, path in ((f"primacy-{shop.name}.app", "/"), ("audit", f"/primacy/{shop.name}/")):
+        shop("iam").create_policy(PolicyName=name, Path=path, PolicyDocument=POLICY)
+
+    assert shop.foreign(**ROLES) == ["IAM policy", "parameter", "secret"]
+    with pytest.raises(Taken):
+        shop.publish()
+    with pytest.raises(Refused, match="ResourceTaken"):
+        shop.account().secret("roles/app").write("ours", "any")
+    assert (applications.withdraw(shop.account()), len(shop.policies())) == (False, 2)
+
+
+def test_a_namesake_neither_replaces_nor_deletes_a_released_policy(shop, namesake):
+    shop.publish()
+    arn = f"arn:aws:iam::{ACCOUNT}:policy/primacy/{shop.name}/primacy-{shop.name}.app"
+    assert all(one.tags == shop.owner.tags() for one in shop.found(**ROLES))
+    shop("iam").untag_policy(PolicyArn=arn, TagKeys=list(shop.owner.tags()))
+    parameter = {"ResourceType": "Parameter", "ResourceId": f"/primacy/{shop.name}/roles/app"}
+    shop("ssm").remove_tags_from_resource(**parameter, TagKeys=list(shop.owner.tags()))
+
+    assert namesake.foreign(**ROLES) == ["IAM policy"]
+    namesake.publish("west", "/db/")
+    assert shop.policies()[0] == f"/db/primacy/{shop.name}/primacy-west.app"
+    applications.withdraw(namesake.account())
+
+    assert shop.policies() == [arn.partition(":policy")[2]]
+    assert shop.adopts(**ROLES) == ["IAM policy", "KMS key", "parameter", "secret"]
+    assert shop.publish() == []
+
+
+def fill_cloudwatch(shop, body, **tags):
+    shop("logs").create_log_group(
+        logGroupName=f"/primacy/{shop.name}/agent", **({"tags": tags} if tags else {})
+    )
+    shop("cloudwatch").put_metric_alarm(**alarms(shop.name, "")[0], Tags=tag_list(tags))
+    shop("cloudwatch").put_dashboard(
+        DashboardName=f"primacy-{shop.name}-{HERE}", DashboardBody=json.dumps(body)
+    )
+
+
+@pytest.mark.parametrize("in_use", [True, False])
+def test_foreign_log_groups_alarms_and_dashboards_are_refused_and_kept(shop, in_use):
+    fill_cloudwatch(shop, dashboard("crm", HERE, ["db1"], ["arn:aws:cloudwatch:eu-central-1:1:alarm:a"]))
+
+    for step in (shop.cloudwatch().prepare, shop.cloudwatch().watch):
+        with pytest.raises(Taken):
+            step()
+    shop.cloudwatch(in_use=in_use, delete_logs=True).remove()
+
+    assert shop.foreign(cloudwatch=True) == ["alarm", "dashboard", "log group"]
+
+
+def test_released_log_groups_and_alarms_get_their_tags(shop):
+    body = dashboard(shop.name, HERE, ["db1"], ["arn:aws:cloudwatch:eu-central-1:1:alarm:a"])
+    fill_cloudwatch(shop, body, **{"primacy:cluster": shop.name})
+
+    assert shop.adopts(cloudwatch=True) == ["alarm", "dashboard", "log group"]
+
+
+def test_a_released_balancer_is_tagged_and_a_foreign_target_group_is_refused(lab, shop):
+    elb, name = shop("elbv2"), name_of(shop.name)
+    elb.create_target_group(Name=name, Protocol="TCP", Port=5432, VpcId=lab.vpc)
+    tags = tag_list({"primacy:cluster": shop.name})
+    elb.create_load_balancer(Name=name, Type="network", Scheme="internal", Subnets=[lab.subnet], Tags=tags)
+
+    assert (shop.foreign(balancer=True), shop.adopts(balancer=True)) == (["target group"], ["load balancer"])
