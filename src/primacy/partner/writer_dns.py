@@ -133,7 +133,7 @@ class Zones:
     def _implied_users(self, zone_id: str, name: str, reference: str) -> Tags:
         """A release joined any zone of the name, and recorded it only in the secrets directory."""
         if creator := CREATOR.match(reference):
-            return Owner(*creator.groups()).user_tag()
+            return Owner(creator[1], creator[2]).user_tag()
         if self.recorded.get("zone_id") == zone_id:
             if not reference.startswith(OURS):
                 return SOME_USER  # it stays in use, and is neither tagged nor deleted
