@@ -58,7 +58,7 @@ class WriterRecord:
 
     @property
     def problem(self) -> str:
-        """Why the name may not point to this serving primary; empty if it does."""
+        """The reason to doubt that the name points to this serving primary; empty if there is none."""
         if self._failure or len(self._losses) < LOSSES:
             return self._failure
         return (
