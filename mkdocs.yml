@@ -69,6 +69,7 @@ nav:
       - reference/alerts.md
       - reference/metrics.md
       - reference/iam-ports-costs.md
+      - reference/ownership.md
       - reference/benchmarks.md
       - reference/simulated-aws.md
       - reference/safety-rule-index.md

@@ -4,6 +4,8 @@ cluster_secrets__wish:
   region: "{{ primacy_region }}"
   cluster: "{{ cluster_secrets_cluster }}"
   directory: "{{ cluster_secrets_dir | expanduser | realpath }}"
+  iam_prefix: "{{ primacy_iam_prefix }}"
+  iam_path: "{{ primacy_iam_path }}"
   check_mode: "{{ ansible_check_mode }}"
 # The defaults are those of roles/postgresql.
 cluster_secrets__roles: >-

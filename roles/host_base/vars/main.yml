@@ -44,7 +44,8 @@ host_base__without_pgdg:
   - {path: /etc/apt/keyrings/primacy-pgdg.asc, state: absent}
 # Replication uses one connection, which moves at most one buffer per round trip: with Linux's 4 MB, 27 MB/s at 150 ms.
 # WAL comes in bursts, such as the rest of a segment at each switch. From slow start, that takes ten round trips.
+# A peering across regions has a smaller MTU than the nodes, and a network ACL may drop the ICMP message that says so.
 host_base__pair_sysctls: >-
   {{ {'net.ipv4.tcp_rmem': '4096 131072 67108864', 'net.ipv4.tcp_wmem': '4096 16384 67108864',
-      'net.ipv4.tcp_slow_start_after_idle': '0'}
+      'net.ipv4.tcp_slow_start_after_idle': '0', 'net.ipv4.tcp_mtu_probing': '1'}
   if primacy_pair | default({}) and 'db' in group_names else {} }}

@@ -311,7 +311,7 @@ argument_specs:
         type: dict
         description: >-
           The other cluster of a [pair](../how-to/second-region.md): its `cluster` name, its `region`, and its `secrets_dir`, unless its
-          secrets are in Secrets Manager.
+          secrets are in Secrets Manager. `via` (`peering` or `gateway`) is needed where a wider route covers the partner's network.
       primacy_witness_region:
         type: str
         default: empty

@@ -11,8 +11,13 @@ from . import Refused, replicas
 Values = Mapping[str, Any]
 REGION = r"[a-z]+(-[a-z]+)+-\d+"
 LABEL = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
-KEYS = {"cluster": r"[a-z0-9][a-z0-9-]{0,39}", "region": REGION, "secrets_dir": r"[/~].*"}
-EXAMPLE = "write {cluster: NAME, region: REGION, secrets_dir: ABSOLUTE_PATH}; secrets_dir is optional"
+KEYS = {
+    "cluster": r"[a-z0-9][a-z0-9-]{0,39}",
+    "region": REGION,
+    "secrets_dir": r"[/~].*",
+    "via": "peering|gateway",
+}
+EXAMPLE = "write {cluster: NAME, region: REGION}; secrets_dir: ABSOLUTE_PATH and via: gateway are optional"
 SEPARATE = ("unattached", "detached")
 
 

@@ -16,7 +16,8 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
 from primacy.ownership import iam, network, services
-from primacy.ownership.rule import CLUSTER, REGION, Owner, Resource, Standing
+from primacy.ownership.guard import refusal
+from primacy.ownership.rule import Owner, Resource, Standing
 
 FINDERS = {"network": network.resources, "iam": iam.resources, "services": services.resources}
 PATIENT = Config(connect_timeout=10, retries={"total_max_attempts": 6, "mode": "standard"})
@@ -28,19 +29,6 @@ def find(session: Any, owner: Owner, request: dict[str, Any]) -> list[Resource]:
         return session.client(service, region_name=region, config=PATIENT)
 
     return [found for part, finder in FINDERS.items() for found in finder(client, owner, request[part])]
-
-
-def refusal(resource: Resource, owner: Owner) -> str:
-    tags = {**resource.implied_tags, **resource.tags}
-    whose = (
-        f"it belongs to the cluster '{tags[CLUSTER]}' in {tags.get(REGION, owner.region)}"
-        if CLUSTER in tags
-        else f"it lacks the tag {CLUSTER}={owner.cluster}"
-    )
-    return (
-        f"ResourceTaken: the {resource.kind} {resource.name} has a name that the cluster needs, but {whose}."
-        f" HINT: {resource.remedy or 'choose another primacy_cluster.'}"
-    )
 
 
 def run(session: Any, owner: Owner, request: dict[str, Any], *, tags: bool) -> dict[str, Any]:
