@@ -22,7 +22,6 @@ from botocore.exceptions import ClientError
 from primacy.network.vpc import CONNECT, STEP_S, Part, Vpc, once_visible, tagged
 from primacy.ownership.rule import CLUSTER, Owner
 
-TAG = CLUSTER
 USABLE = ("create-complete", "update-in-progress", "update-complete", "update-failed")
 CREATING, DELETING = "create-in-progress", "delete-in-progress"
 PATIENCE_S = 900.0
