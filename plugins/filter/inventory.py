@@ -13,11 +13,14 @@ from ansible.errors import AnsibleError
 from ansible.utils.display import Display
 from ansible_collections.primacy.primacy.src.primacy.inventory import (
     changes,
+    definitions,
     differences,
     generations,
+    identity,
     outdated_secrets,
     partner,
     replicas,
+    unread,
     upgrade,
 )
 from ansible_collections.primacy.primacy.src.primacy.inventory import variables as inventory
@@ -28,33 +31,31 @@ LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 # Roles whose variables are all validated. For the other roles, only names, choices, booleans and numbers are.
 JUDGED = ("primacy", "postgresql", "failover_agent", "pgpool", "pgbouncer")
-COMPOSED = {"primacy_az", "primacy_data_volume_id"}  # by aws_ec2.yml; they resemble settings
 Variables = Mapping[str, Any]
 
 
 def inventory_problems(hostvars: Variables, hosts: Iterable[str], only: str = "") -> list[str]:
-    """Return one message per invalid value, and warn about variables that look like misspellings of ours.
+    """Return one message per invalid value, and warn about the settings that have no effect.
 
-    `only` is a regular expression for the start of the names to check.
+    `only` is a regular expression for the start of the names whose values are checked. Instances and secrets
+    of another cluster are always refused.
     """
-    judged, known = _specs()
+    judged, _ = _specs()
     own = _read("postgresql/vars/main.yml")["postgresql__own_settings"]
+    by_host = {host: hostvars[host] for host in hosts}
+    scopes = list(_scopes(by_host, hostvars))
+    for sentence in _unread(scopes):
+        Display().warning(sentence)
     found: dict[str, None] = {}
-    compared: set[str] = set()  # hosts have nearly the same variables
-    for variables in _scopes(hostvars, hosts):
-        names = {str(name) for name in variables if re.match(only, str(name))}
-        names -= COMPOSED if "primacy_instance" in variables else set()
-        for name, near in inventory.misspelt(names - compared, known).items():
-            Display().warning(f"Nothing reads the variable {name}. HINT: did you mean {near}?")
-        for name in inventory.unsupported(names - compared, known):
-            Display().warning(
-                f"Nothing reads the variable {name}. HINT: every new cluster has gp3 volumes with ext4, data"
-                " checksums and 16 MB WAL segments. postgresql_databases sets encodings and locales."
-            )
-        compared.update(names)
-        values = _values(variables, sorted(names & set(judged)))
+    for variables in scopes:
+        values = _values(variables, sorted(name for name in judged if re.match(only, name)))
         found |= dict.fromkeys(inventory.problems(values, judged, tuple(own)))
-    return list(found)
+    return list(found) or _of_another_cluster({"localhost": hostvars["localhost"], **by_host})
+
+
+def unknown_settings(hostvars: Variables, hosts: Iterable[str]) -> list[str]:
+    """Return one sentence per variable, key or file that has no effect on these hosts."""
+    return _unread(list(_scopes({host: hostvars[host] for host in hosts}, hostvars)))
 
 
 def aws_changes(hostvars: Variables, found: Variables, may_differ: str | list[str]) -> list[str]:
@@ -103,6 +104,28 @@ def generation_problems(wish: Variables) -> list[str]:
     return list(generations.problems(_evaluated(wish)))
 
 
+def _of_another_cluster(by_host: Mapping[str, Variables]) -> list[str]:
+    controller = _values(by_host["localhost"], ("primacy__inventory_error", "check_may_differ"))
+    if error := controller.get("primacy__inventory_error"):  # from plugins/inventory/cluster.py
+        return [error]
+    hosts = {host: _values(variables, identity.VARIABLES) for host, variables in by_host.items()}
+    return [str(one) for one in identity.refusals(hosts, str(controller.get("check_may_differ", "")))]
+
+
+def _unread(scopes: list[Variables]) -> list[str]:
+    given: set[str] = set()
+    found = []
+    for variables in scopes:
+        of_instance = unread.OF_INSTANCES if "primacy_instance" in variables else ()
+        given |= {str(name) for name in variables if name not in of_instance}
+        found += unread.keys(_values(variables, unread.KEYS))
+    sources, groups = (scopes[0]["ansible_inventory_sources"], scopes[0]["groups"]) if scopes else ((), {})
+    entities = {*groups, *groups.get("all", ())}
+    files, known = list(definitions.variables_files(sources)), _specs()[1]
+    found += unread.names(given, files, known, definitions.Product(ROOT))
+    return list(dict.fromkeys([*found, *unread.misplaced(files, entities, known)]))
+
+
 def _refusals(found: Iterable[Any], may_differ: str | list[str], unknown: set[str]) -> list[str]:
     found = list(found)
     for name in sorted(unknown & {one.setting for one in found}):
@@ -133,13 +156,13 @@ def _wanted(variables: Variables, role: str) -> tuple[dict[str, Any], set[str]]:
     return defaults | {settings[name]: value for name, value in values.items()}, unknown
 
 
-def _scopes(hostvars: Variables, hosts: Iterable[str]) -> Iterator[Variables]:
+def _scopes(by_host: Mapping[str, Variables], hostvars: Variables) -> Iterator[Variables]:
     """Yield each host's variables, and with the controller's those of hosts and groups yet to be created."""
-    for host in hosts:
-        yield hostvars[host]
-        if host == "localhost" and (directory := hostvars[host].get("inventory_dir")):
-            groups = hostvars[host]["groups"]
-            planned = _values(hostvars[host], ("postgresql_version", "postgresql_roles"))
+    for host, variables in by_host.items():
+        yield variables
+        if host == "localhost" and (directory := variables.get("inventory_dir")):
+            groups = variables["groups"]
+            planned = _values(variables, ("postgresql_version", "postgresql_roles"))
             for kind, existing in (("host_vars", hostvars), ("group_vars", groups)):
                 for path in sorted(Path(directory, kind).glob("*")):
                     if (
@@ -187,10 +210,11 @@ def _evaluated(value: Any) -> Any:
     return [_evaluated(item) for item in value] if isinstance(value, list) else value
 
 
+@cache
 def _specs() -> tuple[dict[str, Any], dict[str, Any]]:
     """Return the specifications of the variables to validate, and of all variables that users can set."""
     judged: dict[str, Any] = {}
-    known = _read("primacy/defaults/main/derived.yml") | _read("primacy/defaults/main/settings.yml")
+    known = dict(_defaults())
     for path in sorted((ROOT / "roles").glob("*/meta/argument_specs.yml")):
         role = path.parent.parent.name
         entries = _read(f"{role}/meta/argument_specs.yml")["argument_specs"].values()
@@ -199,7 +223,10 @@ def _specs() -> tuple[dict[str, Any], dict[str, Any]]:
         judged |= {
             name: option
             for name, option in options.items()
-            if role in JUDGED or "choices" in option or option.get("type") in ("bool", "int", "float")
+            if role in JUDGED
+            or "choices" in option
+            or option.get("type") in ("bool", "int", "float")
+            or name.endswith(inventory.NETWORKS)
         }
     for name, setting in _aliases().items():
         if name in known and {"choices", "options"} & set(judged.get(setting, ())):
@@ -233,6 +260,7 @@ class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {
             "inventory_problems": inventory_problems,
+            "unknown_settings": unknown_settings,
             "aws_changes": aws_changes,
             "node_changes": node_changes,
             "upgrade_plan": upgrade_plan,

@@ -77,8 +77,8 @@ def built(spec: ClusterSpec, lab_name: str = LAB, build: Build = from_nothing) -
 def inventory_of(cluster: str, place: Path) -> str:
     """A copy of the lab's inventory for a cluster of another name."""
     made = shutil.copytree(ROOT / "inventory/lab", place / cluster)
-    for file in (made / "aws_ec2.yml", made / "group_vars/all/cluster.yml"):
-        file.write_text(file.read_text().replace("cluster: primacy", f"cluster: {cluster}"))
+    file = made / "group_vars/all/cluster.yml"
+    file.write_text(file.read_text().replace("cluster: primacy", f"cluster: {cluster}"))
     return str(made)
 
 

@@ -17,9 +17,13 @@ def read(inventory: str, file: str) -> dict[str, Any]:
     return found
 
 
-@pytest.mark.parametrize("file", ["aws_ec2.yml", "controller.yml"])
-def test_who_is_in_the_cluster_is_asked_the_same_way(file: str) -> None:
-    assert read("example", file) == read("lab", file)
+@pytest.mark.parametrize("lab", ["lab", "lab-partner"])
+def test_who_is_in_the_cluster_is_asked_the_same_way_but_the_lab_limits_the_endpoint(lab: str) -> None:
+    asked = read(lab, "aws_ec2.yml")
+
+    assert asked.pop("api_networks")
+    assert asked == read("example", "aws_ec2.yml") == {"plugin": "primacy.primacy.cluster"}
+    assert read(lab, "controller.yml") == read("example", "controller.yml")
 
 
 @pytest.mark.parametrize("file", ["cluster.yml", "connection.yml"])
@@ -32,15 +36,6 @@ def test_a_real_account_is_spoken_to_at_its_own_endpoints() -> None:
     urls = read("example", "group_vars/all/connection.yml")["primacy_endpoint_urls"]
     assert set(urls) == {"ec2", "dynamodb", "s3"}
     assert set(urls.values()) == {""}
-
-
-@pytest.mark.parametrize("inventory", ["lab", "example"])
-def test_the_inventory_asks_for_the_cluster_and_region_that_its_settings_name(inventory: str) -> None:
-    settings = read(inventory, "group_vars/all/cluster.yml")
-    asked = read(inventory, "aws_ec2.yml")
-    assert asked["regions"] == [settings["primacy_region"]]
-    assert asked["filters"]["tag:primacy:cluster"] == settings["primacy_cluster"]
-    assert {"stopped", "stopping"} <= set(asked["filters"]["instance-state-name"])
 
 
 def test_no_default_of_ours_wins_over_what_an_inventory_sets() -> None:

@@ -9,6 +9,24 @@
   loop_control: {label: "{{ cluster_secrets_dir }}/{{ item }}"}
   register: cluster_secrets_folders
 
+- name: Keep the secrets directory out of Git
+  ansible.builtin.import_tasks: ignore.yml
+
+# src/primacy/inventory/identity.py has refused the directory if it is another cluster's.
+- name: Record the cluster that the secrets belong to
+  ansible.builtin.copy:
+    content: "{{ cluster_secrets__record | to_json }}"
+    dest: "{{ cluster_secrets__file }}"
+    mode: "0600"
+  when:
+    - cluster_secrets__file is not file or lookup('ansible.builtin.file', cluster_secrets__file) != cluster_secrets__record | to_json
+    - not (ansible_check_mode and cluster_secrets_folders is changed)
+  vars:
+    cluster_secrets__file: "{{ cluster_secrets_dir | expanduser | realpath }}/cluster.json"
+    cluster_secrets__record:
+      cluster: "{{ primacy_cluster | default(cluster_secrets_cluster) }}"
+      region: "{{ primacy_region | default('') }}"
+
 # The lookup creates each file (0600) on first use and reads it afterwards. Check mode must not create any.
 - name: Generate the passwords and the bootstrap token
   ansible.builtin.set_fact:

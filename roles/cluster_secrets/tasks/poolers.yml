@@ -7,6 +7,9 @@
     mode: "0700"
   register: cluster_secrets_folders
 
+- name: Keep the secrets directory out of Git
+  ansible.builtin.import_tasks: ignore.yml
+
 - name: Create missing keys and certificates
   when: not (ansible_check_mode and cluster_secrets_folders is changed)
   block:

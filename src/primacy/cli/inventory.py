@@ -25,6 +25,7 @@ from typing import Any
 
 from primacy.cli.errors import Failure, InventoryUnreadable
 from primacy.cli.text import note
+from primacy.inventory import identity
 
 FRESH_S = 60.0
 KEEP_S = 30 * 86400
@@ -45,7 +46,9 @@ TEMPLATE = (
     "{% set _ = values.update({name: hostvars[host][name]}) %}{% endfor %}"
     "{% set _ = found.update({host: values}) %}{% endfor %}HOSTS<{{ found | to_json | b64encode }}>"
 )
+PLAYBOOKS = Path(__file__).resolve().parents[3] / "playbooks"  # in a checkout
 NAME_IT = "Name the cluster's inventory with -i or ANSIBLE_INVENTORY, and check your AWS credentials."
+NO_NODES = "site.yml builds the cluster. If it exists, check -i, its name and region, and the AWS account."
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,7 +109,7 @@ def read(sources: Sequence[str]) -> Inventory:
         file = _cache(sources)
         file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with tempfile.NamedTemporaryFile("w", dir=file.parent, delete=False) as new:
-            json.dump(variables, new)
+            json.dump({"files": _stamps(inventory.sources), "hosts": variables}, new)
         Path(new.name).replace(file)
         for old in file.parent.iterdir():
             if time.time() - old.stat().st_mtime > KEEP_S:
@@ -115,10 +118,13 @@ def read(sources: Sequence[str]) -> Inventory:
 
 
 def cached(sources: Sequence[str]) -> Inventory | None:
-    """Return the inventory as it was last read, however long ago."""
+    """Return the inventory as it was last read, however long ago, unless its files have changed since."""
     try:
-        return parse(json.loads(_cache(sources).read_text()))
-    except (OSError, ValueError):
+        kept = json.loads(_cache(sources).read_text())
+        inventory = parse(kept["hosts"])
+        # The cache's name does not cover an inventory that only ansible.cfg names.
+        return inventory if kept["files"] == _stamps(inventory.sources) else None
+    except (OSError, ValueError, KeyError, Failure):
         return None
 
 
@@ -129,11 +135,13 @@ def forget(sources: Sequence[str]) -> None:
 
 
 def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:
-    """Build the inventory from each host's rendered variables."""
+    """Build the inventory from each host's rendered variables. Refuses what is another cluster's."""
+    for refused in identity.refusals(variables):
+        raise _explained(str(refused), Failure)
     hosts = tuple(_host(name, variables[name]) for name in sorted(variables))
     node = next((variables[host.name] for host in hosts if host.group == "db"), None)
     if node is None:
-        raise Failure("the inventory has no database nodes", hint=f"{NAME_IT} site.yml builds a cluster.")
+        raise Failure("the inventory has no database nodes", hint=NO_NODES)
     secrets = Path(node.get("primacy_secrets_dir", "")).expanduser()
     table = node.get("primacy_store_table", "primacy")  # the role's default is not in the inventory
     # An interrupted `primacy migrate finish` leaves two generations in the group db.
@@ -200,10 +208,13 @@ def _render(sources: Sequence[str], timeout_s: float) -> dict[str, dict[str, Any
             hint=f"Run: {sys.executable} -m pip install 'ansible>=12,<13'",
         )
     command = [ansible, "all[0]", "-m", "ansible.builtin.debug", "-a", json.dumps({"msg": TEMPLATE})]
+    if (PLAYBOOKS / "collections").is_dir():  # finds our inventory plugin from any directory
+        command.append(f"--playbook-dir={PLAYBOOKS}")
+    quiet = {"ANSIBLE_NOCOLOR": "1", "ANSIBLE_DISPLAY_OK_HOSTS": "1", "ANSIBLE_DEPRECATION_WARNINGS": "0"}
     try:
         done = subprocess.run(
             [*command, *(f"--inventory={source}" for source in sources)],
-            env=os.environ | {"ANSIBLE_NOCOLOR": "1", "ANSIBLE_DISPLAY_OK_HOSTS": "1"},
+            env=os.environ | quiet,
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
@@ -216,26 +227,46 @@ def _render(sources: Sequence[str], timeout_s: float) -> dict[str, dict[str, Any
         ) from None
     found = re.search(r"HOSTS<([A-Za-z0-9+/=]+)>", done.stdout)
     variables: dict[str, dict[str, Any]] = json.loads(base64.b64decode(found[1])) if found else {}
-    if not found or (not variables and done.stderr.strip()):
-        said = (done.stderr.strip() or done.stdout.strip())[:1500]
-        raise InventoryUnreadable(f"Ansible could not read the inventory:\n{said}", hint=NAME_IT)
+    if not found or (not variables and re.search("(Unable|Failed) to parse", done.stderr)):
+        raise _unreadable(done.stderr + done.stdout)
     return variables
+
+
+def _unreadable(said: str) -> Failure:
+    """Return the failure for Ansible's output, with the remedy that fits its cause."""
+    if ours := re.search(r"\b[A-Z][a-z]+(?:[A-Z][a-z]+)+: .* HINT: .*", said):
+        return _explained(ours[0], InventoryUnreadable)
+    if re.search("no vault secrets|Decryption failed|vault password file|undecryptable", said, re.IGNORECASE):
+        hint = "Name the password's file or script with --vault-password-file or ANSIBLE_VAULT_PASSWORD_FILE."
+        return InventoryUnreadable("Ansible Vault cannot decrypt the inventory's variables", hint=hint)
+    if "unknown plugin 'primacy." in said:
+        hint = "Install the collection: docs/getting-started/install.md."
+        return InventoryUnreadable("Ansible does not find the collection primacy.primacy", hint=hint)
+    return InventoryUnreadable(f"Ansible could not read the inventory:\n{said.strip()[:1500]}", hint=NAME_IT)
+
+
+def _explained(sentence: str, kind: type[Failure]) -> Failure:
+    message, _, hint = sentence.partition(" HINT: ")
+    return kind(message, hint=hint[:1].upper() + hint[1:])
+
+
+def _stamps(sources: Sequence[str]) -> dict[str, int]:
+    """Return the modification time of each of the inventory's files."""
+    files = [Path(source) for source in sources]
+    for folder in [path if path.is_dir() else path.parent for path in files]:
+        files += [*folder.glob("*.y*ml"), *folder.glob("*_vars/**/*")]
+    return {str(file): file.stat().st_mtime_ns for file in sorted(files) if file.is_file()}
 
 
 def _cache(sources: Sequence[str]) -> Path:
     """Return the cache file, named after everything that may select another cluster or other settings."""
-    paths = [
-        Path(source) for source in sources or os.environ.get("ANSIBLE_INVENTORY", "").split(",") if source
-    ]
-    folders = [path if path.is_dir() else path.parent for path in paths]
-    files = [*paths, Path("ansible.cfg")]
-    for folder in folders:
-        files += [*folder.glob("*.y*ml"), *folder.glob("*_vars/**/*")]
+    named = [source for source in sources or os.environ.get("ANSIBLE_INVENTORY", "").split(",") if source]
     key = (
         str(Path.cwd()),
         sys.executable,
-        [str(path) for path in paths],
-        sorted((str(file), file.stat().st_mtime_ns) for file in files if file.is_file()),
+        [str(Path(source)) for source in named],
+        _stamps(named),
+        [file.stat().st_mtime_ns for file in Path().glob("ansible.cfg")],
         sorted(pair for pair in os.environ.items() if pair[0].startswith(("AWS_", "ANSIBLE_", "PRIMACY_"))),
     )
     home = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import os
 import sys
 from pathlib import Path
 
@@ -23,6 +24,11 @@ from primacy.migrate.command import migrate
 from primacy.page.command import page
 
 
+def _use_vault_password(_context: click.Context, _option: click.Parameter, file: str | None) -> None:
+    if file:  # for every run of Ansible that a command starts
+        os.environ["ANSIBLE_VAULT_PASSWORD_FILE"] = file
+
+
 @click.group(context_settings={"help_option_names": ["-h", "--help"]})
 @click.option(
     "-i",
@@ -36,6 +42,13 @@ from primacy.page.command import page
     "--next-generation",
     is_flag=True,
     help="Address the new nodes of a blue/green upgrade, which join the inventory's group db at `finish`.",
+)
+@click.option(
+    "--vault-password-file",
+    type=click.Path(exists=True, dir_okay=False, resolve_path=True),
+    expose_value=False,
+    callback=_use_vault_password,
+    help="The file or script with the inventory's vault password. Default: ANSIBLE_VAULT_PASSWORD_FILE.",
 )
 @click.version_option(package_name="primacy", message="%(version)s")
 @click.pass_context

@@ -1,6 +1,7 @@
 """Validates inventory variables, and renders them as PostgreSQL reads them.
 
-Filter plugins import it as a part of the collection, so it uses relative imports and no other package.
+Filter plugins import it as a part of the collection, so it uses relative imports and only
+packages that Ansible needs too.
 """
 
 from __future__ import annotations

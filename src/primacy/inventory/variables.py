@@ -1,10 +1,11 @@
-"""Validates the names and types of all inventory variables before anything is changed."""
+"""Validates the types and values of all inventory variables before anything is changed."""
 
 from __future__ import annotations
 
 import difflib
+import ipaddress
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from . import (
@@ -24,6 +25,7 @@ from . import (
     roles,
     rotation,
     secret_store,
+    sizes,
     storage,
 )
 
@@ -33,11 +35,6 @@ _MARKS = "\u201c\u201d\u201e\u201f\u2018\u2019\u201a\u201b\u00ab\u00bb"  # typog
 _INVISIBLE = re.compile("[\u00a0\u00ad\u200b-\u200f\u2028\u2029\u2060\ufeff]")
 # As Ansible's `bool` filter reads them. It takes anything else, such as `y`, for false.
 _YES_OR_NO = ("yes", "no", "true", "false", "on", "off", "1", "0")
-# Settings of other tools that have no counterpart here.
-_NO_SUCH = re.compile(
-    r"(primacy|postgresql|provision)_(\w+_)?"
-    r"(checksums|initdb\w*|wal_seg\w+|encoding|locale|iops|throughput|volume_type|file_?system|fstype|cipher\w*)"
-)
 # For these a null value means empty. The roles would misread a null in any other variable.
 _MAY_BE_EMPTY = re.compile(
     r"(postgresql|pgpool|pgbouncer)_settings|postgresql_(roles|databases|extensions|hba_entries|writable_paths|extension_packages)"
@@ -47,6 +44,15 @@ _MAY_BE_EMPTY = re.compile(
 # The roles compare these with "", which a null is not. Those of the backups are read only if backups are on.
 _NEVER_NULL = re.compile(r"primacy_(cluster|region|vpc_cidr|vpc_id|vip_writer|kms_key|app_\w+)")
 _NEVER_NULL_WITH_BACKUPS = re.compile(r"primacy_backup_(bucket|kms_key|copy_region)")
+NETWORKS = ("_client_cidrs", "_inside_cidrs")  # the ends of names; preflight checks the VPC's own blocks
+_SIZES = re.compile(r"postgresql_(shared_buffers|effective_cache_size|\w*wal_(keep_)?size)")
+# The keys that an entry must have, and those that it may have, where a node would refuse it only later.
+_KEYS = {
+    "postgresql_extensions": ("name database", "schema version"),
+    "primacy_endpoints": ("name vip", "port leads_to nodes"),
+    "failover_agent_liveness": ("", "stuck_after_s storage_hung_after_s ballast_bytes"),
+}
+_SYNCHRONOUS = re.compile(r"(semi|full|fully)?-?sync\w*(-.+)?|true|on|yes|remote-\w+|(zero|no)-(data-)?loss")
 _KINDS: dict[str, tuple[type | tuple[type, ...], str]] = {
     "list": (list | tuple, "a list, such as [{0}]"),  # type: ignore[dict-item]
     "dict": (Mapping, "a mapping, such as {{name: value}}"),
@@ -111,25 +117,6 @@ def is_true(value: object) -> bool:
     return str(value).lower() in _YES_OR_NO[::2]
 
 
-def unsupported(names: Iterable[str], specs: Specs) -> list[str]:
-    """Return the variables that try to set what is the same in every cluster, such as the volume type."""
-    return sorted(name for name in names if name not in specs and _NO_SUCH.fullmatch(name))
-
-
-def misspelt(names: Iterable[str], specs: Specs) -> dict[str, str]:
-    """Map each unknown variable that resembles one of ours to that name. The rest belong to the user."""
-    known = {re.sub(r"\W", "_", name.lower()): name for name in specs}
-    found = {}
-    for name in set(names) - set(specs):
-        plain = re.sub(r"\W", "_", str(name).lower())
-        for near in difflib.get_close_matches(plain, known, 3, 0.9):
-            tails = [text.partition("_")[2] for text in (plain, near)]
-            if difflib.SequenceMatcher(None, tails[0], tails[1]).ratio() >= 0.75:
-                found[name] = known[near]
-                break
-    return dict(sorted(found.items()))
-
-
 def _wrong(name: str, value: Any, spec: Mapping[str, Any]) -> Iterator[str]:
     for text in _texts(value):
         if len(text) > 1 and text[0] in _MARKS and text[-1] in _MARKS:
@@ -151,7 +138,8 @@ def _wrong(name: str, value: Any, spec: Mapping[str, Any]) -> Iterator[str]:
         if value != "" and not isinstance(value, wanted):
             yield _told(name, value, f"is not a {kind}", f"write {example.format(_items(value))}")
         else:
-            yield from _wrong_inside(name, value, spec.get("options", {}))
+            inside = list(_wrong_inside(name, value, spec.get("options", {})))
+            yield from inside or (*_wrong_keys(name, value), *_wrong_networks(name, value))
     elif isinstance(value, list | tuple | Mapping):
         if kind not in ("raw", "any"):
             yield _told(name, value, "has several values", "write one value, without brackets or hyphens")
@@ -159,6 +147,10 @@ def _wrong(name: str, value: Any, spec: Mapping[str, Any]) -> Iterator[str]:
         yield _told(name, value, "is not a number", f"write {_digits(value)}")
     elif name.endswith("_port") and not re.fullmatch(r"0|[1-9]\d*", str(value)):  # written to files as it is
         yield _told(name, value, "is not a port number", f"write {_digits(value)}")
+    elif name.endswith("_port") and int(value) > 65535:
+        yield _told(name, value, "is not a port number", "write one up to 65535")
+    elif _SIZES.fullmatch(name) and not re.fullmatch(r"-1|\d*\.?\d+\s*([kMGT]?B)?", sizes.size(value)):
+        yield _told(name, value, "is not a size", "write a number with the unit kB, MB, GB or TB")
     elif kind == "bool" and str(value).lower() not in _YES_OR_NO:
         yield _told(name, value, "is not a boolean", "write true or false")
 
@@ -169,6 +161,34 @@ def _wrong_inside(name: str, value: Any, options: Specs) -> Iterator[str]:
         for key, spec in options.items():
             if "choices" in spec and isinstance(entry, Mapping) and key in entry:
                 yield from _wrong(f"{name}.{key}", entry[key], spec)
+
+
+def _wrong_keys(name: str, value: Any) -> Iterator[str]:
+    if name not in _KEYS:
+        return
+    required, optional = (keys.split() for keys in _KEYS[name])
+    known = required + optional
+    for entry in [value] if isinstance(value, Mapping) else value:
+        if not isinstance(entry, Mapping):
+            yield _told(name, entry, "is not a mapping", f"write each entry with {' and '.join(required)}")
+        elif unknown := [str(key) for key in entry if key not in known]:
+            near = difflib.get_close_matches(unknown[0], known, 1) or [f"one of {', '.join(known)}"]
+            yield _told(name, "", f"has the unknown key '{unknown[0]}'", f"write {near[0]}")
+        elif missing := [key for key in required if not entry.get(key)]:
+            yield _told(name, entry.get("name", ""), f"has no {missing[0]}", f"add the key {missing[0]}")
+
+
+def _wrong_networks(name: str, value: Any) -> Iterator[str]:
+    """Accept what both a security group and pg_hba.conf accept, which includes host bits."""
+    for network in map(str, value) if name.endswith(NETWORKS) else ():
+        if name.startswith(("pgpool_", "pgbouncer_")) and not network[:1].isdigit():
+            continue  # no security group has it, so it may be a host name or `all`
+        try:
+            meant = str(ipaddress.ip_network(network.strip(), strict=False))
+        except ValueError:
+            meant = ""
+        if not meant or not (re.search(r"/\d+$", network) or name.startswith("nat_")):
+            yield _told(name, network, "is not a CIDR block", f"write {meant or 'one such as 10.1.0.0/16'}")
 
 
 def _not_a_choice(name: str, value: Any, choices: list[str]) -> Iterator[str]:
@@ -186,12 +206,22 @@ def _not_a_choice(name: str, value: Any, choices: list[str]) -> Iterator[str]:
         what += f" (YAML reads {'yes and on' if value else 'no and off'} as {value})"
     if plain in ("false", "no", "off"):
         plain = "none"
-    meant = (
-        [] if plain.isdigit() and plain not in choices else difflib.get_close_matches(plain, choices, 1, 0.8)
-    )
-    yield _told(
-        name, value, what, f"write {name.rpartition('.')[2]}: {meant[0]}" if meant else "write one of these"
-    )
+    key = name.rpartition(".")[2]
+    meant = [choice for choice in choices if choice == plain] or [c for c in choices if _is_typo(plain, c)]
+    if "quorum" in choices and _SYNCHRONOUS.fullmatch(plain):
+        meant = ["quorum or strict"]
+    elif "async" in choices and plain.startswith("asynch"):
+        meant = ["async"]
+    yield _told(name, value, what, f"write {key}: {meant[0]}" if meant else "write one of these")
+
+
+def _is_typo(word: str, choice: str) -> bool:
+    """True if one letter after the first is wrong.
+
+    Words that are merely alike are often opposites: sync and async, bind and unbind, nowait and wait.
+    """
+    same = sum(block.size for block in difflib.SequenceMatcher(None, word, choice).get_matching_blocks())
+    return not choice.isdigit() and word[:1] == choice[:1] and max(len(word), len(choice)) - same <= 1
 
 
 def _texts(value: Any) -> Iterator[str]:

@@ -12,10 +12,13 @@ import sys
 
 # The packages that playbooks, inventory and modules import on the controller.
 PACKAGES = ("boto3", "botocore", "cryptography")
+# Only verify_account.yml needs PyJWT, so a controller without it can still run site.yml.
+TO_VERIFY_ACCOUNT = (*PACKAGES, "jwt")
 
 
-def missing_packages() -> list[dict[str, str]]:
-    missing = [name for name in PACKAGES if importlib.util.find_spec(name) is None]
+def missing_packages(modules: tuple[str, ...] = PACKAGES) -> list[dict[str, str]]:
+    packages = {module: "pyjwt" if module == "jwt" else module for module in modules}
+    missing = [package for module, package in packages.items() if importlib.util.find_spec(module) is None]
     if not missing:
         return []
     return [
@@ -23,7 +26,7 @@ def missing_packages() -> list[dict[str, str]]:
             "error": "PackageMissing",
             "object": f"Python packages of {sys.executable}, which runs ansible-playbook",
             "value": f"without {', '.join(missing)}",
-            "expected": ", ".join(PACKAGES),
+            "expected": ", ".join(packages.values()),
             "remedy": f"{sys.executable} -m pip install {' '.join(missing)}; in a checkout run ./run"
             " setup and then .venv/bin/ansible-playbook.",
         }

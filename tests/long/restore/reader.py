@@ -23,7 +23,6 @@ class Reader:
 
     def make_inventory(self, folder: str, name: str, nodes: int) -> None:
         shutil.copytree(ROOT / "inventory/lab", self.place / folder)
-        self.edit(f"{folder}/aws_ec2.yml", "cluster", name)
         for key, value in {"primacy_cluster": name, "primacy_node_count": str(nodes)}.items():
             self.edit(f"{folder}/group_vars/all/cluster.yml", key, value)
 

@@ -32,7 +32,7 @@ WORKS = {
     "capital": CLEAN.replace("true", "True").encode(),
     "quoted_yes": CLEAN.replace("true", '"yes"').encode(),
     "all_commented_out": b"postgresql_settings:\n  # work_mem: 8MB\npostgresql_roles:\n",
-    "users_own": b"team_contact: dba@example.org\npostgresql_backup_window: night\nprimacy_note: x\n",
+    "users_own": b"team_contact: dba@example.org\nteam_backup_window: night\n",
     "quoted_no": CLEAN.replace("true", '"False"').encode(),
     "from_facts": b"postgresql_shared_buffers: '{{ ansible_memtotal_mb // 4 }}MB'\n",
     "from_a_default": b"primacy_endpoints: [{name: pool, port: '{{ primacy_pool_port }}'}]\n",

@@ -1,7 +1,7 @@
 ---
 # The cluster's settings. docs/reference/settings.md describes all of them.
-primacy_cluster: primacy # also in ../../aws_ec2.yml
-primacy_region: eu-central-1 # also in ../../aws_ec2.yml
+primacy_cluster: primacy
+primacy_region: eu-central-1
 primacy_azs: [eu-central-1a, eu-central-1b, eu-central-1c]
 primacy_vpc_cidr: 10.0.0.0/16
 primacy_private_cidrs: [10.0.11.0/24, 10.0.12.0/24, 10.0.13.0/24] # one per zone, in the order of primacy_azs

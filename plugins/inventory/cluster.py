@@ -1,0 +1,197 @@
+"""Looks up a cluster's instances in EC2, by the name and the region in the inventory's variables."""
+
+from __future__ import annotations
+
+import ipaddress
+import os
+import re
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from ansible.errors import AnsibleError, AnsibleParserError
+from ansible.module_utils.common.dict_transformations import camel_dict_to_snake_dict
+from ansible.plugins.inventory import BaseInventoryPlugin, Cacheable, Constructable
+from ansible.template import trust_as_template
+
+try:
+    import boto3
+    from botocore import UNSIGNED
+    from botocore.config import Config
+    from botocore.exceptions import BotoCoreError, ClientError
+except ImportError:
+    boto3 = None
+
+DOCUMENTATION = """
+name: cluster
+short_description: The EC2 instances of one cluster
+description:
+  - Takes C(primacy_cluster) and C(primacy_region) from C(group_vars/all) beside this file, or from C(-e).
+  - Names each host after its tag C(Name), and adds it to the group of its tag C(primacy:role). The group
+    C(up) has the instances that are pending or running.
+  - Every field of DescribeInstances becomes a variable with the prefix C(ec2_), such as C(ec2_tags).
+extends_documentation_fragment: [constructed, inventory_cache]
+options:
+  plugin:
+    description: The name of this plugin.
+    required: true
+    choices: [primacy.primacy.cluster]
+  api_networks:
+    description: If set, the inventory is refused unless the AWS API's endpoint is in one of these networks.
+    type: list
+    elements: str
+    default: []
+  use_extra_vars:
+    description: Let variables from C(-e) override the inventory's, as they do in a playbook.
+    type: bool
+    default: true
+"""
+# A stopped node is still a member; only a terminated one is not.
+STATES = ("pending", "running", "stopping", "stopped")
+DATA_DEVICE = "/dev/sdf"
+
+
+class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
+    """Ansible's entry point for this plugin."""
+
+    NAME = "primacy.primacy.cluster"
+
+    def verify_file(self, path: str) -> bool:
+        is_yaml = path.endswith((".yml", ".yaml")) and super().verify_file(path)
+        return is_yaml and self.NAME.encode() in Path(path).read_bytes()
+
+    def parse(self, inventory: Any, loader: Any, path: str, cache: bool = True) -> None:
+        super().parse(inventory, loader, path, cache)
+        try:
+            self._read_config_data(path)
+            cluster, region = self._identity(Path(path).parent)
+            for instance in self._instances(path, cluster, region, may_be_cached=cache):
+                self._add(instance)
+        except AnsibleError as error:
+            # By default Ansible only warns, and a playbook would take the cluster for one without instances.
+            inventory.set_variable("all", "primacy__inventory_error", str(error))
+            raise
+
+    def _identity(self, directory: Path) -> tuple[str, str]:
+        """Return the cluster's name and region. Ansible itself reads group_vars only after the inventory."""
+        variables = {"inventory_dir": str(directory), **self.inventory.groups["all"].get_vars()}
+        for file in self.loader.find_vars_files(str(directory / "group_vars"), "all"):
+            found = self.loader.load_from_file(file, trusted_as_template=True)
+            variables |= found if isinstance(found, dict) else {}
+        cluster, region = (
+            self._compose(trust_as_template(f"{name} | default('', true) | string"), variables)
+            for name in ("primacy_cluster", "primacy_region")
+        )
+        # EC2's filters take * and ? for wildcards.
+        if not re.fullmatch(r"[^*?]+", cluster) or not re.fullmatch(r"[a-z]+(-[a-z]+)+-\d+", region):
+            raise AnsibleParserError(
+                f"InventoryRefused: primacy_cluster is '{cluster}' and primacy_region is '{region}'. HINT:"
+                f" write a name such as shop and a region such as eu-central-1 in {directory}/group_vars/all."
+            )
+        return str(cluster), str(region)
+
+    def _instances(self, path: str, cluster: str, region: str, *, may_be_cached: bool) -> list[Any]:
+        if boto3 is None:
+            raise AnsibleParserError(
+                f"PackageMissing: {sys.executable} lacks boto3. HINT: {sys.executable} -m pip install boto3"
+            )
+        key, caches = f"{self.get_cache_key(path)}_{region}_{cluster}", self.get_option("cache")
+        try:
+            session = boto3.session.Session(region_name=region)
+            if networks := self.get_option("api_networks"):
+                _check_endpoints(session, networks, path)
+            if caches and may_be_cached and (known := self.cache.get(key)) is not None:
+                return list(known)
+            found = _describe(session.client("ec2"), cluster)
+        except (BotoCoreError, ClientError) as error:
+            raise AnsibleParserError(
+                f"ClusterUnreadable: cannot list the instances of '{cluster}' in {region}: {error}. HINT:"
+                " check primacy_region, your AWS credentials, and that they allow ec2:DescribeInstances."
+            ) from None
+        if caches:
+            self.cache[key] = found
+        return found
+
+    def _add(self, instance: dict[str, Any]) -> None:
+        tags = instance["tags"]
+        if not (name := tags.get("Name")):
+            return
+        if not tags.get("primacy:role"):
+            raise AnsibleParserError(
+                f"InstanceWithoutRole: {name} ({instance['instance_id']}) has the tag primacy:cluster, but no"
+                " tag primacy:role. HINT: add the one, or remove the other."
+            )
+        is_up = instance["state"]["name"] in STATES[:2]
+        for group in ("aws_ec2", re.sub(r"\W", "_", tags["primacy:role"]), *["up"] * is_up):
+            self.inventory.add_host(name, self.inventory.add_group(group))
+        variables = _variables(instance)
+        for key, value in variables.items():
+            self.inventory.set_variable(name, key, value)
+        self._set_composite_vars(self.get_option("compose"), variables, name, strict=True)
+        self._add_host_to_composed_groups(self.get_option("groups"), variables, name, strict=True)
+        self._add_host_to_keyed_groups(self.get_option("keyed_groups"), variables, name, strict=True)
+
+
+def _check_endpoints(session: Any, networks: Sequence[str], path: str) -> None:
+    allowed = [ipaddress.ip_network(network) for network in networks]
+    for url in _endpoints(session):
+        host = urlsplit(url).hostname or ""
+        try:
+            address = ipaddress.ip_address("127.0.0.1" if host == "localhost" else host)
+        except ValueError:
+            address = None
+        if address is None or not any(address in network for network in allowed):
+            raise AnsibleParserError(
+                f"EndpointRefused: {path} allows only an API in {', '.join(networks)}, but AWS requests would"
+                f" go to {url}. No request was sent. HINT: name your cluster's inventory with -i, or set"
+                " AWS_ENDPOINT_URL; for the lab, use ./run."
+            )
+
+
+def _endpoints(session: Any) -> Iterator[str]:
+    """Yield the endpoints that the environment and the AWS configuration file select. Sends no request."""
+    # A client that signs would fetch credentials, for example from the instance metadata service.
+    offline = Config(signature_version=UNSIGNED, defaults_mode="legacy")
+    for service in ("sts", "ec2"):
+        yield session.client(service, config=offline).meta.endpoint_url
+    for name, url in os.environ.items():
+        if url and re.fullmatch(r"AWS_ENDPOINT_URL_\w+|AWS_URL|EC2_URL", name):
+            yield url
+
+
+def _describe(ec2: Any, cluster: str) -> list[dict[str, Any]]:
+    filters = [
+        {"Name": "tag:primacy:cluster", "Values": [cluster]},
+        {"Name": "instance-state-name", "Values": list(STATES)},
+    ]
+    found = [
+        camel_dict_to_snake_dict(instance)
+        | {
+            "tags": {tag["Key"]: tag["Value"] for tag in instance["Tags"]},
+            "owner_id": reservation["OwnerId"],
+            "requester_id": reservation.get("RequesterId", ""),
+            "reservation_id": reservation["ReservationId"],
+        }
+        for page in ec2.get_paginator("describe_instances").paginate(Filters=filters)
+        for reservation in page["Reservations"]
+        for instance in reservation["Instances"]
+    ]
+    for instance in found:
+        instance["placement"]["region"] = ec2.meta.region_name
+    return sorted(found, key=lambda instance: instance["instance_id"])
+
+
+def _variables(instance: dict[str, Any]) -> dict[str, Any]:
+    zone, address = instance["placement"]["availability_zone"], instance["private_ip_address"]
+    interface = instance["network_interfaces"][0]["network_interface_id"]
+    volumes = {one["device_name"]: one["ebs"]["volume_id"] for one in instance["block_device_mappings"]}
+    return {f"ec2_{key}": value for key, value in instance.items()} | {
+        "ansible_host": address,
+        "primacy_role": instance["tags"]["primacy:role"],
+        "primacy_az": zone,
+        "primacy_private_ip": address,
+        "primacy_instance": {"id": instance["instance_id"], "interface_id": interface, "az": zone},
+        "primacy_data_volume_id": volumes.get(DATA_DEVICE, ""),
+    }
