@@ -135,7 +135,9 @@ def _in_quotes(text: str) -> str:
 
 
 def _nearest(word: str, words: Sequence[str]) -> str:
-    near = difflib.get_close_matches(word, words, 1, 0.5)
+    # Never trust for untrusted, nor reject for accept.
+    alike = [one for one in words if one[0] == word[:1] and not word.endswith("less")]
+    near = difflib.get_close_matches(word, alike, 1, 0.5)
     return near[0] if near else "one of " + ", ".join(words)
 
 

@@ -89,7 +89,9 @@ def _attributes(role: str, value: object) -> dict[str, Any]:
             flag = word.upper()
             wanted = flag in FLAGS
             if not wanted and flag.removeprefix("NO") not in FLAGS:
-                near = difflib.get_close_matches(flag, FLAGS, 1)
+                negated = re.sub(r"^(NO[NT]?|UN)_?", "NO", flag)
+                flags_meant = [f"NO{one}" for one in FLAGS] if negated.startswith("NO") else FLAGS
+                near = difflib.get_close_matches(negated, flags_meant, 1)
                 every = f"one of {', '.join(FLAGS)}, CONNECTION LIMIT 10 or VALID UNTIL '2030-01-01'"
                 hint = f"write {near[0] if near else every}."
                 raise Refused("RoleRefused", f"the role '{role}' has the attribute '{word}'.", hint)

@@ -100,7 +100,7 @@ def write(root: Path, files: Files) -> bool:
     """Write the files that differ, in their order. True if there were any."""
     differing = {n: c for n, c in files.items() if not (root / n).is_file() or (root / n).read_bytes() != c}
     for name, content in differing.items():
-        for folder in (root, (root / name).parent):
-            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        directory.create(root)
+        (root / name).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         directory.write(root / name, content)
     return bool(differing)

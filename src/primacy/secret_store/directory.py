@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 STATE = "stored.json"  # not hidden, so that `rm *` removes it together with the files that it lists
+LOCAL = (STATE, ".gitignore", "cluster.json")  # each controller writes its own
 TEMPORARY = ("*.half", "*.ansible_lockfile", ".ansible_tmp*", ".*.swp")
 
 
@@ -40,10 +41,18 @@ def read(root: Path) -> dict[str, Entry]:
     found = {}
     for parent, directories, files in os.walk(root, onerror=fail, followlinks=True):
         for path in (Path(parent, name) for name in (*directories, *files)):
-            if path != root / STATE and not any(map(path.match, TEMPORARY)) and not path.is_socket():
+            is_local = path.parent == root and path.name in LOCAL
+            if not is_local and not any(map(path.match, TEMPORARY)) and not path.is_socket():
                 content = None if path.is_dir() else path.read_bytes()
                 found[str(path.relative_to(root))] = Entry(path.stat().st_mode & 0o777, content)
     return found
+
+
+def create(root: Path) -> None:
+    """Create the directory if it is missing, and make Git ignore it."""
+    root.mkdir(mode=0o700, parents=True, exist_ok=True)
+    if not (root / ".gitignore").exists():
+        write(root / ".gitignore", b"*\n")
 
 
 def update(root: Path, old: Files, new: Files) -> None:
@@ -103,7 +112,7 @@ def unpack(packed: bytes) -> dict[str, Entry]:
                 if path.is_absolute() or ".." in path.parts or not (member.isfile() or member.isdir()):
                     raise ValueError(f"it holds {member.name!r}, which is no file of the directory")
                 file = tar.extractfile(member)
-                if str(path) not in (".", STATE):
+                if str(path) not in (".", *LOCAL):
                     found[str(path)] = Entry(member.mode & 0o777, file.read() if file else None)
     except (lzma.LZMAError, tarfile.TarError) as error:
         raise ValueError("it is no .tar.xz archive") from error

@@ -41,7 +41,7 @@ class State:
 @contextmanager
 def opened(account: Account, root: Path, *, wait: bool = True) -> Iterator[WorkingCopy]:
     """Lock the directory against other processes of this controller. It is created if it is missing."""
-    root.mkdir(mode=0o700, parents=True, exist_ok=True)
+    directory.create(root)
     lock = os.open(root, os.O_RDONLY)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))

@@ -15,12 +15,16 @@ import boto3
 
 from primacy.controller import images
 from primacy.ownership.rule import Owner
-from primacy.verify_account import iam_tokens
+from primacy.preflight.__main__ import TO_VERIFY_ACCOUNT, missing_packages
 from primacy.verify_account.behaviours import look
 from primacy.verify_account.stage import Stage
 
 
 def main() -> None:
+    for problem in missing_packages(TO_VERIFY_ACCOUNT):
+        sys.exit("{error}: {object}: {value}. Nothing was created. HINT: {remedy}".format_map(problem))
+    from primacy.verify_account import iam_tokens  # imports PyJWT
+
     region, zone, owner, image, *more = sys.argv[1:]
     node_type, image_id, iam_path, boundary = (*more, *("t3.nano", "", "/", "")[len(more) :])
     tags = Owner.from_environment("", region).custom_tags
