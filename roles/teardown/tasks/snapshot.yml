@@ -1,11 +1,13 @@
 ---
-# Runs on all database nodes that are up, before anything is deleted.
+# Runs on all database nodes that are up, before anything is deleted. A task that passes over an unreachable node needs
+# `any_errors_fatal: false`, or the play's setting would end the run.
 - name: Look up the primary
   ansible.builtin.command: failoverctl status --json
   register: teardown_status
   changed_when: false
   failed_when: false
   ignore_unreachable: true
+  any_errors_fatal: false
   check_mode: false
 
 - name: Check that a primary can take the final backup
@@ -14,9 +16,14 @@
     quiet: true
     fail_msg: >-
       NoLastSnapshot: among {{ ansible_play_hosts_all | join(', ') }}, no node says that it serves as the primary, and only the primary
-      can take the final backup of '{{ teardown_cluster }}'. Nothing was changed. HINT: run `failoverctl status` on a node to see why. To
-      delete the cluster without a final backup: -e teardown_final_snapshot=false
+      can take the final backup of '{{ teardown_cluster }}'. {{ 'SSH does not reach ' ~ teardown_unreachable | join(', ') ~ '. ' if
+      teardown_unreachable else '' }}Nothing was changed. HINT: run `failoverctl status` on a node to see why. To delete the cluster without
+      a final backup: -e teardown_final_snapshot=false
   run_once: true
+  vars:
+    teardown_unreachable: >-
+      {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('teardown_status.unreachable', 'defined')
+      | map(attribute='inventory_hostname') | list }}
 
 # On every node, in case a failover happens during the backup.
 - name: Lock out clients, so that the final backup contains every commit
@@ -28,7 +35,15 @@
   changed_when: true
   failed_when: false
   ignore_unreachable: true
+  any_errors_fatal: false
   when: not ansible_check_mode
+
+- name: Report a node that still admits clients
+  ansible.builtin.debug:
+    msg: >-
+      {{ inventory_hostname }} could not lock out its clients. If it becomes primary before it is terminated, the final backup lacks the
+      commits that it accepts.
+  when: not ansible_check_mode and inventory_hostname not in teardown_primaries and teardown_shut_out.rc | default(1) != 0
 
 - name: Take the final backup, which lasts as long as a full backup
   ansible.builtin.command: failoverctl backup create {{ now(utc=true).strftime('final-%Y%m%d-%H%M%S') }} --hurry --json
@@ -37,6 +52,8 @@
   failed_when: false
   async: "{{ teardown_snapshot_within_s }}" # the SSH connection need not last that long
   poll: 5
+  ignore_unreachable: true
+  any_errors_fatal: false
   when: inventory_hostname in teardown_primaries and not ansible_check_mode and teardown_shut_out.rc | default(1) == 0
 
 - name: Restore client access if the backup failed
@@ -47,6 +64,7 @@
   changed_when: true
   failed_when: false
   ignore_unreachable: true
+  any_errors_fatal: false
   when: not ansible_check_mode and hostvars[teardown_primaries[0]].teardown_snapshot.rc | default(1) != 0
 
 - name: Check that the final backup succeeded
@@ -56,8 +74,9 @@
     fail_msg: >-
       NoLastSnapshot: {{ inventory_hostname }} could not take the final backup: {{ teardown_said.message |
       default(teardown_snapshot.stderr | default('', true) or teardown_snapshot.msg | default('', true)) }}
-      {{ teardown_shut_out.stderr | default('') }} Nothing was deleted. HINT: {{ teardown_said.remedy | default('check `failoverctl backup
-      status` on that node.') }} To delete the cluster without a final backup: -e teardown_final_snapshot=false
+      {{ teardown_shut_out.stderr | default(teardown_shut_out.msg | default('')) }} Nothing was deleted. HINT: {{ teardown_said.remedy |
+      default('check `failoverctl backup status` on that node.') }}
+      To delete the cluster without a final backup: -e teardown_final_snapshot=false
   when: inventory_hostname in teardown_primaries and not ansible_check_mode
 
 - name: Report the name of the final backup

@@ -51,15 +51,27 @@ def node(place: Path, name: str, states: dict[str, str], made: dict[str, str] | 
 
 
 def play(place: Path, *nodes: str) -> tuple[bool, str]:
+    """A node that `node` has not set up is unreachable."""
     (place / "play.yml").write_text(PLAY)
+    unreachable = "ansible_connection=ssh ansible_ssh_executable=" + str(place / "ssh")
+    (place / "ssh").write_text("#!/bin/sh\necho 'Connection timed out' >&2\nexit 255\n")
+    (place / "ssh").chmod(0o755)
+    lines = [name if (place / name).is_dir() else f"{name} {unreachable}" for name in nodes]
+    (place / "hosts").write_text("\n".join(lines))
     (place / "files").symlink_to(ROLE / "files")
     done = subprocess.run(
         [
-            *(str(Path(sys.executable).parent / "ansible-playbook"), "-i", ",".join((*nodes, ""))),
+            *(str(Path(sys.executable).parent / "ansible-playbook"), "-i", str(place / "hosts")),
             *("-c", "local", "-e", f"ansible_python_interpreter={sys.executable}", "-e", f"place={place}"),
             str(place / "play.yml"),
         ],
-        env={**os.environ, "ANSIBLE_FORCE_COLOR": "0", "ANSIBLE_ASYNC_DIR": str(place / "async")},
+        env={
+            **os.environ,
+            "ANSIBLE_FORCE_COLOR": "0",
+            "ANSIBLE_INVENTORY_ENABLED": "ini",
+            "ANSIBLE_SSH_RETRIES": "0",
+            "ANSIBLE_ASYNC_DIR": str(place / "async"),
+        },
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
@@ -105,3 +117,24 @@ def test_where_it_cannot_be_made_the_play_stops_and_says_what_to_type(
     assert why in said
     assert "-e teardown_final_snapshot=false" in said
     assert (tmp_path / "db1/pg_hba.conf").read_text() == HBA
+
+
+def test_an_unreachable_standby_does_not_stop_it_and_is_named(tmp_path: Path) -> None:
+    node(tmp_path, "db2", {"db1": "unreachable", "db2": "running"})
+
+    done, said = play(tmp_path, "db1", "db2")
+
+    assert done, said
+    assert (tmp_path / "db2/made").read_text().startswith("final-20")
+    assert "db1 could not lock out its clients" in said
+
+
+def test_an_unreachable_primary_is_refused_with_a_remedy(tmp_path: Path) -> None:
+    node(tmp_path, "db2", {"db1": "running", "db2": "streaming"})
+
+    done, said = play(tmp_path, "db1", "db2")
+
+    assert not done
+    assert "NoLastSnapshot" in said
+    assert "SSH does not reach db1." in " ".join(said.split())
+    assert (tmp_path / "db2/pg_hba.conf").read_text() == HBA
