@@ -4,6 +4,7 @@
 #   ansible-playbook playbooks/backup.yml -i inventory/NAME
 - name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml
+  vars: {discover_checks_ownership: true}
 
 - name: Require a healthy cluster
   ansible.builtin.import_playbook: internal/require_healthy.yml
@@ -23,10 +24,11 @@
 
 - name: Create the backup bucket and grant the nodes access
   ansible.builtin.import_playbook: provision.yml
+  vars: {playbook_is_imported: true}
 
 - name: Configure the hosts
   ansible.builtin.import_playbook: hosts.yml
-  vars: {hosts_is_imported: true}
+  vars: {playbook_is_imported: true}
 
 - name: Find the nodes that need a PostgreSQL restart
   hosts: db:&up
@@ -53,9 +55,13 @@
 
 - name: Verify that clients can write and that WAL is archived
   ansible.builtin.import_playbook: prove.yml
+  vars: {playbook_is_imported: true}
 
 - name: Update the exporters and Prometheus, including their certificates
   ansible.builtin.import_playbook: internal/prometheus.yml
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

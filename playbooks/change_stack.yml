@@ -13,6 +13,7 @@
 
 - name: Discover the cluster
   ansible.builtin.import_playbook: internal/discover.yml
+  vars: {discover_checks_ownership: true}
 
 # A node that returned later would run Pacemaker with an outdated configuration.
 - name: Require a healthy cluster
@@ -42,16 +43,21 @@
 # Pacemaker needs IAM permissions, security group rules and, with two nodes, a quorum host.
 - name: Create the AWS resources that the stack needs
   ansible.builtin.import_playbook: provision.yml
+  vars: {playbook_is_imported: true}
 
 - name: Configure the hosts, and hand failover control to Pacemaker if ha_stack asks for it
   ansible.builtin.import_playbook: hosts.yml
-  vars: {hosts_is_imported: true}
+  vars: {playbook_is_imported: true}
 
 - name: Verify that clients can write
   ansible.builtin.import_playbook: prove.yml
+  vars: {playbook_is_imported: true}
 
 - name: Update the exporters and Prometheus, including their certificates
   ansible.builtin.import_playbook: internal/prometheus.yml
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

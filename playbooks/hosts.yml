@@ -206,4 +206,7 @@
 
 - name: Hand the read replicas back to the autoscaler, unless the importing playbook continues
   ansible.builtin.import_playbook: internal/release_replicas.yml
-  when: not hosts_is_imported | default(false)
+  when: not playbook_is_imported | default(false)
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

@@ -4,3 +4,6 @@
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

@@ -4,7 +4,11 @@
 - name: Check the values
   ansible.builtin.import_playbook: internal/check_values.yml
   vars:
-    check_moves_secrets: true
+    check_fetches_secrets: false
+    check_takes_lock: true
+
+- name: Check who owns the resources
+  ansible.builtin.import_playbook: internal/ownership.yml
 
 - name: Move the secrets
   hosts: localhost
@@ -20,3 +24,6 @@
       ansible.builtin.include_role:
         name: cluster_secrets
         tasks_from: publish
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

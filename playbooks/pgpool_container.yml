@@ -40,3 +40,6 @@
       ansible.builtin.include_role:
         name: pgpool
         tasks_from: image
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

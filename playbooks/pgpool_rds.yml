@@ -59,3 +59,6 @@
         name: pgpool
       vars:
         pgpool__required: true
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

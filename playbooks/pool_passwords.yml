@@ -2,8 +2,10 @@
 # Copies the roles' current passwords to PgBouncer on Debian 12. Other poolers ask PostgreSQL at each login; for a newer PgBouncer,
 # this repairs the role and the function that it asks with. site.yml runs it too.
 #   ansible-playbook playbooks/pool_passwords.yml -i inventory/NAME
-- name: Fetch the secrets
-  ansible.builtin.import_playbook: internal/fetch_secrets.yml
+- name: Check the values
+  ansible.builtin.import_playbook: internal/check_values.yml
+  when: not playbook_is_imported | default(false)
+  vars: {check_only: pgbouncer_, check_takes_lock: true}
 
 - name: Find out whether this is a standby cluster
   ansible.builtin.import_playbook: internal/partner_status.yml
@@ -23,3 +25,6 @@
       when: primacy_pooler == 'pgbouncer' and inventory_hostname in primacy_pool_hosts
       vars:
         pgbouncer__needs_primary: "{{ not ansible_check_mode }}"
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

@@ -58,3 +58,6 @@
       ansible.builtin.include_role:
         name: prove_backup
         tasks_from: judge
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

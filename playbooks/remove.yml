@@ -7,6 +7,7 @@
   ansible.builtin.import_playbook: internal/check_values.yml
   vars:
     check_only: remove_
+    check_takes_lock: true
     check_not_in_a_pair: "{{ '' if remove_hosts | default([]) else 'removing Primacy' }}"
 
 - name: Check that there is a cluster to remove Primacy from
@@ -111,3 +112,6 @@
 - name: Remove the standbys from Prometheus's targets
   ansible.builtin.import_playbook: internal/prometheus.yml
   when: remove_hosts | default([]) | length > 0
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

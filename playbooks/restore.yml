@@ -2,8 +2,9 @@
 # Creates a new cluster from the backups of another one, optionally at a point in time (docs/how-to/backup-and-pitr.md). With
 # `--tags plan` it only shows what it would restore.
 #   ansible-playbook playbooks/restore.yml -i inventory/NAME -e restore_cluster=NAME [-e restore_to=2026-12-24T16:05:00Z]
-- name: Fetch the secrets
-  ansible.builtin.import_playbook: internal/fetch_secrets.yml
+- name: Check the values
+  ansible.builtin.import_playbook: internal/check_values.yml
+  vars: {check_takes_lock: true}
 
 - name: Plan the restore
   hosts: localhost
@@ -21,7 +22,7 @@
 
 - name: Create the network, the instances and the lease table
   ansible.builtin.import_playbook: provision.yml
-  vars: {check_not_in_a_pair: restore.yml}
+  vars: {check_not_in_a_pair: restore.yml, playbook_is_imported: true}
 
 - name: Grant the nodes read access to the backups
   hosts: localhost
@@ -39,11 +40,12 @@
 - name: Configure the hosts
   ansible.builtin.import_playbook: hosts.yml
   vars:
-    hosts_is_imported: true
+    playbook_is_imported: true
     postgresql_adopt_host: "{{ groups['db'] | sort | first }}"
 
 - name: Verify that clients can write
   ansible.builtin.import_playbook: prove.yml
+  vars: {playbook_is_imported: true}
 
 - name: Revoke read access to the backups
   hosts: localhost
@@ -76,3 +78,6 @@
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

@@ -107,13 +107,17 @@
 # The remaining agents drop the replication slots, and pg_hba.conf loses the replication entries.
 - name: Reconfigure the remaining hosts
   ansible.builtin.import_playbook: hosts.yml
-  vars: {hosts_is_imported: true}
+  vars: {playbook_is_imported: true}
 
 - name: Verify that clients can write
   ansible.builtin.import_playbook: prove.yml
+  vars: {playbook_is_imported: true}
 
 - name: Update Prometheus's targets
   ansible.builtin.import_playbook: internal/prometheus.yml
 
 - name: Hand the read replicas back to the autoscaler
   ansible.builtin.import_playbook: internal/release_replicas.yml
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

@@ -3,16 +3,18 @@
 # run it again at any time.
 - name: Create the network, the instances and the lease table
   ansible.builtin.import_playbook: provision.yml
+  vars: {playbook_is_imported: true}
 
 - name: Configure the hosts
   ansible.builtin.import_playbook: hosts.yml
-  vars: {hosts_is_imported: true}
+  vars: {playbook_is_imported: true}
 
 - name: Find out whether a new standby cluster waits for its partner
   ansible.builtin.import_playbook: internal/partner_status.yml
 
 - name: Verify that clients can write, or read in a standby cluster
   ansible.builtin.import_playbook: prove.yml
+  vars: {playbook_is_imported: true}
   when: &has_data not hostvars['localhost'].partner_is_awaited | default(false)
 
 - name: Register the nodes with the readers' load balancer, or delete it
@@ -32,3 +34,6 @@
 
 - name: Attach the partner, and say what to run next
   ansible.builtin.import_playbook: internal/partner.yml
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

@@ -7,6 +7,8 @@
   ansible.builtin.import_playbook: internal/check_values.yml
   vars:
     check_only: teardown_|primacy_backup$
+    check_takes_lock: true
+    check_deletes_lock: true
 
 - name: Ask for confirmation and check the request
   hosts: localhost
@@ -20,6 +22,18 @@
       prompt: Type the cluster's name to terminate its instances and delete its network
       private: false
   tasks:
+    - name: Check that the inventory's instances are those to be deleted
+      ansible.builtin.assert:
+        that: teardown_target == teardown_of_inventory
+        quiet: true
+        fail_msg: >-
+          ChangeRefused: teardown_cluster and teardown_region name {{ teardown_target }}, but the inventory's instances belong to
+          {{ teardown_of_inventory }}. Nothing was changed. HINT: use that cluster's own inventory.
+      when: "'db' in groups"
+      vars:
+        teardown_target: "{{ teardown_cluster | default(primacy_cluster) }} in {{ teardown_region | default(primacy_region) }}"
+        teardown_of_inventory: "{{ primacy_cluster }} in {{ primacy_region }}"
+
     - name: Check the confirmation and the named volumes
       ansible.builtin.include_role:
         name: teardown
@@ -56,3 +70,6 @@
   module_defaults: *region
   roles:
     - role: teardown
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

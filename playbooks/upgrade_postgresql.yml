@@ -95,3 +95,6 @@
   tasks:
     - name: Compare the standbys with the primary, remove what is no longer needed, and report the result
       ansible.builtin.include_role: {name: upgrade, tasks_from: end}
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

@@ -2,6 +2,10 @@
 # Tests in your AWS account the behaviours that Primacy assumes but AWS does not document. It neither needs nor touches a cluster.
 #   ansible-playbook playbooks/verify_account.yml -i inventory/NAME
 #   … -e verify_account_confirm=yes
+- name: Check the name and the region
+  ansible.builtin.import_playbook: internal/check_values.yml
+  vars: {check_only: primacy_cluster$|primacy_region$, check_fetches_secrets: false}
+
 - name: Verify Primacy's assumptions about the account
   hosts: localhost
   any_errors_fatal: true
@@ -58,3 +62,6 @@
       vars:
         verify_account_different: "{{ verify_account_tried | rejectattr('as_assumed') | map(attribute='behaviour') }}"
         verify_account_tried: "{{ verify_account_told.stdout | from_json | rejectattr('as_assumed', 'none') }}"
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

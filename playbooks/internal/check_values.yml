@@ -1,7 +1,8 @@
 ---
-# Validates the variables against the roles' argument specs, without contacting AWS or a host. The importing playbook may set check_only, a
-# regular expression for the start of the names to check.
-- name: Validate the variables
+# Every playbook begins with this one, which contacts no host. It validates the variables against the roles' argument specs, and compares
+# name and region with the instances. The importing playbook may set check_only, a regular expression for the start of the names to
+# validate, and sets check_takes_lock if it changes the cluster.
+- name: "{{ 'Validate the variables' | primacy.primacy.unless_skipped(ansible_play_hosts_all, check_may_be_skipped | default(false) | bool) }}"
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false
@@ -20,6 +21,14 @@
       vars:
         check_hosts: "{{ groups['all'] | union(['localhost']) | difference(check_validated | default([])) | sort }}"
         check_problems: "{{ hostvars | primacy.primacy.inventory_problems(check_hosts, check_only | default('')) }}"
+      tags: always
+
+    # Now, because the roles' facts will look like unknown settings too.
+    - name: Record the unknown settings for the end of the run
+      ansible.builtin.set_fact:
+        check_unknown_settings: "{{ hostvars | primacy.primacy.unknown_settings(groups['all'] | union(['localhost']) | sort) }}"
+      when: check_unknown_settings is not defined
+      tags: always
 
     # The importing playbook names itself in check_not_in_a_pair.
     - name: Refuse what a pair cannot do
@@ -42,6 +51,13 @@
       when: not check_allows_two_generations | default(false) | bool and check_only is not defined
       vars:
         check_live: "{{ groups['db'] | default([]) + groups['db_next'] | default([]) }}"
+
+    # Before the secrets are fetched, because another run may be changing them.
+    - name: Keep other playbooks out of the cluster
+      ansible.builtin.include_role:
+        name: primacy
+        tasks_from: lock
+      when: check_takes_lock | default(false) and not ansible_check_mode
 
 - name: Fetch the secrets
   ansible.builtin.import_playbook: fetch_secrets.yml

@@ -1,6 +1,11 @@
 ---
 - name: Check the inventory
   ansible.builtin.import_playbook: check_inventory.yml
+  vars: {check_takes_lock: true}
+
+- name: Check who owns the resources, if the playbook provisions later
+  ansible.builtin.import_playbook: ownership.yml
+  when: discover_checks_ownership | default(false)
 
 - name: Start the read replicas
   ansible.builtin.import_playbook: start_replicas.yml

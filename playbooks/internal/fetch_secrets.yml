@@ -12,5 +12,5 @@
         apply: {tags: always}
       tags: always
       when:
-        - cluster_secrets_fetched is not defined and not check_moves_secrets | default(false)
+        - cluster_secrets_fetched is not defined and check_fetches_secrets | default(true)
         - primacy_secrets | default('') == 'secrets-manager' or (primacy_secrets_dir | default('') ~ '/stored.json') is file

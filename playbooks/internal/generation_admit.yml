@@ -18,3 +18,6 @@
 
 - name: Admit the next generation to the agents
   ansible.builtin.import_playbook: agents.yml
+
+- name: Finish the run
+  ansible.builtin.import_playbook: finish.yml

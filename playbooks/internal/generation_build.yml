@@ -3,7 +3,7 @@
 # to them.
 - name: Configure the hosts
   ansible.builtin.import_playbook: ../hosts.yml
-  vars: {hosts_is_imported: true}
+  vars: {playbook_is_imported: true}
 
 - name: Wait for the cluster to form
   ansible.builtin.import_playbook: ../prove.yml

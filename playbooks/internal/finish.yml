@@ -1,0 +1,18 @@
+---
+# The last play of every playbook. A playbook that imports another one and then continues passes playbook_is_imported.
+- name: Finish the run
+  hosts: localhost
+  any_errors_fatal: true
+  gather_facts: false
+  tasks:
+    # After a failure, the process that renews the lock releases it.
+    - name: Release the playbook lock
+      primacy.primacy.playbook_lock:
+        state: released
+      when: not playbook_is_imported | default(false)
+
+    - name: Repeat the warnings about unknown settings
+      ansible.builtin.debug:
+        msg: "{{ check_unknown_settings }}"
+      when: not playbook_is_imported | default(false) and check_unknown_settings | default([]) | length > 0
+      tags: always

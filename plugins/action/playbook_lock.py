@@ -1,0 +1,91 @@
+"""Takes or releases the playbook lock, through the process src/primacy/controller/lock_keeper.py.
+
+`state: held` needs `region`, `table` and `cluster`, and takes `is_optional` and `deletes_lock`. It returns
+the keeper's `state`. `state: released` needs nothing else. Neither counts as a change.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+from ansible import constants, context
+from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
+from ansible_collections.primacy.primacy.src.primacy.controller import processes
+
+SOURCE = Path(__file__).resolve().parents[2] / "src"
+RELEASE_S = 10
+POLL_S = 0.02
+
+
+class ActionModule(ActionBase):
+    """Ansible's entry point for this plugin. It runs in a worker, a child of ansible-playbook."""
+
+    _requires_connection = False
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        super().run(tmp, task_vars)
+        # This directory belongs to one run, whereas a fact could come from the cache of another.
+        record = Path(constants.DEFAULT_LOCAL_TMP, "primacy-lock.json")
+        known = json.loads(record.read_text()) if record.is_file() else {"state": "", "keeper": ""}
+        if self._task.args["state"] == "released":
+            record.unlink(missing_ok=True)
+            _release(known["keeper"])
+            return {"changed": False}
+        if processes.is_running(known["keeper"]) or known["state"] in ("denied", "unavailable"):
+            return {"changed": False, "state": known["state"]}
+        found = _take(self._task.args)
+        state, message = found["state"], found["message"]
+        if state == "unavailable" and self._task.args.get("is_optional"):
+            message += " This run continues without it."
+        elif state == "unavailable":
+            hint = "if you are sure that no other playbook is running, add -e check_lock_is_optional=true."
+            return {"failed": True, "msg": f"{message} Nothing was changed. HINT: {hint}"}
+        elif state == "taken":
+            return {"failed": True, "msg": message}
+        if message:
+            Display().warning(message)
+        record.write_text(json.dumps(found))
+        return {"changed": False, "state": state}
+
+
+def _take(asked: dict[str, Any]) -> dict[str, str]:
+    request = {
+        **{name: str(asked[name]) for name in ("region", "table", "cluster")},
+        "playbook": " ".join(Path(playbook).name for playbook in context.CLIARGS["args"]),
+        "process": processes.name(os.getppid()),
+        "deletes_lock": bool(asked.get("deletes_lock")),
+    }
+    keeper = subprocess.Popen(
+        [sys.executable, "-m", "primacy.controller.lock_keeper", json.dumps(request)],
+        cwd=SOURCE,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        start_new_session=True,  # it must outlive a signal to the run's process group
+    )
+    lines = list(keeper.stdout or ()) or ["it printed nothing"]
+    if not lines[-1].startswith("{"):
+        message = f"LockUnavailable: the program that takes the playbook lock failed: {lines[-1].strip()}."
+        return {"state": "unavailable", "message": message, "keeper": ""}
+    found = json.loads(lines[-1])
+    return {**found, "keeper": processes.name(keeper.pid) if found["state"] == "held" else ""}
+
+
+def _release(keeper: str) -> None:
+    """Wait for the keeper, because a CI job's container may end together with the run."""
+    if processes.is_running(keeper):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(processes.pid_of(keeper), signal.SIGTERM)
+    deadline = time.monotonic() + RELEASE_S
+    while processes.is_running(keeper) and time.monotonic() < deadline:
+        time.sleep(POLL_S)

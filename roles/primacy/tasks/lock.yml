@@ -1,0 +1,11 @@
+---
+# Takes the lock once per run. Without a lease table there is none yet, and provision.yml takes it after creating the table.
+- name: Take the playbook lock
+  primacy.primacy.playbook_lock:
+    state: held
+    region: "{{ primacy_region }}"
+    table: "{{ primacy_store_table }}"
+    cluster: "{{ primacy_cluster }}"
+    is_optional: "{{ check_lock_is_optional | default(false) | bool }}"
+    deletes_lock: "{{ check_deletes_lock | default(false) }}"
+  register: primacy__lock

@@ -1,0 +1,155 @@
+"""Take the playbook lock for an ansible-playbook process, renew it, and release it when that process ends.
+
+Usage: lock_keeper.py REQUEST, a JSON object with the fields of `Request`. It prints {"state", "message"} and
+closes its output. If the state is `held` it keeps running, until the process ends or it receives SIGTERM.
+plugins/action/playbook_lock.py starts it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import getpass
+import json
+import os
+import signal
+import socket
+import sys
+import time
+from dataclasses import dataclass
+
+import boto3
+from botocore.config import Config
+from botocore.exceptions import BotoCoreError, ClientError
+
+from primacy.controller import processes
+from primacy.controller.playbook_lock import TTL_S, Lock, Run, Seen
+
+RENEW_S = TTL_S / 4
+RETRY_S = 2
+POLL_S = 0.25
+BRIEF = Config(connect_timeout=5, read_timeout=10, retries={"total_max_attempts": 3, "mode": "standard"})
+# A table with other keys is foreign, which the role `ownership` refuses.
+NO_TABLE = ("ResourceNotFoundException", "ValidationException")
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    region: str
+    table: str
+    cluster: str
+    playbook: str
+    process: str  # processes.name of ansible-playbook
+    deletes_lock: bool = False  # teardown.yml deletes the cluster's items, and perhaps the table
+    renew_s: float = RENEW_S
+
+
+def take(lock: Lock) -> tuple[str, str]:
+    """Return the state (held, taken, no-table, denied or unavailable) and a message for the user."""
+    try:
+        other = lock.take()
+    except (ClientError, BotoCoreError) as error:
+        if _code(error) in NO_TABLE:
+            return "no-table", ""
+        if _code(error).startswith("AccessDenied"):
+            return "denied", (
+                f"LockDenied: this run continues without the playbook lock of '{lock.cluster}', so another"
+                f" run is not kept out: {error}. HINT: allow dynamodb:GetItem, UpdateItem and DeleteItem on"
+                f" the table {lock.table}."
+            )
+        return "unavailable", (
+            f"LockUnavailable: cannot take the playbook lock of '{lock.cluster}' in the table {lock.table}:"
+            f" {error}."
+        )
+    if other is None:
+        return "held", ""
+    return "taken", (
+        f"ClusterLocked: {_holder(other)} is changing the cluster '{lock.cluster}'. Nothing was changed."
+        " HINT: wait for that run or interrupt it, then run this playbook again. If its controller is gone,"
+        f" the lock expires in {max(other.expires - other.now, 0)} s."
+    )
+
+
+def keep(lock: Lock, request: Request) -> None:
+    """Renew the lock while the run lasts, and terminate a run that has lost it.
+
+    A run whose renewals fail continues, because an outage of DynamoDB must not stop a repair.
+    """
+    renewed = tried = time.time()  # unlike the monotonic clock, this one counts a laptop's sleep
+    wait_s, has_warned = request.renew_s, False
+    while processes.is_running(request.process):
+        time.sleep(POLL_S)
+        if 0 <= time.time() - tried < wait_s:
+            continue
+        tried = time.time()
+        try:
+            instead = lock.renew()
+        except (ClientError, BotoCoreError) as error:
+            if request.deletes_lock and _code(error) in NO_TABLE:
+                return
+            wait_s = min(RETRY_S, request.renew_s)
+            if tried - renewed > TTL_S and not has_warned:
+                has_warned = True
+                processes.tell(
+                    request.process,
+                    f"[WARNING]: LockNotRenewed: the playbook lock of '{lock.cluster}' has expired: {error}."
+                    " This run continues. HINT: make sure that no other playbook is started meanwhile.",
+                )
+            continue
+        if instead is None:
+            renewed, wait_s, has_warned = tried, request.renew_s, False
+            continue
+        if instead.holder or not request.deletes_lock:
+            _terminate(lock, instead)
+        return
+
+
+def _terminate(lock: Lock, instead: Seen) -> None:
+    why = f"{_holder(instead)} has it now" if instead.holder else "it was deleted, or another run has used it"
+    if processes.is_running(lock.run.process):
+        processes.tell(
+            lock.run.process,
+            f"[ERROR]: LockLost: this run is terminated, because it no longer has the playbook lock of"
+            f" '{lock.cluster}': {why}. HINT: run the playbook again; it continues where it stopped.",
+        )
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(processes.pid_of(lock.run.process), signal.SIGTERM)
+
+
+def _holder(seen: Seen) -> str:
+    assert seen.holder is not None, "only a lock that exists has a holder"
+    run, since = seen.holder, time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(seen.since))
+    return f"{run.playbook} ({run.user}@{run.host}, process {processes.pid_of(run.process)}, since {since})"
+
+
+def _code(error: Exception) -> str:
+    return error.response["Error"].get("Code", "") if isinstance(error, ClientError) else ""
+
+
+def _user() -> str:
+    try:
+        return getpass.getuser()
+    except (KeyError, OSError):  # a container's user may have no name
+        return str(os.getuid())
+
+
+def main() -> None:
+    request = Request(**json.loads(sys.argv[1]))
+    run = Run(_user(), socket.gethostname(), request.playbook, processes.scope(), request.process)
+    dynamodb = boto3.client("dynamodb", region_name=request.region, config=BRIEF)
+    lock = Lock(dynamodb, request.table, request.cluster, run)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    state, message = take(lock)
+    try:
+        print(json.dumps({"state": state, "message": message}), flush=True)
+        for stream in (sys.stdout, sys.stderr):
+            os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
+        if state == "held":
+            keep(lock, request)
+    finally:
+        if state == "held":
+            with contextlib.suppress(ClientError, BotoCoreError):  # then the lock expires
+                lock.release()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,119 @@
+"""Every playbook begins with the guard, takes the lock before it changes anything, and finishes once."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+DIRECTORY = Path(__file__).parents[3] / "playbooks"
+PUBLIC = sorted(DIRECTORY.glob("*.yml"))
+OF_MIGRATE = sorted(DIRECTORY.glob("internal/generation_*.yml"))
+WITHOUT_LOCK = {
+    "check_inventory.yml": "only reads",
+    "generation_check.yml": "only reads",
+    "whole.yml": "only reads",
+    "pgpool_container.yml": "has no cluster, and no lease table",
+    "pgpool_rds.yml": "has no cluster, and no lease table",
+    "verify_account.yml": "has no cluster, and no lease table",
+    "prove_backup.yml": "works on an instance of its own, for hours, and must not hold up a repair",
+}
+HARMLESS = {"ansible.builtin.assert", "ansible.builtin.set_fact"}
+
+every = pytest.mark.parametrize("playbook", PUBLIC + OF_MIGRATE, ids=lambda path: path.name)
+
+
+@dataclass(frozen=True)
+class Play:
+    file: str
+    body: dict[str, Any]
+    given: dict[str, Any]  # by the imports that lead to it
+    conditions: tuple[str, ...]
+
+    def tasks(self) -> list[dict[str, Any]]:
+        roles = [{"ansible.builtin.import_role": {"name": one["role"]}} for one in self.body.get("roles", ())]
+        return [*self.body.get("pre_tasks", ()), *roles, *self.body.get("tasks", ())]
+
+    def is_harmless(self) -> bool:
+        return self.body["hosts"] == "localhost" and all(HARMLESS & set(task) for task in self.tasks())
+
+
+@cache
+def read(path: Path) -> Any:
+    return yaml.load(path.read_text(), yaml.CSafeLoader)
+
+
+def plays(path: Path, given: dict[str, Any], conditions: tuple[str, ...] = ()) -> Iterator[Play]:
+    """The plays in the order of a run. As in Ansible, the outermost import's variables win."""
+    for entry in read(path):
+        if imported := entry.get("ansible.builtin.import_playbook"):
+            when = (entry["when"],) if "when" in entry else ()
+            yield from plays(path.parent / imported, entry.get("vars", {}) | given, conditions + when)
+        else:
+            yield Play(path.name, entry, given, conditions)
+
+
+def first_play(playbook: Path) -> Play:
+    return next(play for play in plays(playbook, {}) if not play.is_harmless())
+
+
+@every
+def test_it_checks_the_cluster_before_anything_else(playbook: Path) -> None:
+    first = first_play(playbook)
+
+    assert first.file == "check_values.yml"
+    assert set(first.conditions) <= {"not playbook_is_imported | default(false)"}
+
+
+@every
+def test_it_takes_the_lock_at_once_unless_a_reason_is_listed(playbook: Path) -> None:
+    if playbook.name in WITHOUT_LOCK:
+        assert not any(play.given.get("check_takes_lock") for play in plays(playbook, {}))
+    else:
+        assert first_play(playbook).given.get("check_takes_lock") is True
+
+
+@pytest.mark.parametrize(
+    "playbook",
+    [path for path in PUBLIC + OF_MIGRATE if path.name != "generation_check.yml"],
+    ids=lambda path: path.name,
+)
+def test_only_its_last_play_releases_the_lock_and_repeats_the_warnings(playbook: Path) -> None:
+    found = list(plays(playbook, {}))
+
+    ends = [p for p in found if p.file == "finish.yml" and not p.given.get("playbook_is_imported")]
+
+    assert [(end is found[-1], end.conditions) for end in ends] == [(True, ())]
+
+
+def test_the_listed_reasons_name_playbooks() -> None:
+    assert set(WITHOUT_LOCK) <= {path.name for path in PUBLIC + OF_MIGRATE}
+
+
+@pytest.mark.parametrize(
+    "playbook",
+    [
+        path
+        for path in PUBLIC + OF_MIGRATE
+        if any(play.file in ("provision.yml", "move_secrets.yml") for play in plays(path, {}))
+    ],
+    ids=lambda path: path.name,
+)
+def test_one_that_provisions_checks_ownership_before_it_changes_anything(playbook: Path) -> None:
+    reading = ("check_values.yml", "check_inventory.yml", "fetch_secrets.yml")
+    first = next(
+        play
+        for play in plays(playbook, {})
+        if not (play.is_harmless() or play.file in reading or play.body.get("tags") == "plan")
+    )
+    included = (
+        task.get(f"ansible.builtin.{how}_role") for task in first.tasks() for how in ("import", "include")
+    )
+
+    assert next(role["name"] for role in included if role and role["name"] != "preflight") == "ownership"
+    assert all(first.given.get(condition.split()[0]) for condition in first.conditions)
