@@ -2,7 +2,8 @@
 # Every playbook begins with this one, which contacts no host. It validates the variables against the roles' argument specs, and compares
 # name and region with the instances. The importing playbook may set check_only, a regular expression for the start of the names to
 # validate, and sets check_takes_lock if it changes the cluster.
-- name: "{{ 'Validate the variables' | primacy.primacy.unless_skipped(ansible_play_hosts_all, check_may_be_skipped | default(false) | bool) }}"
+- name: >-
+    {{ 'Validate the variables' | primacy.primacy.unless_skipped(ansible_play_hosts_all, check_may_be_skipped | default(false) | bool) }}
   hosts: localhost
   any_errors_fatal: true
   gather_facts: false

@@ -25,12 +25,7 @@ def region_with_table(place: Path) -> Iterator[Region]:
             BillingMode="PAY_PER_REQUEST",
             Tags=[{"Key": "primacy", "Value": "store"}],
         )
-        try:
-            yield region
-        finally:
-            client = region.lab.client("dynamodb")
-            for name in client.list_tables()["TableNames"]:
-                client.delete_table(TableName=name)
+        yield region
 
 
 def lock_of(region: Region, run: Run) -> Lock:
