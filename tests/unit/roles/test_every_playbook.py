@@ -37,7 +37,8 @@ class Play:
 
     def tasks(self) -> list[dict[str, Any]]:
         roles = [{"ansible.builtin.import_role": {"name": one["role"]}} for one in self.body.get("roles", ())]
-        return [*self.body.get("pre_tasks", ()), *roles, *self.body.get("tasks", ())]
+        listed = [*self.body.get("pre_tasks", ()), *roles, *self.body.get("tasks", ())]
+        return [task for task in listed if task.get("when") is not False]
 
     def is_harmless(self) -> bool:
         return self.body["hosts"] == "localhost" and all(HARMLESS & set(task) for task in self.tasks())
