@@ -3,6 +3,7 @@
 # and the writer endpoint. In a standby cluster it writes nothing, and verifies streaming and reads. It is the last part of site.yml.
 - name: Check the values
   ansible.builtin.import_playbook: internal/check_values.yml
+  vars: {check_takes_lock: true}
 
 - name: Find out whether this is a standby cluster
   ansible.builtin.import_playbook: internal/partner_status.yml
@@ -93,6 +94,7 @@
 
 - name: Update the passwords in the poolers
   ansible.builtin.import_playbook: pool_passwords.yml
+  vars: {playbook_is_imported: true}
 
 - name: Set up or stop password rotation
   hosts: db:&up
@@ -272,3 +274,6 @@
       vars:
         monitor__step: watch
       when: primacy_has_cloudwatch and not primacy_builds_next_generation
+
+- name: Finish the run
+  ansible.builtin.import_playbook: internal/finish.yml

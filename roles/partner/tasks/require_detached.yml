@@ -6,6 +6,8 @@
   changed_when: false
   failed_when: false
   check_mode: false
+  ignore_unreachable: true
+  any_errors_fatal: false # it would override ignore_unreachable
 
 - name: Check that the pair is not attached
   ansible.builtin.assert:
@@ -19,4 +21,4 @@
       {{ partner__status.partner.state | default('') }}. Nothing was changed. HINT: end the pair with `failoverctl region detach`.
   vars:
     partner__pair: "{{ partner__status.partner | default({}, true) }}"
-  when: partner__read.rc == 0
+  when: partner__read.rc | default(1) == 0

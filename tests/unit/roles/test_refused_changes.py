@@ -58,7 +58,8 @@ def test_a_change_is_refused_before_any_call_that_writes(region: Region, changed
 
     assert set(re.findall(r"ChangeRefused: (\w+) is", str(failed.value))) == set(changed)
     calls = region.lab.api.region.history(10_000)[before:]
-    assert {str(call["action"])[:8] for call in calls} <= {"Describe"}
+    of_the_lock = ("GetItem", "UpdateItem", "DeleteItem")
+    assert {str(call["action"])[:8] for call in calls if call["action"] not in of_the_lock} <= {"Describe"}
 
 
 def test_another_zone_and_more_nodes_pass(region: Region) -> None:
