@@ -29,6 +29,7 @@ def test_no_stale_page_is_left_in_the_reference() -> None:
         "benchmarks.md",
         "benchmarks.svg",
         "iam-ports-costs.md",
+        "ownership.md",
         "simulated-aws.md",
     }
 

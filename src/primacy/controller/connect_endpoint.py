@@ -20,7 +20,7 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 
 from primacy.network.vpc import CONNECT, STEP_S, Part, Vpc, once_visible, tagged
-from primacy.ownership.rule import CLUSTER, Owner
+from primacy.ownership.rule import Owner
 
 USABLE = ("create-complete", "update-in-progress", "update-complete", "update-failed")
 CREATING, DELETING = "create-in-progress", "delete-in-progress"

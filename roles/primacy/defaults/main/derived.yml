@@ -8,7 +8,7 @@ primacy_custom_tags: >-
   {%- endfor -%}
   {{ texts }}
 primacy_own_tags: "{{ primacy_custom_tags | combine({'primacy:cluster': primacy_cluster, 'primacy:region': primacy_region}) }}"
-primacy_tag_environment: {PRIMACY_TAGS: "{{ primacy_custom_tags | to_json }}"}
+primacy_tag_environment: "{{ {'PRIMACY_TAGS': primacy_custom_tags | to_json} }}"
 primacy_has_pacemaker: "{{ ha_stack | default('pgpool') == 'pacemaker' }}"
 # primacy_monitoring is a list, or text such as `prometheus, cloudwatch`.
 primacy_monitoring_systems: "{{ [primacy_monitoring | default([], true)] | flatten | join(' ') | lower | regex_findall('[a-z]+') }}"
