@@ -144,7 +144,8 @@ def cluster(
     )
     if upgradable:
         given = shlex.join([*spec.extra_vars(), "-e", f"postgresql_version={newest}"])
-        click.echo(f"./run play upgrade_postgresql.yml {given} -e upgrade_without_backup=true")
+        unprotected = "" if spec.backup else " -e upgrade_without_backup=true"
+        click.echo(f"./run play upgrade_postgresql.yml {given}{unprotected}")
 
 
 @main.command(context_settings={"ignore_unknown_options": True, "help_option_names": []})
