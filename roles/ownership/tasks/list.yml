@@ -10,3 +10,5 @@
   register: ownership_found
   changed_when: ownership__step is defined and ownership_found.rc == 0 and (ownership_found.stdout | from_json).untagged | length > 0
   check_mode: false
+  vars:
+    primacy_instance: {id: i-0} # a placeholder for the inventory's ProxyCommand

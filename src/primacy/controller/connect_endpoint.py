@@ -19,7 +19,7 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-from primacy.network.vpc import CONNECT, STEP_S, Part, Vpc, once_visible, tagged
+from primacy.network.vpc import CONNECT, GROUP, STEP_S, Part, Vpc, listed, once_visible, tagged
 from primacy.ownership.rule import Owner
 
 USABLE = ("create-complete", "update-in-progress", "update-complete", "update-failed")
@@ -33,8 +33,8 @@ def endpoints(ec2: Any, vpc_id: str = "") -> list[Endpoint]:
     """Return the endpoints of the VPC, or of the region, except deleted ones."""
     narrowed = {"Filters": [{"Name": "vpc-id", "Values": [vpc_id]}]} if vpc_id else {}
     pages = ec2.get_paginator("describe_instance_connect_endpoints").paginate(**narrowed)
-    listed = (one for page in pages for one in page["InstanceConnectEndpoints"])
-    return [one for one in listed if one["State"] != "delete-complete"]
+    found = (one for page in pages for one in page["InstanceConnectEndpoints"])
+    return [one for one in found if one["State"] != "delete-complete"]
 
 
 def is_ours(endpoint: Endpoint, owner: Owner) -> bool:
@@ -99,8 +99,9 @@ def state(ec2: Any, name: str) -> tuple[str, str]:
 def _group(ec2: Any, owner: Owner, vpc_id: str) -> str:
     """Return the ID of the endpoint's security group, which allows nothing but SSH into the VPC."""
     name = f"{owner.cluster}-connect"
-    filters = [{"Name": "vpc-id", "Values": [vpc_id]}, {"Name": "group-name", "Values": [name]}]
-    found = ec2.describe_security_groups(Filters=filters)["SecurityGroups"] or [
+    named = listed(ec2, GROUP, {"vpc-id": [vpc_id], "group-name": [name]})
+    # EC2 refuses to create the group if a foreign one has its name.
+    found = [one.fields for one in named if one.is_from(owner)] or [
         ec2.create_security_group(
             GroupName=name,
             Description="SSH from the Instance Connect Endpoint into the VPC",

@@ -15,6 +15,7 @@ from typing import Any
 import boto3
 from botocore.exceptions import BotoCoreError, ClientError
 
+from primacy.controller.launch import patiently
 from primacy.controller.read_cluster import PATIENT
 from primacy.ownership import attached
 from primacy.ownership.iam import REMEDY, existing
@@ -48,7 +49,7 @@ def apply(iam: Any, owner: Owner, wish: Wish) -> list[str]:
     changes = [change for name in wish.roles for change in _needed(iam, owner, wish, name)]
     changes += [change for name in wish.unneeded for change in _unneeded(iam, owner, wish, name)]
     for _, make in () if wish.check_mode else changes:
-        make()
+        patiently(make)
     return [text for text, _ in changes]
 
 

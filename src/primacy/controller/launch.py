@@ -7,6 +7,7 @@ and prints {"id", "address"}. amazon.aws.ec2_instance would leave the interface 
 from __future__ import annotations
 
 import json
+import re
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -22,6 +23,11 @@ from primacy.ownership.rule import Tags, tag_list
 
 METADATA = {"HttpTokens": "required", "HttpPutResponseHopLimit": 1}
 KNOWN_WITHIN_S = 120.0  # EC2 learns of a new instance, security group or instance profile after a delay
+# Errors by code, and then those that only their message tells from lasting ones.
+_EARLY = re.compile(
+    r"\((\w+\.NotFound|Incorrect(Instance)?State)\)|Invalid IAM Instance Profile|has no associated IAM Roles"
+    r"|(role with name|Instance Profile) \S+ cannot be found"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,17 +87,13 @@ def _volumes(image: Mapping[str, Any], one: Launch) -> list[dict[str, Any]]:
 
 
 def patiently(call: Callable[..., Any], **request: Any) -> Any:
-    """Repeat a call for as long as EC2 may not know a resource that was just created."""
+    """Repeat a call for as long as EC2 or IAM may not be ready for a resource that was just created."""
     deadline = time.monotonic() + KNOWN_WITHIN_S
     while True:
         try:
             return call(**request)
         except ClientError as error:
-            is_unknown = error.response["Error"]["Code"].endswith(".NotFound")
-            if (
-                not (is_unknown or "Invalid IAM Instance Profile" in str(error))
-                or time.monotonic() > deadline
-            ):
+            if not _EARLY.search(str(error)) or time.monotonic() > deadline:
                 raise
         time.sleep(2)  # EC2 sends no notification
 

@@ -202,23 +202,25 @@ class Machines:
         before = read_cluster.prefix_of(instance, self.wish.cluster)
         has_moved = before not in ("", self.wish.prefix)
         if self._has_profile(machine) and (not has or (has_moved and has == self._profile(machine, before))):
-            yield f"{name}: instance profile", partial(self._associate, machine, instance_id, bool(has))
+            yield f"{name}: instance profile", partial(self._associate, machine, instance)
         if has_moved:
             yield f"{name}: tags", partial(self._tag, instance_id, {read_cluster.PREFIX: self.wish.prefix})
 
-    def _associate(self, machine: Machine, instance_id: str, replaces: bool) -> None:
+    def _associate(self, machine: Machine, instance: Mapping[str, Any]) -> None:
+        """EC2 replaces the profile only of a running instance."""
+        ec2, instance_id = self.ec2, instance["InstanceId"]
         profile = {"Arn": profile_arn(self.iam, self._profile(machine, self.wish.prefix))}
-        if not replaces:
-            patiently(
-                self.ec2.associate_iam_instance_profile, InstanceId=instance_id, IamInstanceProfile=profile
-            )
-            return
         of_instance = [{"Name": "instance-id", "Values": [instance_id]}]
-        found = self.ec2.describe_iam_instance_profile_associations(Filters=of_instance)
+        found = ec2.describe_iam_instance_profile_associations(Filters=of_instance)
         for one in found["IamInstanceProfileAssociations"]:
-            if one["InstanceId"] == instance_id and one["State"] == "associated":
-                replace = self.ec2.replace_iam_instance_profile_association
+            if one["InstanceId"] != instance_id or one["State"] not in ("associating", "associated"):
+                continue
+            if instance["State"]["Name"] in ("pending", "running"):
+                replace = ec2.replace_iam_instance_profile_association
                 patiently(replace, AssociationId=one["AssociationId"], IamInstanceProfile=profile)
+                return
+            ec2.disassociate_iam_instance_profile(AssociationId=one["AssociationId"])
+        patiently(ec2.associate_iam_instance_profile, InstanceId=instance_id, IamInstanceProfile=profile)
 
     def _tag(self, instance_id: str, tags: Tags) -> None:
         self.ec2.create_tags(Resources=[instance_id], Tags=tag_list(tags))

@@ -113,7 +113,8 @@ def apply(vpc: Vpc, owner: Owner, groups: Sequence[Wanted], *, check: bool) -> d
         if not check:
             group_id = (
                 group_id
-                or vpc.ec2.create_security_group(
+                or once_visible(
+                    vpc.ec2.create_security_group,
                     GroupName=name,
                     Description=group["description"],
                     VpcId=vpc.id,

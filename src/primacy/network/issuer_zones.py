@@ -17,6 +17,7 @@ from botocore.exceptions import ClientError
 
 from primacy.network.endpoints import usable
 from primacy.network.vpc import CONSISTENT_WITHIN_S, STEP_S, Vpc, code_of
+from primacy.ownership.guard import unless
 from primacy.ownership.rule import Owner, Standing, tag_list, tags_from
 
 SERVICE = "sts-oidc"
@@ -27,8 +28,8 @@ def apply(route53: Any, vpc: Vpc, owner: Owner, issuers: Sequence[str], *, check
     """Point each issuer's name to the endpoint, and return the names that changed. Others' zones stay."""
     zones, changed = dict(_zones(route53, vpc)), []
     for name in sorted({f"{urlsplit(issuer).hostname}." for issuer in issuers}):
-        zone = route53.get_hosted_zone(Id=zones[name])["HostedZone"] if name in zones else None
-        if zone and not zone["CallerReference"].startswith(REFERENCE):
+        zone = _if_primacys(route53, zones[name]).get("HostedZone") if name in zones else None
+        if name in zones and not zone:
             continue
         if check:
             changed += [] if zone and _record(route53, zone) else [name]
@@ -62,10 +63,9 @@ def remove(route53: Any, vpc: Vpc) -> Iterator[tuple[str, bool]]:
             raise
         return
     for zone_id in zones:
-        found = route53.get_hosted_zone(Id=zone_id)
-        zone = found["HostedZone"]
-        if not zone["CallerReference"].startswith(REFERENCE):
+        if not (found := _if_primacys(route53, zone_id)):
             continue
+        zone = found["HostedZone"]
         record = _record(route53, zone)
         records = route53.list_resource_record_sets(HostedZoneId=zone_id)["ResourceRecordSets"]
         is_used = len(found["VPCs"]) > 1 or any(
@@ -76,6 +76,12 @@ def remove(route53: Any, vpc: Vpc) -> Iterator[tuple[str, bool]]:
                 _change(route53, zone, "DELETE", record)
             route53.delete_hosted_zone(Id=zone_id)
         yield zone_id, is_used
+
+
+def _if_primacys(route53: Any, zone_id: str) -> dict[str, Any]:
+    """Describe a zone, unless it is foreign. One of another account or of an AWS service cannot be read."""
+    found = unless(lambda: route53.get_hosted_zone(Id=zone_id), "AccessDenied", "NoSuchHostedZone")
+    return found if found and found["HostedZone"]["CallerReference"].startswith(REFERENCE) else {}
 
 
 def _reference_to(vpc: Vpc) -> dict[str, str]:

@@ -185,11 +185,12 @@ def code_of(error: ClientError) -> str:
 def once_visible(call: Callable[..., Any], **parameters: object) -> Any:
     """Repeat the call while EC2 does not yet know a resource that was just created."""
     deadline = time.monotonic() + CONSISTENT_WITHIN_S
-    early = ("InvalidGroup", "InvalidGroupId", "InvalidRouteTableId", "InvalidSubnetID", "InvalidSubnetId")
     while True:
         try:
             return call(**parameters)
         except ClientError as error:
-            if code_of(error).removesuffix(".NotFound") not in early or time.monotonic() > deadline:
+            # The spelling of the codes varies by call. A rule that is not found has been revoked.
+            is_early = code_of(error).endswith(".NotFound") and code_of(error) != "InvalidPermission.NotFound"
+            if not is_early or time.monotonic() > deadline:
                 raise
         time.sleep(STEP_S)

@@ -157,7 +157,8 @@ class Simulation:
             anywhere = self._ask([a for a in of_service if a not in CREATES], service, ())
             found |= {action: _verdict(said.decisions) for action, said in anywhere.items()}
             open_ones = [a for a, said in anywhere.items() if said.decisions == {"implicitDeny"}]
-            for action, said in self._ask(open_ones, service, kinds).items():
+            for action in open_ones:  # with ARNs, IAM refuses to simulate some actions together
+                said = self._ask([action], service, kinds)[action]
                 is_denied = said.decisions == {"implicitDeny"} and action not in unnamed
                 found[action] = False if is_denied else "allowed" in said.decisions or None
             for action in filter(CREATES.__contains__, of_service):
@@ -171,7 +172,11 @@ class Simulation:
         self.lacked[action] = said.lacked
         if said.decisions == {"allowed"}:
             return True
-        is_denied = "explicitDeny" in said.decisions or action not in WITHOUT_ARN or said.lacked
+        # The simulator also denies an ARN of a type that it does not associate with the action.
+        is_implicit = "explicitDeny" not in said.decisions
+        if is_implicit and self._ask([action], service, ())[action].decisions == {"allowed"}:
+            return None
+        is_denied = not is_implicit or action not in WITHOUT_ARN or said.lacked
         return False if is_denied and UNDECIDED not in said.decisions else None
 
     def _ask(self, actions: list[str], service: str, kinds: Sequence[str]) -> dict[str, Said]:

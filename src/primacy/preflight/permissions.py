@@ -99,9 +99,10 @@ UNCHECKED: Rows = {
         "",
         _of(
             ec2="""AssociateIamInstanceProfile AttachInternetGateway CreateInternetGateway
-                DeleteInstanceConnectEndpoint DeleteTags ModifyInstanceMetadataOptions ModifyVolume
-                ModifyVpcEndpoint ReplaceIamInstanceProfileAssociation ReplaceRoute RevokeSecurityGroupIngress
-                StartInstances StopInstances TerminateInstances""",
+                DeleteInstanceConnectEndpoint DeleteTags DisassociateIamInstanceProfile
+                ModifyInstanceMetadataOptions ModifyVolume ModifyVpcEndpoint
+                ReplaceIamInstanceProfileAssociation ReplaceRoute RevokeSecurityGroupIngress StartInstances
+                StopInstances TerminateInstances""",
             iam="DeleteRolePolicy DetachRolePolicy UpdateAssumeRolePolicy",
             dynamodb="UntagResource",
         ),
