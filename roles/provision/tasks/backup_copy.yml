@@ -20,3 +20,8 @@
       iam_prefix: "{{ primacy_iam_prefix }}"
       iam_path: "{{ primacy_iam_path }}"
       iam_boundary: "{{ primacy_iam_boundary }}"
+
+- name: Report a copy whose region does not answer
+  ansible.builtin.debug:
+    msg: "{{ (provision_copied.stdout | from_json).notes }}"
+  when: provision_copied is not skipped and (provision_copied.stdout | from_json).notes | length > 0

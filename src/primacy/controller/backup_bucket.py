@@ -16,6 +16,8 @@ from primacy.ownership.guard import DENIED, Taken, clients, complete_tags, refus
 from primacy.ownership.rule import Owner, Resource, Tags, tag_list, tags_from
 
 ENDED_AFTER_DAYS = 7
+UNTIL_VISIBLE = {"Delay": 1, "MaxAttempts": 60}
+IF_UNTAGGED = "If an interrupted run of this cluster created it, add the tag primacy:cluster yourself."
 RULE = {
     "ID": "primacy",
     "Status": "Enabled",
@@ -47,14 +49,16 @@ def encryption(kms_key: str) -> dict[str, Any]:
 
 
 def find(s3: Any, bucket: str) -> Resource | None:
-    if not there(lambda: s3.head_bucket(Bucket=bucket)):
-        return None
+    return _resource(s3, bucket) if there(lambda: s3.head_bucket(Bucket=bucket)) else None
+
+
+def _resource(s3: Any, bucket: str) -> Resource:
     tags = tags_from((there(lambda: s3.get_bucket_tagging(Bucket=bucket)) or {}).get("TagSet"))
 
     def add_tags(missing: Tags) -> None:  # S3 replaces the whole set
         s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": tag_list({**tags, **missing})})
 
-    remedy = "choose another primacy_cluster, or name a bucket in primacy_backup_bucket."
+    remedy = f"choose another primacy_cluster, or name a bucket in primacy_backup_bucket. {IF_UNTAGGED}"
     return Resource("bucket", bucket, tags, add_tags, remedy)
 
 
@@ -65,7 +69,9 @@ def _create(s3: Any, region: str, bucket: str, owner: Owner) -> None:
     excuses = () if owner.custom_tags else DENIED
     if not unless(lambda: s3.create_bucket(Bucket=bucket, CreateBucketConfiguration=tagged), *excuses):
         s3.create_bucket(Bucket=bucket, **({"CreateBucketConfiguration": where} if where else {}))
-    if (made := find(s3, bucket)) and not owner.tags().items() <= made.tags.items():
+    # A new bucket may answer 404 for a moment, and without its tags the next run would refuse it.
+    s3.get_waiter("bucket_exists").wait(Bucket=bucket, WaiterConfig=UNTIL_VISIBLE)
+    if not owner.tags().items() <= (made := _resource(s3, bucket)).tags.items():
         made.add_tags(owner.tags())
 
 

@@ -13,9 +13,13 @@ import re
 import sys
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
+
+from botocore import exceptions
+from botocore.exceptions import ClientError
 
 from primacy.controller import backup_bucket, backup_role
 from primacy.controller.backup_bucket import settle, there
@@ -52,26 +56,31 @@ def rule_for(copy: Mapping[str, str]) -> dict[str, Any]:
     return rule
 
 
-def find_copy(client: Client, owner: Owner, bucket: str, region: str) -> tuple[str, Resource | None]:
-    """Return the name of the copy's bucket in a region, and that bucket if it exists.
+def copy_names(owner: Owner, account: str, region: str) -> tuple[str, str]:
+    """Return the two names that the copy's bucket in a region may have.
 
     The first cluster of a name gets primacy-CLUSTER-ACCOUNT-REGION-copy. For its namesakes in other regions,
     CLUSTER is followed by their own region.
     """
-    account = bucket.removesuffix(f"-{owner.region}").rpartition("-")[2]
-    s3, suffix = client("s3", region), f"-{account}-{region}-copy"
-    usual, second = f"primacy-{owner.cluster}{suffix}", f"primacy-{owner.cluster}-{owner.region}"
+    suffix, second = f"-{account}-{region}-copy", f"primacy-{owner.cluster}-{owner.region}"
     if len(second + suffix) > NAME_MAX:
         digest = hashlib.sha256(second.encode()).hexdigest()[:6]
         second = second[: NAME_MAX - len(suffix + digest)] + digest
-    second += suffix
+    return f"primacy-{owner.cluster}{suffix}", second + suffix
+
+
+def find_copy(client: Client, owner: Owner, bucket: str, region: str) -> tuple[str, Resource | None]:
+    """Return the name of the copy's bucket in a region, and that bucket if it exists."""
+    account = bucket.removesuffix(f"-{owner.region}").rpartition("-")[2]
+    s3, (usual, second) = client("s3", region), copy_names(owner, account, region)
     # The second name may be outside the controller's policy, or belong to a cluster named shop-eu-west-1.
     found_second = unless(lambda: backup_bucket.find(s3, second), "403")
     if found_second and not is_foreign(found_second, owner):
         return second, found_second
     found = backup_bucket.find(s3, usual)
     if found is None or found.tags.get(CLUSTER) != owner.cluster:
-        return usual, found and replace(found, remedy="choose another primacy_backup_copy_region.")
+        remedy = f"choose another primacy_backup_copy_region. {backup_bucket.IF_UNTAGGED}"
+        return usual, found and replace(found, remedy=remedy)
     if not is_foreign(found, owner) and (
         REGION in found.tags or _is_our_released_copy(client, owner, bucket, s3, usual)
     ):
@@ -92,6 +101,21 @@ def destination(s3: Any, bucket: str) -> str:
     """Return the bucket to which our rule replicates, or an empty string."""
     rules = _replication(s3, bucket, is_needed=False).get("Rules", ())
     return next((_destination(rule)[0] for rule in rules if rule.get("ID") == RULE), "")
+
+
+@contextmanager
+def excusing_outage(client: Client, bucket: str, region: str) -> Iterator[list[str]]:
+    """Let a run go on if replication is set up and the copy's region is down. Yields a list for the error."""
+    excused: list[str] = []
+    try:
+        yield excused
+    except (exceptions.ConnectionError, exceptions.HTTPClientError, ClientError) as error:
+        is_refusal = (
+            isinstance(error, ClientError) and error.response["ResponseMetadata"]["HTTPStatusCode"] < 500
+        )
+        if is_refusal or not destination(client("s3"), bucket).endswith(f"-{region}-copy"):
+            raise
+        excused.append(f"The copy of the backups in {region} was not checked: {error}")
 
 
 def replicate(client: Client, owner: Owner, bucket: str, copy: Mapping[str, str]) -> Iterator[str]:
@@ -192,10 +216,14 @@ def _objects(s3: Any, bucket: str) -> dict[str, datetime]:
 
 def main(region: str, bucket: str, cluster: str, copy: str) -> None:
     owner = Owner.from_environment(cluster, region)
+    client, wish = clients(owner), json.loads(copy)
+    changed: list[str] = []
     try:
-        json.dump({"changed": list(replicate(clients(owner), owner, bucket, json.loads(copy)))}, sys.stdout)
+        with excusing_outage(client, bucket, wish.get("region", "")) as notes:
+            changed.extend(replicate(client, owner, bucket, wish))
     except Taken as taken:
         sys.exit(str(taken))
+    json.dump({"changed": changed, "notes": notes}, sys.stdout)
 
 
 if __name__ == "__main__":

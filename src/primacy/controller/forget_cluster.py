@@ -42,7 +42,7 @@ def forget(client: Client, name: str, owner: Owner) -> dict[str, object]:
 def _untag(dynamodb: Any, name: str, owner: Owner) -> bool:
     """A released controller's policy does not allow this; the tag then only keeps an empty table."""
     tag = {"ResourceArn": lease_table.table_tags(dynamodb, name)[0], "TagKeys": list(owner.user_tag())}
-    return unless(lambda: dynamodb.untag_resource(**tag), *DENIED) is not None
+    return unless(lambda: lease_table.once_idle(dynamodb.untag_resource, **tag), *DENIED) is not None
 
 
 def _keys_of(client: Any, table: str, cluster: str) -> list[dict[str, Any]]:

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
 
@@ -22,6 +23,8 @@ WITHOUT_TABLE = ("CREATE_FAILED", "ROLLBACK_IN_PROGRESS", "ROLLBACK_FAILED", "RO
 REMEDY = "choose another primacy_store_table."
 TAGS_MAX = 50
 EVERY_2_S = {"Delay": 2, "MaxAttempts": 300}
+BUSY = ("ResourceInUseException", "LimitExceededException")
+STEP_S, PATIENCE_S = 1.0, 60.0
 
 
 def stack_name(table: str) -> str:
@@ -38,6 +41,16 @@ def table_tags(dynamodb: Any, name: str) -> tuple[str, Tags]:
     return arn, tags_from(unless(lambda: list(pages.search("Tags[]")), "ResourceNotFoundException"))
 
 
+def once_idle(call: Callable[..., Any], **parameters: object) -> Any:
+    """Repeat a change of a table's tags. DynamoDB refuses it while it applies an earlier change."""
+    deadline = time.monotonic() + PATIENCE_S
+    while time.monotonic() < deadline:
+        if (answer := unless(lambda: call(**parameters), *BUSY)) is not None:
+            return answer
+        time.sleep(STEP_S)
+    return call(**parameters)
+
+
 def find(client: Client, name: str) -> tuple[Resource | None, Resource | None]:
     """Return the table and its stack. A stack that failed on somebody else's table proves nothing."""
     dynamodb, table, stack = client("dynamodb"), None, None
@@ -52,7 +65,7 @@ def find(client: Client, name: str) -> tuple[Resource | None, Resource | None]:
         implied = SOME_USER if is_made or MARK.items() <= tags.items() else {}
 
         def add_tags(missing: Tags) -> None:
-            dynamodb.tag_resource(ResourceArn=arn, Tags=tag_list(missing))
+            once_idle(dynamodb.tag_resource, ResourceArn=arn, Tags=tag_list(missing))
 
         table = Resource("DynamoDB table", name, tags, add_tags, REMEDY, bool(implied), implied)
     return table, stack

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any
 
 from primacy.ownership.guard import DENIED, is_ours, refuse_foreign, unless
-from primacy.ownership.rule import Owner, Resource, tag_list, tags_from
+from primacy.ownership.rule import Owner, Resource, Tags, tag_list, tags_from
 
 MISSING = "NotFoundException"
 STEP_S, PATIENCE_S = 1.0, 120.0  # KMS is eventually consistent
@@ -77,12 +77,14 @@ def _describe(kms: Any, name: str, *hidden_by: str) -> dict[str, Any] | None:
 
 def _resource(kms: Any, key: Key, found: dict[str, Any]) -> Resource:
     pages = kms.get_paginator("list_resource_tags").paginate(KeyId=found["KeyId"])
-    return Resource(
-        "KMS key",
-        key.alias,
-        tags_from(once_visible(lambda: list(pages.search("Tags[]"))), "TagKey", "TagValue"),
-        lambda tags: kms.tag_resource(KeyId=found["KeyId"], Tags=tag_list(tags, "TagKey", "TagValue")),
-    )
+    tags = tags_from(once_visible(lambda: list(pages.search("Tags[]"))), "TagKey", "TagValue")
+
+    def add_tags(missing: Tags) -> None:
+        # KMS refuses it while a deletion is pending, and the run must go on to cancel that.
+        if found["KeyState"] != "PendingDeletion":
+            kms.tag_resource(KeyId=found["KeyId"], Tags=tag_list(missing, "TagKey", "TagValue"))
+
+    return Resource("KMS key", key.alias, tags, add_tags)
 
 
 def _unfinished(kms: Any, owner: Owner, key: Key) -> dict[str, Any] | None:

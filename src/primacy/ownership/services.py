@@ -13,7 +13,7 @@ from typing import Any
 from botocore.exceptions import BotoCoreError, ClientError
 
 from primacy.controller import backup_bucket, backup_role, cloudwatch, lease_table, reader_balancer
-from primacy.controller.backup_copy import find_copy
+from primacy.controller.backup_copy import excusing_outage, find_copy
 from primacy.ownership import keys
 from primacy.ownership.guard import Client
 from primacy.ownership.rule import CLUSTER, Owner, Resource
@@ -40,7 +40,8 @@ def _bucket(client: Client, owner: Owner, request: Request) -> Found:
     bucket = f"primacy-{owner.cluster}-{account}-{owner.region}"
     yield backup_bucket.find(client("s3"), bucket)
     if request.get("copy_region"):
-        yield find_copy(client, owner, bucket, request["copy_region"])[1]
+        with excusing_outage(client, bucket, request["copy_region"]):  # `backup_copy` reports it
+            yield find_copy(client, owner, bucket, request["copy_region"])[1]
         yield backup_role.find(client("iam"), backup_role.name_of(request.get("iam_prefix") or owner.cluster))
 
 

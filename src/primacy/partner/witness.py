@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from primacy.controller.lease_table import table_tags
+from primacy.controller.lease_table import once_idle, table_tags
 from primacy.ownership.guard import is_foreign, refuse_foreign
 from primacy.ownership.rule import RELEASED_USER, USER, Owner, Resource, Tags, tag_list
 
@@ -28,7 +28,7 @@ def find(dynamodb: Any, owner: Owner, partner: Owner, *, is_new_pair: bool = Fal
     is_unproven = is_new_pair and set(users.values()) == {RELEASED_USER}
 
     def add_tags(missing: Tags) -> None:
-        dynamodb.tag_resource(ResourceArn=arn, Tags=tag_list(missing))
+        once_idle(dynamodb.tag_resource, ResourceArn=arn, Tags=tag_list(missing))
 
     remedy = "choose another primacy_witness_region, or another name for one of the two clusters."
     may_be_shared = is_of_pair and not is_unproven
@@ -69,7 +69,7 @@ def leave(dynamodb: Any, owner: Owner, partner: Owner) -> list[str]:
         return []
     if owner.other_users(table.tags):
         arn, _ = table_tags(dynamodb, table.name)
-        dynamodb.untag_resource(ResourceArn=arn, TagKeys=list(owner.user_tag()))
+        once_idle(dynamodb.untag_resource, ResourceArn=arn, TagKeys=list(owner.user_tag()))
     else:
         dynamodb.update_table(TableName=table.name, DeletionProtectionEnabled=False)
         dynamodb.get_waiter("table_exists").wait(TableName=table.name, WaiterConfig=EACH_SECOND)

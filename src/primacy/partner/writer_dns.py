@@ -24,6 +24,7 @@ FILE = "writer-dns.json"  # in the secrets directory: {name, zone_id, vpc}
 OURS = "primacy-"  # begins the caller reference of a zone that Primacy created
 CREATOR = re.compile(rf"{OURS}([^.]+)\.([^.]+)\.")  # cluster and region; a release wrote only a UUID
 ALIVE = ["pending", "running", "stopping", "stopped"]
+TAGS_PER_CALL = 10
 Vpc = Mapping[str, str]  # {VPCRegion, VPCId}
 
 
@@ -118,11 +119,18 @@ class Zones:
         # A released partner has not tagged the zone, and must still be able to leave it.
         is_joined = self._partner and not has_users and vpc_of(self._partner) in found["VPCs"]
         joined = pair[-1].user_tag() if is_joined and reference.startswith(OURS) else {}
+
+        def add_tags(missing: Tags) -> None:
+            # The users come first and together, because their first tag ends what the zone implies.
+            listed = sorted(tag_list({**missing, **joined}), key=lambda tag: not tag["Key"].startswith(USER))
+            for start in range(0, len(listed), TAGS_PER_CALL):
+                route53.change_tags_for_resource(**named, AddTags=listed[start : start + TAGS_PER_CALL])
+
         resource = Resource(
             "hosted zone",
             f"{name} ({zone_id})",
             tags,
-            lambda missing: route53.change_tags_for_resource(**named, AddTags=tag_list(missing | joined)),
+            add_tags,
             "choose another name in primacy_writer_dns, or remove that setting. If no cluster uses the zone"
             " any more, delete it.",
             may_be_shared=implied == SOME_USER or any(one.uses({**implied, **tags}) for one in pair),

@@ -11,9 +11,10 @@ from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from typing import Any
 
+from primacy.controller.backup_copy import copy_names
 from primacy.controller.cloudwatch_layout import ALARMS, alarm_name
 from primacy.controller.reader_balancer import name_of
-from primacy.ownership.rule import CLUSTER
+from primacy.ownership.rule import CLUSTER, Owner
 from primacy.partner.witness import table_name
 from primacy.preflight import permissions
 from primacy.verify_account import names as verify
@@ -217,9 +218,8 @@ def _of_storage(settings: Settings, restore_buckets: Sequence[str]) -> Iterator[
 
     cluster, features, named = settings.cluster, settings.features(), settings.text("backup_bucket")
     own = [f"primacy-{cluster}-{ANY_ACCOUNT}-{settings.region}"] * ("bucket" in features)
-    own += [f"primacy-{cluster}-{ANY_ACCOUNT}-{settings.text('backup_copy_region')}-copy"] * (
-        "copy" in features
-    )
+    if "copy" in features:
+        own += copy_names(Owner(cluster, settings.region), ANY_ACCOUNT, settings.text("backup_copy_region"))
     yield Scope("s3:Get* s3:List*", buckets(*{named} - {"create"}, *restore_buckets), is_last=False)
     yield Scope("s3:*", buckets(*own))
     tables = settings.arns("dynamodb", f"table/{settings.table}")

@@ -5,10 +5,12 @@ from __future__ import annotations
 import functools
 import json
 import uuid
+from fnmatch import fnmatchcase
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from botocore.exceptions import ClientError, EndpointConnectionError
 
 from primacy.controller import (
     backup_bucket,
@@ -25,6 +27,7 @@ from primacy.controller.reader_balancer import name_of
 from primacy.ownership import keys, services
 from primacy.ownership.guard import Taken, complete_tags, is_foreign
 from primacy.ownership.rule import Owner, tag_list, tags_from
+from primacy.preflight import controller_policy
 from primacy.secret_store import Refused, applications
 from primacy.secret_store.account import Account
 from tests.unit.ec2_lab.s3_lab import fresh_s3
@@ -153,6 +156,68 @@ def test_the_copys_role_is_created_with_path_boundary_and_tags(shop):
     assert tags_from(role["Tags"]) == shop.owner.tags()
 
 
+def answering(client, operation, *answers):
+    """Give the next calls of an operation these answers: an exception, or a status and an error code."""
+    left = list(answers)
+
+    def answer(**_):
+        given = left.pop(0) if left else None
+        if isinstance(given, Exception):
+            raise given
+        return given and (
+            SimpleNamespace(status_code=given[0]),
+            {"Error": {"Code": given[1]}, "ResponseMetadata": {"HTTPStatusCode": given[0]}},
+        )
+
+    client.meta.events.register(f"before-call.*.{operation}", answer)
+    return left
+
+
+def test_a_bucket_created_without_tags_gets_them_although_it_is_not_visible_at_once(shop, monkeypatch):
+    monkeypatch.setattr(backup_bucket, "UNTIL_VISIBLE", {"Delay": 0}, raising=False)
+    s3, owner = shop("s3"), Owner(shop.name, HERE)
+    answering(s3, "CreateBucket", (403, "AccessDenied"))
+    answering(s3, "HeadBucket", None, (404, "404"))
+
+    list(backup_bucket.settle(s3, HERE, shop.bucket, owner, ""))
+
+    assert backup_bucket.find(s3, shop.bucket).tags == owner.tags()
+
+
+@pytest.mark.parametrize("outage", [EndpointConnectionError(endpoint_url="s3"), (503, "503")])
+def test_a_run_does_without_the_copys_region_only_once_the_copy_is_set_up(shop, outage, monkeypatch, capsys):
+    monkeypatch.setattr(backup_copy, "clients", lambda _owner: shop)
+    request = {"bucket": True, "copy_region": COPIES}
+    answering(shop("s3", COPIES), "HeadBucket", outage)
+    with pytest.raises((EndpointConnectionError, ClientError)):
+        shop.found(**request)
+    shop.copy()
+
+    answering(shop("s3", COPIES), "HeadBucket", outage, outage)
+
+    assert [one.kind for one in shop.found(**request)] == ["bucket", "IAM role"]
+    backup_copy.main(HERE, shop.bucket, shop.name, json.dumps({"region": COPIES}))
+    printed = json.loads(capsys.readouterr().out)
+    assert (printed["changed"], len(printed["notes"])) == ([], 1)
+
+
+@pytest.mark.parametrize("name", ["shop", "a-name-of-twenty-one1"])
+def test_the_controllers_policy_allows_the_copy_of_a_namesake(aws, tmp_path, name):
+    first, second = (Cluster(aws, name, region, tmp_path) for region in (HERE, THERE))
+    usual, _ = backup_copy.find_copy(first, first.owner, first.bucket, COPIES)
+    first.make_bucket(usual, COPIES, **first.owner.tags())
+    settings = {"cluster": name, "region": THERE, "backup": True, "backup_copy_region": COPIES}
+
+    policy = controller_policy.build(
+        controller_policy.Settings({f"primacy_{k}": v for k, v in settings.items()})
+    )
+
+    (allowed,) = (one["Resource"] for one in policy["Statement"] if "s3:CreateBucket" in one["Action"])
+    bucket, _ = backup_copy.find_copy(second, second.owner, second.bucket, COPIES)
+    assert bucket != usual
+    assert any(fnmatchcase(f"arn:aws:s3:::{bucket}", pattern) for pattern in allowed)
+
+
 def make_stack(cluster, **tags):
     cluster("cloudformation").create_stack(
         StackName=lease_table.stack_name(cluster.name),
@@ -183,6 +248,36 @@ def test_the_table_stays_for_a_cluster_that_has_no_lease_yet_and_goes_with_the_l
 
     assert [forget(shop, shop.name, one)["table"] for one in owners] == ["kept", "gone"]
     assert shop.found(table=shop.name) == []
+
+
+def test_the_tables_tags_wait_for_an_earlier_change_to_end(shop, monkeypatch):
+    monkeypatch.setattr(lease_table, "STEP_S", 0, raising=False)
+    crm = Owner("crm", HERE)
+    for operation in ("TagResource", "UntagResource"):
+        answering(
+            shop("dynamodb"), operation, (400, "ResourceInUseException"), (400, "LimitExceededException")
+        )
+
+    for owner in (shop.owner, crm):
+        list(lease_table.settle(shop, owner, shop.name, TEMPLATE))
+    forget(shop, shop.name, crm)
+
+    assert crm.other_users(shop.found(table=shop.name)[0].tags) == [shop.name]
+    assert not crm.uses(shop.found(table=shop.name)[0].tags)
+
+
+def test_a_key_that_is_pending_deletion_is_rescued_before_it_is_tagged(shop):
+    kms = shop("kms")
+    arn = volume_key.settle(kms, Owner(shop.name, HERE), POLICY)["key_arn"]
+    kms.schedule_key_deletion(KeyId=arn.rpartition("/")[2], PendingWindowInDays=7)
+    refusals = answering(kms, "TagResource", (400, "KMSInvalidStateException"))
+
+    shop.adopts(volume_key=True)
+    volume_key.settle(kms, shop.owner, POLICY)
+    refusals.clear()
+
+    assert kms.describe_key(KeyId=arn)["KeyMetadata"]["KeyState"] == "Enabled"
+    assert shop.adopts(volume_key=True) == ["KMS key"]
 
 
 KEYS = {

@@ -84,6 +84,17 @@ def test_a_copy_is_refused_the_name_and_never_deletes_its_zone(lab, shop):
     assert zones(lab) == []
 
 
+def test_a_zone_gets_more_tags_than_route_53_takes_in_one_call(lab, shop, monkeypatch):
+    custom = {f"key{number}": "value" for number in range(12)}
+    monkeypatch.setenv("PRIMACY_TAGS", json.dumps(custom))
+
+    shop.step("name", name=NAME)
+
+    zone = json.loads((shop.root / "writer-dns.json").read_text())["zone_id"]
+    found = lab.client("route53").list_tags_for_resource(ResourceType="hostedzone", ResourceId=zone)
+    assert tags_from(found["ResourceTagSet"]["Tags"]) == Owner("shop", shop.region, custom).shared_tags()
+
+
 def test_a_released_zone_is_tagged_and_outlives_a_released_copy(lab, shop):
     make_zone(lab, shop, f"primacy-{uuid.uuid4()}", is_recorded=True)
     staging = beside(lab, shop, "staging")
