@@ -209,7 +209,9 @@ def _addresses_like_aws() -> None:
 def _stacks_know_when_nothing_changes() -> None:
     def different(self: Any, parameters: Any, body: Any, old: Any) -> None:
         tags = {tag["Key"]: tag["Value"] for tag in self._get_param("Tags", [])}
-        if not parameters and not old.stack_parameters and body == old.template and tags in ({}, old.tags):
+        if tags not in ({}, old.tags):
+            return  # new tags are an update too
+        if not parameters and not old.stack_parameters and body == old.template:
             raise ValidationError(old.name, message="No updates are to be performed.")
         moto_different(self, parameters, body, old)
 
