@@ -27,12 +27,29 @@
         that: teardown_target == teardown_of_inventory
         quiet: true
         fail_msg: >-
-          ChangeRefused: teardown_cluster and teardown_region name {{ teardown_target }}, but the inventory's instances belong to
+          ChangeRefused: teardown_cluster and teardown_region name {{ teardown_target }}, but the inventory describes
           {{ teardown_of_inventory }}. Nothing was changed. HINT: use that cluster's own inventory.
-      when: "'db' in groups"
       vars:
         teardown_target: "{{ teardown_cluster | default(primacy_cluster) }} in {{ teardown_region | default(primacy_region) }}"
         teardown_of_inventory: "{{ primacy_cluster }} in {{ primacy_region }}"
+
+    - name: Check that the inventory has no nodes only if the cluster has none
+      when: "'db' not in groups"
+      block:
+        - name: Look up the cluster's nodes
+          amazon.aws.ec2_instance_info:
+            filters:
+              tag:primacy:cluster: "{{ primacy_cluster }}"
+              tag:primacy:role: db
+              instance-state-name: [pending, running, stopping, stopped]
+          register: teardown__unlisted
+
+        - name: Refuse an inventory that lacks them
+          ansible.builtin.include_role:
+            name: primacy
+            tasks_from: require_listed
+          vars:
+            primacy__nodes: "{{ teardown__unlisted.instances | map(attribute='tags.Name', default='?') }}"
 
     - name: Check the confirmation and the named volumes
       ansible.builtin.include_role:

@@ -55,6 +55,14 @@
       # Without hosts and secrets, nothing has been built.
       when: check_validated is not defined and (groups['db'] is defined or (primacy_secrets_dir ~ '/ca.crt') is file)
 
+    - name: Refuse an inventory that lacks its cluster's nodes
+      ansible.builtin.include_role:
+        name: primacy
+        tasks_from: require_listed
+      when: check_resources is not skipped and 'db' not in groups and 'db_previous' not in groups
+      vars:
+        primacy__nodes: "{{ (check_resources.stdout | from_json).instances | selectattr('role', 'eq', 'db') | map(attribute='name') }}"
+
     - name: Refuse changes that the AWS resources cannot follow
       ansible.builtin.assert:
         that: check_problems | length == 0

@@ -11,6 +11,7 @@ Simulated:
   guide: gateway endpoints>
 - [documented] the default endpoint type is Gateway <EC2 API: CreateVpcEndpoint>
 - [documented] deleting a subnet deletes its network ACL association <VPC user guide: network ACLs>
+- [documented] deleting a VPC deletes its default network ACL <EC2 API: DeleteVpc>
 - [documented] a volume without a source snapshot reports an empty snapshot ID <EC2 API: Volume>
 """
 
@@ -33,6 +34,10 @@ def after(call: Call, backend: Any) -> None:
     if call.action == "DeleteKeyPair":  # moto deletes only by name
         backend.key_pairs = {
             n: k for n, k in backend.key_pairs.items() if k.id != call.params.get("KeyPairId")
+        }
+    if call.action == "DeleteVpc":
+        backend.network_acls = {
+            i: acl for i, acl in backend.network_acls.items() if acl.vpc_id in backend.vpcs
         }
     if call.params.get("Attribute") == "disableApiTermination":  # moto keeps the text
         backend.get_instance(call.params["InstanceId"]).disable_api_termination = call.flag("Value")

@@ -22,6 +22,7 @@ from typing import Any
 from ec2_lab.api import ACCOUNT, current_region, keys, roles, tags
 from ec2_lab.api.calls import Call
 from ec2_lab.api.secrets.resources import backend
+from ec2_lab.api.tags import Context
 
 NEW_ID = "0123456789abcdef"  # stands for the ID that a new resource will get
 
@@ -32,7 +33,7 @@ class Named:
 
     arn: str | None
     tags: Mapping[str, str] = field(default_factory=dict)
-    context: tags.Context = field(default_factory=dict)
+    context: Context = field(default_factory=dict)
 
 
 def _arn(service: str, resource: str) -> str:
@@ -50,7 +51,7 @@ def _of_iam(call: Call) -> Iterator[Named]:
             or getattr(found, "permissions_boundary_arn", None),
             "iam:policyarn": given.get("PolicyArn"),
         }
-        context: tags.Context = {key: (value,) for key, value in values.items() if value}
+        context: Context = {key: (value,) for key, value in values.items() if value}
         return Named(found.arn, tags.plain(found.tags), context) if found else Named(new, {}, context)
 
     if name := given.get("InstanceProfileName"):

@@ -160,6 +160,7 @@ def company(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
     with fresh_s3(here) as s3:
         account, theirs = Account(s3.region), Before(s3.region)
         theirs.firewall()
+        theirs.ec2.modify_vpc_attribute(VpcId=theirs.vpc, EnableDnsHostnames={"Value": True})
         strangers.namesakes(account, "shop-2", "leases", strangers.network(account, "shop-2")[1][0])
         strangers.zone(account, "db.internal", theirs.vpc)
         account.client("sns").create_topic(Name="shop")

@@ -25,8 +25,12 @@ ON_WHOLE_CLUSTERS = {
     "upgrade",
 }
 ONLY_VARIABLES = {"primacy"}
+ON_THE_ACCOUNT = {"ownership"}  # tests/contract/provisioning runs it in a crowded account
 ROLES = sorted(
-    {path.name for path in (ROOT / "roles").iterdir() if path.is_dir()} - ON_WHOLE_CLUSTERS - ONLY_VARIABLES
+    {path.name for path in (ROOT / "roles").iterdir() if path.is_dir()}
+    - ON_WHOLE_CLUSTERS
+    - ONLY_VARIABLES
+    - ON_THE_ACCOUNT
 )
 SCENARIOS = sorted(path.parent.name for path in (ROOT / "molecule").glob("*/molecule.yml"))
 CHECKED = "../shared/tasks/checked.yml"
