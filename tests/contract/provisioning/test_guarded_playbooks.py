@@ -13,6 +13,8 @@ from typing import Any
 import pytest
 import yaml
 
+from ec2_lab.api import seed
+from primacy.ownership.rule import tag_list
 from rehearsal.waiting import wait_for
 from tests.contract.provisioning.locked_region import ELSEWHERE, items, lock_of, region_with_table
 from tests.unit.roles.region import ROOT, Region
@@ -119,6 +121,29 @@ def test_teardown_refuses_another_name_than_its_instances_have(region: Region) -
     assert not done
     assert "ChangeRefused: teardown_cluster" in said
     assert not (region.place / "contacted").exists()
+
+
+@pytest.mark.parametrize("playbook", ["teardown.yml", "provision.yml"])
+def test_an_inventory_that_lacks_its_clusters_nodes_is_refused(region: Region, playbook: str) -> None:
+    tags = {"Name": "db1", "primacy:cluster": "shop", "primacy:role": "db"}
+    region.ec2.create_key_pair(KeyName="shop")
+    region.ec2.run_instances(
+        ImageId=seed.OWN_IMAGE,
+        InstanceType="t3.small",
+        KeyName="shop",
+        SubnetId=region.lab.subnet,
+        MinCount=1,
+        MaxCount=1,
+        TagSpecifications=[{"ResourceType": "instance", "Tags": tag_list(tags)}],
+    )
+    (region.place / ".secrets").mkdir()
+    (region.place / ".secrets/cluster-name").write_text("shop")
+    (region.place / ".secrets/ca.crt").touch()
+
+    done, said = ended(start(region, PLAYBOOKS / playbook, "-e", "teardown_confirm=shop"))
+
+    assert not done
+    assert "NodesNotListed" in said
 
 
 @pytest.mark.parametrize(

@@ -186,8 +186,7 @@ def test_teardown_leaves_only_what_the_manual_says(cluster: Cluster, upgraded: S
     cluster.operator.tears_down_everything([v["VolumeId"] for v in volumes if not v["DeleteOnTermination"]])
 
     end = cluster.account.snapshot()
-    # The lab keeps a deleted VPC's default network ACL.
-    left = {key: one for key, one in end.items() if key not in cluster.empty and not one.get("IsDefault")}
+    left = {key: one for key, one in end.items() if key not in cluster.empty}
     assert differences(cluster.empty, end) == {}
     assert [
         key
