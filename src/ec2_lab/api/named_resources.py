@@ -96,7 +96,8 @@ def _of_balancers(call: Call) -> Iterator[Named]:
     else:
         single = map(given.get, ("LoadBalancerArn", "TargetGroupArn", "ListenerArn"))
         for arn in filter(None, (*single, *call.listed("ResourceArns.member"))):
-            yield Named(arn, backend("elbv2").tagging_service.get_tag_dict_for_resource(arn))
+            own = backend("elbv2").tagging_service.get_tag_dict_for_resource(arn)
+            yield Named(arn.replace("/app/", "/net/", 1), own)  # moto names every balancer `app`
 
 
 OF_SERVICE: dict[str, Callable[[Call], Iterator[Named]]] = {
