@@ -9,3 +9,5 @@
       NodesNotListed: the cluster '{{ primacy_cluster }}' in {{ primacy_region }} has the nodes {{ primacy__nodes | sort | join(', ') }},
       but the inventory finds none. Nothing was changed. HINT: make name and region in aws_ec2.yml equal to primacy_cluster and
       primacy_region. For a new cluster, change primacy_cluster too, and use an empty secrets directory.
+  # A single static file is not meant to list them.
+  when: ansible_inventory_sources | select('directory') | list + ansible_inventory_sources | select('search', 'aws_ec2') | list != []

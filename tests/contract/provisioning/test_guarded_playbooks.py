@@ -139,8 +139,10 @@ def test_an_inventory_that_lacks_its_clusters_nodes_is_refused(region: Region, p
     (region.place / ".secrets").mkdir()
     (region.place / ".secrets/cluster-name").write_text("shop")
     (region.place / ".secrets/ca.crt").touch()
+    (copy := region.place / "copy").mkdir()
+    (copy / "found.yml").write_text("all: {}")
 
-    done, said = ended(start(region, PLAYBOOKS / playbook, "-e", "teardown_confirm=shop"))
+    done, said = ended(start(region, PLAYBOOKS / playbook, f"-i{copy}", "-e", "teardown_confirm=shop"))
 
     assert not done
     assert "NodesNotListed" in said
