@@ -204,14 +204,14 @@
             tasks_from: from_node
           loop: >-
             {{ [hostvars[groups['prove_primary'][0]].primacy_private_ip] if primacy_is_standby
-            else [prove_endpoint.vip, prove_writer_name] | select | list }}
+            else [app_host__endpoint.vip, prove_writer_name] | select | list }}
           loop_control: {loop_var: prove_host}
           when: *app_can_log_in
           vars:
-            prove_endpoint: "{{ primacy_endpoints | selectattr('name', 'equalto', 'writer') | first | default(primacy_endpoints[0]) }}"
+            app_host__endpoint: "{{ primacy_endpoints | selectattr('name', 'equalto', 'writer') | first | default(primacy_endpoints[0]) }}"
             app_host__check:
               host: "{{ prove_host }}"
-              port: "{{ prove_endpoint.port | default(postgresql_port | default(5432)) }}"
+              port: "{{ app_host__endpoint.port | default(postgresql_port | default(5432)) }}"
               in_recovery: ["{{ primacy_is_standby | ternary('t', 'f') }}"]
               wait_s: "{{ 120 if prove_host == primacy_writer_name else 20 }}"
 
