@@ -279,5 +279,7 @@ def test_the_namesake_leaves_with_its_own_vpc_in_the_same_way(
 
     end = after.tear_down("namesake", its)
 
-    assert differences({k: v for k, v in after.snapshot.items() if k not in its}, end.snapshot) == {}
+    others = {key: found for key, found in after.snapshot.items() if key not in its}
+    table = Key(WEST, "table", "primacy")  # shared with `main`, so it loses its record of this user
+    assert differences(others | {table: two_neighbours.snapshot[table]}, end.snapshot) == {}
     assert end.snapshot.keys() & its.keys() == stays(WEST)
