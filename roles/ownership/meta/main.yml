@@ -1,8 +1,8 @@
 ---
 galaxy_info:
-  role_name: partner
+  role_name: ownership
   author: The Primacy developers
-  description: Pairs a cluster with its partner in another region
+  description: Finds out which AWS resources belong to a cluster, and tags its own
   license: PostgreSQL
   min_ansible_version: "2.17"
   platforms: [{name: Debian, versions: [trixie]}]
