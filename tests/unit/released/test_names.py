@@ -1,8 +1,11 @@
-"""Every name that release 24e36fc documented still exists: users type them, and their programs parse them."""
+"""Every name that a release documented still exists: users type them, and their programs parse them."""
 
 import dataclasses
+import importlib.util
 import json
 import re
+import runpy
+import tomllib
 import typing
 from pathlib import Path
 
@@ -11,12 +14,15 @@ import pytest
 from failover_agent.core.model import NodeReport
 
 ROOT = Path(__file__).parents[3]
-RELEASED = json.loads(Path(__file__).with_name("24e36fc-names.json").read_text())
+RELEASES = [json.loads(path.read_text()) for path in Path(__file__).parent.glob("*-names.json")]
+RELEASED = {
+    kind: [name for names in RELEASES for name in names.get(kind, ())] for kind in max(RELEASES, key=len)
+}
 
 
-@pytest.mark.parametrize("page", ["errors", "agent-states", "metrics", "settings", "commands"])
+@pytest.mark.parametrize("page", ["errors", "agent-states", "metrics", "settings", "commands", "alerts"])
 def test_the_reference_has_every_released_name(page):
-    rows = re.findall(r"^\| `([^`]+)`", (ROOT / f"docs/reference/{page}.md").read_text(), re.MULTILINE)
+    rows = re.findall(r"^\| \[?`([^`]+)`", (ROOT / f"docs/reference/{page}.md").read_text(), re.MULTILINE)
     without_arguments = (re.sub(r" [A-Z\[{].*", "", row) for row in rows)
 
     assert set(RELEASED[page]) - {*rows, *without_arguments} == set()
@@ -24,6 +30,36 @@ def test_the_reference_has_every_released_name(page):
 
 def test_every_released_playbook_and_role_exists():
     assert [path for path in RELEASED["paths"] if not (ROOT / path).exists()] == []
+
+
+def test_every_released_unit_is_still_installed_by_a_role():
+    files = [
+        path for path in (ROOT / "roles").rglob("*") if path.is_file() and path.suffix not in (".md", ".pyc")
+    ]
+    text = "\n".join(f"{path.name}\n{path.read_text()}" for path in files)
+
+    assert [unit for unit in RELEASED["units"] if unit not in text] == []
+
+
+def test_every_released_command_is_installed():
+    scripts = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["scripts"]
+
+    assert set(RELEASED["scripts"]) - set(scripts) == set()
+
+
+@pytest.mark.parametrize("module", RELEASED["modules"])
+def test_a_module_that_released_units_and_controllers_start_exists(module):
+    spec = importlib.util.find_spec(module)
+
+    assert spec
+    assert not spec.submodule_search_locations or importlib.util.find_spec(f"{module}.__main__")
+
+
+def test_every_released_filter_exists():
+    plugins = (runpy.run_path(str(path)) for path in (ROOT / "plugins/filter").glob("*.py"))
+    filters = {name for plugin in plugins for name in plugin["FilterModule"]().filters()}
+
+    assert set(RELEASED["filters"]) - filters == set()
 
 
 def field_paths(kind, prefix=""):
