@@ -7,13 +7,11 @@ from failover_agent.adapters.aws.lease_store import DynamoLeaseStore, open_store
 from failover_agent.adapters.http.peers import HttpPeers, client_context
 from failover_agent.config import Config
 from failover_agent.core.model import Member
-from failover_agent.core.regions.partner import qualified
-from failover_agent.ports import Clock
-from failover_agent.runtime.regions import Partner, witness
-from failover_agent.runtime.regions.contact import READ_S, REQUEST_S
+from failover_agent.core.regions.partner import READ_S, REQUEST_S, qualified
+from failover_agent.ports import Clock, witness
 
 
-def _members(config: Config) -> tuple[Member, ...]:
+def partner_members(config: Config) -> tuple[Member, ...]:
     assert config.partner is not None
     counting = (m for m in config.partner.members if not m.replica)
     return tuple(
@@ -28,22 +26,13 @@ def make_partner_peers(config: Config, clock: Clock) -> HttpPeers | None:
     context = client_context(config.tls.ca, config.tls.cert, config.tls.key)
     return HttpPeers(
         config.node,
-        _members(config),
+        partner_members(config),
         port=config.peers.port,
         context=context,
         clock=clock,
         ask_s=READ_S,
         request_timeout_s=REQUEST_S,
     )
-
-
-def make_partner(
-    config: Config, peers: HttpPeers | None, credentials: aws.CredentialsAhead
-) -> Partner | None:
-    if config.partner is None or peers is None:
-        return None
-    store = open_witness(config, credentials)
-    return Partner(config.partner.cluster, config.partner.region, _members(config), peers, store)
 
 
 def open_witness(config: Config, credentials: aws.CredentialsAhead | None = None) -> DynamoLeaseStore | None:

@@ -26,33 +26,34 @@ from failover_agent.adapters.linux.addresses import DummyAddresses
 from failover_agent.adapters.linux.certificates import expiries
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.connection_reset import TcpClients
-from failover_agent.adapters.linux.files import JsonStateFiles, TokenFile
 from failover_agent.adapters.linux.gate import NftGate
 from failover_agent.adapters.linux.pooler import UnitPooler
+from failover_agent.adapters.linux.state_files import JsonStateFiles, TokenFile
 from failover_agent.adapters.linux.systemd import NotifySupervisor, SystemdUnit, Unit
 from failover_agent.adapters.pacemaker.attributes import PacemakerTools
-from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan
+from failover_agent.adapters.postgres import LocalPostgres
 from failover_agent.adapters.postgres.access import passwords
 from failover_agent.adapters.postgres.upgrade import LocalUpgrade
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace
 from failover_agent.adapters.probes.monitor import NodeProbes
 from failover_agent.adapters.saved_decisions import SavedDecisions
 from failover_agent.adapters.udp.heartbeats import UdpHeartbeats
-from failover_agent.config import Config, MemberPart
+from failover_agent.config import Config
 from failover_agent.core.lease.turns import partition_key
 from failover_agent.core.model import Endpoint, Member, Unknown
 from failover_agent.core.regions.partner import is_qualified
-from failover_agent.core.regions.terms import parity_of
 from failover_agent.core.timings import REPLICAS_ASK_S
 from failover_agent.errors import AlreadyRunning, CannotListen
 from failover_agent.gate_plan import gate_plan, postgres_uid
-from failover_agent.partner_wiring import make_partner, make_partner_peers
+from failover_agent.partner_wiring import make_partner_peers, open_witness, partner_members
+from failover_agent.plans import member, others, postgres_plan, replicas
 from failover_agent.ports import Fence, Pooler
 from failover_agent.runtime.agent import Agent, Ports, Settings
 from failover_agent.runtime.context import NoPooler
 from failover_agent.runtime.fencing.fence import NoFencing
 from failover_agent.runtime.generations import OtherGeneration
 from failover_agent.runtime.primary_changes import PrimaryChanges
+from failover_agent.runtime.regions import Partner
 
 WAL_SOCKET = ".failover-agent"  # next to PostgreSQL's socket: its user cannot access run_dir
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
@@ -218,6 +219,15 @@ def make_other_generation(
     return OtherGeneration(other.number, members, store(other.number), peers)
 
 
+def make_partner(
+    config: Config, peers: HttpPeers | None, credentials: aws.CredentialsAhead
+) -> Partner | None:
+    if config.partner is None or peers is None:
+        return None
+    store = open_witness(config, credentials)
+    return Partner(config.partner.cluster, config.partner.region, partner_members(config), peers, store)
+
+
 def make_pooler(config: Config, clock: SystemClock) -> Pooler:
     port = next((e.port for e in config.endpoints if e.leads_to == "pool"), 0)
     return UnitPooler(port, clock) if port else NoPooler()
@@ -319,45 +329,4 @@ def settings(config: Config, version: str) -> Settings:
             {"agent": tls.cert, "postgresql": tls.cert.with_name("server.crt"), "authority": tls.ca}
             | ({"replication": tls.replication_cert} if tls.replication_cert else {})
         ),
-    )
-
-
-def member(part: MemberPart) -> Member:
-    return Member(part.name, part.address, part.az, part.instance_id, part.replica)
-
-
-def others(config: Config) -> tuple[Member, ...]:
-    """Return the other members that count: no replica is among them (S11)."""
-    return tuple(member(m) for m in config.counting if m.name != config.node)
-
-
-def replicas(config: Config) -> tuple[Member, ...]:
-    """Return the replicas, except this node."""
-    return tuple(member(m) for m in config.members if m.replica and m.name != config.node)
-
-
-def postgres_plan(config: Config) -> PostgresPlan:
-    part = config.postgres
-    return PostgresPlan(
-        node=config.node,
-        version=part.version,
-        bin_dir=part.bin_dir,
-        data_dir=part.data_dir,
-        config_file=part.config_file,
-        agent_config_file=part.agent_config_file,
-        user=part.user,
-        socket_dir=part.socket_dir,
-        port=part.port,
-        replication_port=part.replication_port,
-        members={m.name: m.address for m in config.counting},
-        cluster=config.cluster,
-        partners=config.partner.addresses() if config.partner else {},
-        timeline_parity=parity_of(config.cluster, config.partner.cluster) if config.partner else None,
-        replicas=tuple(m.name for m in config.members if m.replica),
-        tls_ca=config.tls.ca,
-        client_cert=config.tls.replication_cert,
-        replication_secret=config.secrets.replication,
-        rewind_secret=config.secrets.rewind,
-        run_dir=config.run_dir,
-        state_dir=config.state_dir,
     )

@@ -11,7 +11,8 @@ from pathlib import Path
 
 from failover_agent.cli.daemon import live
 from failover_agent.config import load
-from failover_agent.wiring import open_listeners, postgres_plan, wire
+from failover_agent.plans import postgres_plan
+from failover_agent.wiring import open_listeners, wire
 
 from .postgres_nodes import CgroupUnit
 

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 from failover_agent.core.model import Endpoint
 from failover_agent.core.monitoring.liveness import LIMITS
 from failover_agent.core.timings import PROFILES, REPLICAS_ASK_S
+from failover_agent.journal import Journal
 from failover_agent.runtime.agent import Agent, Ports, Settings
 from failover_agent.runtime.egress.watch import NoEgress
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.pacemaker.requests import NoPacemaker
 from tests.sim.egress import SimEgress
 from tests.sim.fence import SimFence

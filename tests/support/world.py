@@ -15,8 +15,8 @@ from failover_agent import killpoints
 from failover_agent.core.failover.fencing import OFF, Fencing
 from failover_agent.core.model import Endpoint, LeaseItem, Member, Mode, ServerState, Timings
 from failover_agent.core.timings import PROFILES
+from failover_agent.journal import Journal
 from failover_agent.runtime.agent import Agent, Ports, Settings
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.no_heartbeats import NoHeartbeats
 from tests.support.backup_copies import LastBackup, MemoryCopies
 from tests.support.egress import NodeHeartbeats, NodePeers, NodeRoutes, NodeStore

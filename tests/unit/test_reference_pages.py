@@ -9,9 +9,9 @@ import yaml
 
 from failover_agent.core.model import ServerState
 from failover_agent.core.monitoring.alarms import ALARMS
+from failover_agent.core.monitoring.member_states import MEMBER_STATES
 from failover_agent.core.rules import RULES
 from failover_agent.errors import every_error
-from failover_agent.runtime.status import MEMBER_STATES
 from manual import settings
 from manual.pages import FOLDER, ROOT, pages
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from failover_agent.core.monitoring.alarms import ALARMS
+from failover_agent.core.monitoring.member_states import MEMBER_STATES
 from failover_agent.core.rules import RULES
-from failover_agent.runtime.status import MEMBER_STATES
 from manual.table import table
 
 RULES_HEAD = """\

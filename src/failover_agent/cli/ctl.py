@@ -217,7 +217,7 @@ def print_gate_table(path: Path, as_json: bool) -> None:
 def adopt_data(path: Path, system_identifier: str, as_json: bool) -> None:
     """Prepare an existing data directory to become the cluster's first node. Used by the playbooks."""
     from failover_agent.adapters.postgres.rebuild import adopt
-    from failover_agent.wiring import postgres_plan
+    from failover_agent.plans import postgres_plan
 
     made = adopt.prepare(postgres_plan(configuration.load(path)), system_identifier)
     if as_json:

@@ -10,9 +10,9 @@ from difflib import get_close_matches
 from importlib.resources import files
 
 from failover_agent.core.monitoring.alarms import ALARMS
+from failover_agent.core.monitoring.member_states import MEMBER_STATES
 from failover_agent.core.rules import RULES
 from failover_agent.errors import NameNotKnown, every_error
-from failover_agent.runtime.status import MEMBER_STATES
 
 ALIKE = 0.75  # difflib ratio that allows two wrong letters in a short name
 PREFIXES = ("failover_agent_", "primacy_", "postgresql_")  # optional when looking up a setting

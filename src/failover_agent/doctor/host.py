@@ -22,8 +22,8 @@ from failover_agent.core.monitoring import diagnostics
 from failover_agent.core.monitoring.problems import half_rewound, postgres_silent
 from failover_agent.errors import AgentError, from_fields
 from failover_agent.gate_plan import gate_plan
+from failover_agent.plans import postgres_plan
 from failover_agent.runtime.doctor import Finding
-from failover_agent.wiring import postgres_plan
 
 GATE_UNIT, AGENT_UNIT = "failover-gate.service", "failover-agent.service"
 RUNS = (ServerState.STANDBY, ServerState.PRIMARY)

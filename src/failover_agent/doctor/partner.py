@@ -28,10 +28,10 @@ from failover_agent.errors import (
 )
 from failover_agent.json_values import NotUnderstood, decode
 from failover_agent.partner_wiring import make_partner_peers, open_witness
+from failover_agent.plans import postgres_plan
+from failover_agent.ports import witness
 from failover_agent.runtime.doctor import Check, Finding
-from failover_agent.runtime.regions import witness
 from failover_agent.runtime.threads import Threads
-from failover_agent.wiring import postgres_plan
 
 _SLOT = f"""
 SELECT (SELECT setting::bigint FROM pg_settings WHERE name = 'max_slot_wal_keep_size'),

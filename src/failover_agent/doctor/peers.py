@@ -23,9 +23,9 @@ from failover_agent.errors import (
     PostgresFailed,
     TablespaceFolderMissing,
 )
+from failover_agent.plans import others, postgres_plan
 from failover_agent.runtime.doctor import Finding
 from failover_agent.runtime.threads import Threads
-from failover_agent.wiring import others, postgres_plan
 
 ANSWER_TIMEOUT_S = 5.0
 

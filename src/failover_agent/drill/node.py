@@ -23,7 +23,7 @@ from failover_agent.drill.notes import Drill, Notes
 from failover_agent.drill.plan import Plan, plan, refused, unhealthy
 from failover_agent.drill.writer import LOGIN, TABLE
 from failover_agent.errors import DrillFailed, NoAgent
-from failover_agent.wiring import postgres_plan
+from failover_agent.plans import postgres_plan
 
 COMMAND_S = 60.0
 REQUEST_S = 5.0

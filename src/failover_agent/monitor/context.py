@@ -21,10 +21,10 @@ from failover_agent.adapters.http.checks import STATUS_SOCKET
 from failover_agent.adapters.http.peers import client_context
 from failover_agent.adapters.postgres.access import session
 from failover_agent.core.lease.turns import partition_key
+from failover_agent.journal import Journal
 from failover_agent.monitor.client import read_socket, target
 from failover_agent.monitor.config import MonitorConfig
 from failover_agent.monitor.journal import Entry, Follower
-from failover_agent.runtime.journal import Journal
 
 ROLE = "primacy_monitor"
 FRESH_S = 2.0

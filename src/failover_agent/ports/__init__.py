@@ -58,6 +58,8 @@ __all__ = [
     "Supervisor",
 ]
 
+VERIFY_DUE = "verify-due"  # failover-verify.service runs while this state file exists
+
 
 class Clock(Protocol):
     def now(self) -> float:

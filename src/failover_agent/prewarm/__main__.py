@@ -10,7 +10,7 @@ from itertools import count
 
 import psycopg
 
-from failover_agent import config, wiring
+from failover_agent import config, plans
 from failover_agent.adapters.linux.files import write_durably
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
@@ -70,7 +70,7 @@ def main() -> None:
     parser.add_argument("--fast", action="store_true", help="read at full speed, which may delay commits")
     pause_s = 0.0 if parser.parse_args().fast else blocks.PAUSE_S
     try:
-        if read := run(wiring.postgres_plan(config.load(config.DEFAULT_PATH)), pause_s):
+        if read := run(plans.postgres_plan(config.load(config.DEFAULT_PATH)), pause_s):
             print(f"read {read / 1e6:.1f} MB into the page cache")
     except (psycopg.Error, OSError, AgentError) as error:
         sys.exit(f"prewarming failed: {str(error).strip()}\nHINT: The timer tries again in five minutes.")

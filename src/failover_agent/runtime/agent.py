@@ -32,6 +32,7 @@ from failover_agent.core.network import readers
 from failover_agent.core.requests import LocalOnly, OperatorRequest
 from failover_agent.core.timings import RESTART_TTL_S
 from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
 from failover_agent.runtime import archive, generations
 from failover_agent.runtime.assembly import build_context
 from failover_agent.runtime.commands.command import CommandContext
@@ -39,7 +40,6 @@ from failover_agent.runtime.commands.registry import command_for
 from failover_agent.runtime.context import AgentContext, Ports, Settings
 from failover_agent.runtime.endpoint_router import EndpointRouter
 from failover_agent.runtime.endpoints import PrimaryRouter
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.loop import Loop
 from failover_agent.runtime.observe import Observer
 from failover_agent.runtime.pacemaker.answers import answer

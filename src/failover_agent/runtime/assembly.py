@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from failover_agent.core.model import Holder
+from failover_agent.journal import Journal
 from failover_agent.runtime.actions.promotions import Promotions
 from failover_agent.runtime.connection_reset import ConnectionReset, NoClients
 from failover_agent.runtime.context import AgentContext, Ports, Settings
@@ -19,7 +20,6 @@ from failover_agent.runtime.fencing.unfence import Unfencer
 from failover_agent.runtime.generations import Generations
 from failover_agent.runtime.health import HealthMonitor
 from failover_agent.runtime.jobs import Jobs
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.failsafe import Failsafe
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.lease.reads import StandbyReadAccess

@@ -14,8 +14,8 @@ from failover_agent.core.network import connection_reset
 from failover_agent.core.network.connection_reset import Connection, SynCopies
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
 from failover_agent.ports import Clients
-from failover_agent.runtime.journal import Journal
 
 LISTING, TICKLING = "listing client connections", "resetting connections to a failed node"
 COPYING = "telling the other nodes of new connections"

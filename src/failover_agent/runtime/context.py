@@ -14,6 +14,7 @@ from failover_agent.core.network.nat import EgressKind
 from failover_agent.core.replication.blocked_commits import LEAVE_AFTER_S
 from failover_agent.core.replication.sync_choice import MOST_MEMBERS
 from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
 from failover_agent.ports import (
     Addresses,
     BackupCopies,
@@ -48,7 +49,6 @@ from failover_agent.runtime.fencing.unfence import Unfencer
 from failover_agent.runtime.generations import Generations, OtherGeneration
 from failover_agent.runtime.health import HealthMonitor, NoProbes
 from failover_agent.runtime.jobs import Jobs
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.lease.no_heartbeats import NoHeartbeats
 from failover_agent.runtime.lease.reads import StandbyReadAccess

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from failover_agent.journal import Journal
 from failover_agent.ports import StateFiles
-from failover_agent.runtime.journal import Journal
 
 NOTE = "drained"
 

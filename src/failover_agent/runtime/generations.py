@@ -15,8 +15,8 @@ from functools import partial
 from failover_agent.core.lease.turns import may_take
 from failover_agent.core.model import LeaseItem, Member, Unknown
 from failover_agent.core.requests import OperatorRequest
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, LeaseStore, Peers
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.threads import Workers
 

@@ -8,8 +8,8 @@ from failover_agent.core.model import Server, ServerState, Unknown
 from failover_agent.core.monitoring import liveness
 from failover_agent.core.monitoring.health import Health, Limits
 from failover_agent.core.monitoring.liveness import HealthHistory, Readings
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Probes
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 
 

@@ -6,8 +6,8 @@ import threading
 from collections.abc import Callable
 
 from failover_agent.errors import AgentError, NoRoomForClone
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Progress
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.threads import Workers
 
 REST_S = 1.0  # after a failed job, before the next may start

@@ -13,8 +13,8 @@ from failover_agent.core import snapshot as s
 from failover_agent.core.failover.election import on_the_line
 from failover_agent.core.model import LeaseSeen, Server
 from failover_agent.core.rules.rule import Decision
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock
-from failover_agent.runtime.journal import Journal
 
 GIVING_UP = (s.Release, s.RecoverPrimary, s.SwitchOver, s.StepDown, s.LeaveHungStorage, s.LeaveFullDisk)
 

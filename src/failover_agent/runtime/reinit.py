@@ -8,8 +8,8 @@ from dataclasses import asdict, dataclass, replace
 from failover_agent.core.replication.reinit import obstacle
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
 from failover_agent.ports import StateFiles
-from failover_agent.runtime.journal import Journal
 
 NOTE = "reinit"
 BEGINS_WITHIN_S = 60.0  # longer than a rejoin permit lasts; afterwards the request is dropped

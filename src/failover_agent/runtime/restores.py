@@ -8,8 +8,8 @@ from typing import NoReturn
 from failover_agent.core.backup.restoring import Restoring, from_plain
 from failover_agent.core.replication.delayed_standby import Replayed
 from failover_agent.errors import BackupsOff, RestoreRefused
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Progress, StateFiles
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 
 NOTE = "restoring"

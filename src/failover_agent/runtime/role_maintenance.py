@@ -11,8 +11,8 @@ from failover_agent.core.facts.peers import serving_holder
 from failover_agent.core.model import Server, ServerState
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Postgres
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.threads import Workers
 
 EVERY_S = 10.0

@@ -13,9 +13,9 @@ from failover_agent.core.model import Server
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.core.upgrade.upgrading import Upgrading
 from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
 from failover_agent.json_values import decode, encode
 from failover_agent.ports import Clock, MajorUpgrade, StateFiles
-from failover_agent.runtime.journal import Journal
 
 NOTE = "upgrading"
 SAVING = "saving the state of the upgrade"

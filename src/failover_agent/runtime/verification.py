@@ -8,11 +8,10 @@ from __future__ import annotations
 import threading
 
 from failover_agent.errors import AgentError
-from failover_agent.ports import StateFiles
-from failover_agent.runtime.journal import Journal
+from failover_agent.journal import Journal
+from failover_agent.ports import VERIFY_DUE, StateFiles
 
 MARK = "differs"
-DUE = "verify-due"  # failover-verify.service runs while this state file exists
 
 
 class Verification:
@@ -41,6 +40,6 @@ class Verification:
     def rewound(self, at: float) -> None:
         """Request a check. The mark stays, because a rewind copies only what has changed."""
         try:
-            self._notes.save(DUE, {"rewound_at": at})
+            self._notes.save(VERIFY_DUE, {"rewound_at": at})
         except AgentError as error:
             self._journal.problem("requesting the check after the rewind", error)

@@ -11,7 +11,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from failover_agent import config, wiring
+from failover_agent import config, plans
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.upgrade import preparation
 from failover_agent.backup import major_upgrade
@@ -88,7 +88,7 @@ def main() -> None:
     for number in (signal.SIGTERM, signal.SIGHUP):  # unwind, so that the scratch server is removed
         signal.signal(number, lambda received, _: sys.exit(128 + received))
     try:
-        report = COMMANDS[asked.command](wiring.postgres_plan(config.load(asked.config)), asked)
+        report = COMMANDS[asked.command](plans.postgres_plan(config.load(asked.config)), asked)
     except AgentError as error:
         print(error, file=sys.stderr)
         report = {"ok": False, "findings": [{"severity": "error", "hint": error.hint, **error.fields()}]}

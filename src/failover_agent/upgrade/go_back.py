@@ -10,7 +10,7 @@ import time
 import uuid
 from collections.abc import Callable
 
-from failover_agent import config, wiring
+from failover_agent import config, plans
 from failover_agent.adapters.aws.lease_store import open_store
 from failover_agent.adapters.postgres.data_dir.on_disk import read_control
 from failover_agent.core.model import LeaseItem, SyncSet, Version, WriteAccepted
@@ -68,7 +68,7 @@ def _refused(value: str, expected: str) -> UpgradeRefused:
 def main() -> None:
     try:
         settings = config.load(config.DEFAULT_PATH)
-        identifier = read_control(wiring.postgres_plan(settings)).system_identifier
+        identifier = read_control(plans.postgres_plan(settings)).system_identifier
         store = open_store(
             cluster=settings.partition,
             table=settings.store.table,

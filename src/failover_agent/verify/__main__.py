@@ -6,10 +6,10 @@ import sys
 
 from failover_agent import config
 from failover_agent.adapters.http.control_client import ControlClient
-from failover_agent.adapters.linux.files import JsonStateFiles
+from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import AgentError
-from failover_agent.runtime.verification import DUE
+from failover_agent.ports import VERIFY_DUE
 from failover_agent.verify.run import FOLLOWING, Agent, Request, plan_of, verify
 
 
@@ -19,7 +19,7 @@ def after_rewind(plan: PostgresPlan, agent: Agent) -> list[str]:
     if states[plan.node] not in (*FOLLOWING, "running"):
         return []
     notes = JsonStateFiles(plan.state_dir)
-    due = notes.load(DUE)
+    due = notes.load(VERIFY_DUE)
     report = verify(plan, agent, Request(quick=True, rewound=True), lambda *_: None)
     # If it has become the primary meanwhile, a comparison with any standby will do.
     mine = [node for node in report.standbys if plan.node in (node.name, report.primary.name)]
@@ -28,8 +28,8 @@ def after_rewind(plan: PostgresPlan, agent: Agent) -> list[str]:
         not mine or any(n.state != "not verified" for n in mine) or report.primary.state == "differs"
     )
     is_recorded = not any(node.not_recorded for node in nodes if node.name == plan.node)
-    if is_compared and is_recorded and notes.load(DUE) == due:
-        notes.forget(DUE)
+    if is_compared and is_recorded and notes.load(VERIFY_DUE) == due:
+        notes.forget(VERIFY_DUE)
     return [": ".join(filter(None, (node.name, node.state, node.why))) for node in nodes]
 
 

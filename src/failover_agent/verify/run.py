@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Protocol
 
-from failover_agent import wiring
+from failover_agent import plans
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.config import Config
@@ -43,7 +43,7 @@ class Request:
 
 def plan_of(config: Config) -> PostgresPlan:
     """Return a plan that also reaches the read replicas. Raises AgentError."""
-    plan = replace(wiring.postgres_plan(config), members={m.name: m.address for m in config.members})
+    plan = replace(plans.postgres_plan(config), members={m.name: m.address for m in config.members})
     settings.write_passfile(plan)  # a first primary has not needed one yet
     return plan
 

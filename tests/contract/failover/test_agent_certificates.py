@@ -16,7 +16,7 @@ from failover_agent.adapters.http.identity import AgentIdentities
 from failover_agent.adapters.http.peers import HttpPeers, client_context
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.linux.files import JsonStateFiles
+from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.core.model import PeerReport, Unknown
 from tests.contract.failover.test_peers import ADDRESSES, MEMBERS, REQUEST_S, stub_agents
 from tests.contract.postgres_nodes import until

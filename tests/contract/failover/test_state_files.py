@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.adapters.linux.files import JsonStateFiles, TokenFile
+from failover_agent.adapters.linux.state_files import JsonStateFiles, TokenFile
 from failover_agent.ports import BootstrapToken, StateFiles
 from tests.support.machine import Pages, Token
 

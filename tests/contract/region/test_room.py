@@ -18,7 +18,7 @@ from failover_agent.adapters.postgres.rebuild import space
 from failover_agent.core.replication.slots import CreateSlot
 from failover_agent.doctor.partner import slot_room
 from failover_agent.errors import NoRoomForClone, PostgresFailed, RewindNotBegun, SlotGivenUp
-from failover_agent.runtime.journal import Journal
+from failover_agent.journal import Journal
 from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.threads import Threads
 from tests.contract.postgres_nodes import USER, empty_nodes, look

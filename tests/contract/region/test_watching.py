@@ -11,7 +11,7 @@ import psycopg
 import pytest
 from rich.console import Console
 
-from failover_agent import config, doctor, wiring
+from failover_agent import config, doctor
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.cli import healthy, table
 from failover_agent.monitor import pair
@@ -21,6 +21,7 @@ from failover_agent.monitor.alerts.table import ALERTS
 from failover_agent.monitor.history.changes import read_changes
 from failover_agent.monitor.history.store import Recorder
 from failover_agent.monitor.history.text import as_text
+from failover_agent.plans import postgres_plan
 from failover_agent.prewarm import __main__ as prewarm
 from failover_agent.runtime.doctor import examine, problems
 from failover_agent.runtime.threads import Threads
@@ -106,7 +107,7 @@ def test_another_major_version_and_a_cut_peering_are_named(world: World):
 
 def test_a_standby_leader_keeps_the_writers_list_of_buffers_for_its_standbys(world: World):
     attach(world)
-    plans = {host: wiring.postgres_plan(config.load(world.configs[host])) for host in (EAST, WEST)}
+    plans = {host: postgres_plan(config.load(world.configs[host])) for host in (EAST, WEST)}
 
     for host, plan in plans.items():
         with entered(world.nodes[host].namespace):

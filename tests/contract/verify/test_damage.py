@@ -10,10 +10,10 @@ from dataclasses import replace
 
 import pytest
 
-from failover_agent.adapters.linux.files import JsonStateFiles
+from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.adapters.postgres.data_dir import tablespaces
 from failover_agent.errors import VerifyRefused
-from failover_agent.runtime.verification import DUE
+from failover_agent.ports import VERIFY_DUE
 from failover_agent.verify.__main__ import after_rewind
 from failover_agent.verify.run import Request, verify
 from tests.contract.major_upgrade import test_old_tablespaces as upgraded
@@ -239,15 +239,15 @@ def test_the_check_after_a_rewind_stays_due_until_it_has_run_and_suspects_that_n
         JsonStateFiles(three["db2"].plan.state_dir),
     )
     three.write("db2", three.path("t"), 5, three.read("db2", three.path("t"), 1))
-    notes.save(DUE, {"rewound_at": 1})
+    notes.save(VERIFY_DUE, {"rewound_at": 1})
 
     two.rows["db2"] = {"state": "not streaming"}
     after_rewind(two.plan("db2"), two)
-    assert (two.marks, bool(notes.load(DUE))) == ({}, True)
+    assert (two.marks, bool(notes.load(VERIFY_DUE))) == ({}, True)
 
     two.rows.clear()
     after_rewind(two.plan("db2"), two)
-    assert (list(two.marks), notes.load(DUE), two.checkpoints) == (["db2"], None, 0)
+    assert (list(two.marks), notes.load(VERIFY_DUE), two.checkpoints) == (["db2"], None, 0)
 
 
 def test_amcheck_finds_an_index_that_is_wrong_on_every_node_and_leaves_nothing_behind(three: Servers) -> None:

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from failover_agent.adapters.http.control_client import ControlClient
-from failover_agent.adapters.linux.files import JsonStateFiles
+from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.config import load
-from failover_agent.runtime.verification import DUE
+from failover_agent.ports import VERIFY_DUE
 from failover_agent.verify.__main__ import after_rewind
 from failover_agent.verify.run import plan_of
 from tests.contract.failover.test_agents import World, world
@@ -82,11 +82,11 @@ def test_a_rewound_node_is_checked(world: World) -> None:
     world.start("db1")
     until(lambda: world.settled("db2", "db1") and world.status("db1")["members"][0]["state"] == "streaming")
     notes = JsonStateFiles(db1.plan.state_dir)
-    assert notes.load(DUE)
+    assert notes.load(VERIFY_DUE)
 
     with entered(db1.namespace):
         said = after_rewind(
             plan_of(load(world.configs["db1"])), ControlClient(db1.plan.run_dir / "control.sock")
         )
 
-    assert (said, notes.load(DUE)) == (["db2: equal", "db1: equal"], None)
+    assert (said, notes.load(VERIFY_DUE)) == (["db2: equal", "db1: equal"], None)

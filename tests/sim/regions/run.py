@@ -7,12 +7,11 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from failover_agent.core.model import ServerState
-from failover_agent.core.regions.partner import SLOT_OWNER
+from failover_agent.core.regions.partner import READ_S, SLOT_OWNER
 from failover_agent.core.regions.problems import problems
 from failover_agent.core.regions.terms import PERMISSION_S
 from failover_agent.core.replication.slots import slot_name
 from failover_agent.errors import AgentError, DetachIncomplete, PartnerDetached
-from failover_agent.runtime.regions.contact import READ_S
 from tests.sim.cut import RESTART_RECEIVER_S
 from tests.sim.health import at_end, is_healthy, lend_a_hand, primary_of, until_settled
 from tests.sim.history import Phase

@@ -42,7 +42,7 @@ from failover_agent.errors import (
     StoreUnreachable,
     WalNotArchived,
 )
-from failover_agent.runtime.journal import Journal
+from failover_agent.journal import Journal
 
 NOW = 1000.0
 DB1, DB2 = (Member(f"db{i}", f"10.0.0.{i}", f"az-{i}", f"i-{i}") for i in (1, 2))

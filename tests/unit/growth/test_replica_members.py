@@ -11,7 +11,7 @@ from tests.support.requests import give, let_decide
 from tests.support.world import World
 from tests.unit.test_config import GOOD
 
-from failover_agent import wiring
+from failover_agent import plans
 from failover_agent.cli.healthy import problems
 from failover_agent.config import parse
 from failover_agent.core.model import Endpoint, Mode, ServerState
@@ -52,9 +52,9 @@ def running(mode: Mode = "quorum", **more: Any) -> WithReplicas:
 def test_the_agent_keeps_replicas_apart_from_the_members_that_count() -> None:
     config = parse(WITH_READ1, where="test")
 
-    assert [m.name for m in wiring.others(config)] == ["db2"]
-    assert [(m.name, m.replica) for m in wiring.replicas(config)] == [("read1", True)]
-    assert list(wiring.postgres_plan(config).members) == ["db1", "db2"]
+    assert [m.name for m in plans.others(config)] == ["db2"]
+    assert [(m.name, m.replica) for m in plans.replicas(config)] == [("read1", True)]
+    assert list(plans.postgres_plan(config).members) == ["db1", "db2"]
 
 
 @pytest.mark.parametrize(

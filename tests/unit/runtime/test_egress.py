@@ -14,9 +14,9 @@ from failover_agent.core.model import NodeReport, PeerReport, Unknown
 from failover_agent.core.network.egress_report import problems, zones
 from failover_agent.core.network.nat import TURN_S, WELL_S
 from failover_agent.errors import NatInstanceDead, NoWayOut
+from failover_agent.journal import Journal
 from failover_agent.runtime.egress.records import RepairRecords
 from failover_agent.runtime.egress.watch import LOOK_S, EgressWatch
-from failover_agent.runtime.journal import Journal
 
 REPAIRED_WITHIN_S = 10.0
 

@@ -9,9 +9,9 @@ from tests.support.inline import Inline
 
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.errors import PostgresFailed
+from failover_agent.journal import Journal
 from failover_agent.ports import Progress
 from failover_agent.runtime.jobs import Jobs
-from failover_agent.runtime.journal import Journal
 
 
 @pytest.fixture

@@ -13,8 +13,8 @@ from tests.support.world import World
 
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.core.model import NodeReport, Unknown
+from failover_agent.journal import Journal
 from failover_agent.runtime.agent import Agent
-from failover_agent.runtime.journal import Journal
 
 LIMIT_S = 20
 

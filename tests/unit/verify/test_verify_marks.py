@@ -16,7 +16,7 @@ from failover_agent.core.replication.quorum import NOBODY
 from failover_agent.core.replication.sync_choice import Standby, choose
 from failover_agent.core.requests import Impossible
 from failover_agent.json_values import decode, encode
-from failover_agent.runtime.verification import DUE
+from failover_agent.ports import VERIFY_DUE
 
 MODES = ("async", "quorum", "strict")
 ITEM = LeaseItem("c", "s1", Holder("db1", "i-1", "n"), 7, "t", 6, 1, 500)
@@ -114,7 +114,7 @@ def test_a_rewind_keeps_the_mark_and_asks_for_a_check() -> None:
     world.run_until(world.is_healthy)
 
     assert differs(world, "db1") == WHY
-    assert [name for name, node in world.nodes.items() if node.state_notes.load(DUE)] == ["db1"]
+    assert [name for name, node in world.nodes.items() if node.state_notes.load(VERIFY_DUE)] == ["db1"]
     mark(world, "db1", "clear")
     assert differs(world, "db1") == ""
 

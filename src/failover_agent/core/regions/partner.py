@@ -10,6 +10,8 @@ from failover_agent.core.replication.rejoin import RejoinMethod, choose_way, is_
 
 SLOT_OWNER = "partner"  # in place of a member's name: all nodes of the partner share one slot
 FRESH_S = 5.0  # how long the report of the partner's holder counts
+REQUEST_S = 2.0  # for a request to another region, which may include a TLS handshake
+READ_S = 5.0  # between two reads of every node, so that a local failover waits for none
 
 
 def qualified(cluster: str, node: str) -> str:

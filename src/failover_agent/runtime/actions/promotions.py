@@ -14,8 +14,8 @@ from failover_agent.core.failover.promotion import (
     to_note,
 )
 from failover_agent.core.model import LeaseSeen, Server, ServerState, Unknown
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, LeaseStore, Postgres, StateFiles
-from failover_agent.runtime.journal import Journal
 
 NOTE = "promotion"  # in state_dir: it must survive a reboot
 HISTORY = "history#"

@@ -28,9 +28,9 @@ from failover_agent.core.network.nat import (
     with_the_gone,
 )
 from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Egress, Peers, StateFiles
 from failover_agent.runtime.egress.records import RepairRecords
-from failover_agent.runtime.journal import Journal
 
 TRY_S = 3.0  # between two probes while this node's egress works
 ROUND_S = 1.0  # while it does not; also how soon a peer's report is noticed

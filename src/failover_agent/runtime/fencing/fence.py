@@ -18,10 +18,10 @@ from failover_agent.core.model import Holder, Unknown
 from failover_agent.core.network.backoff import is_throttled
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, FencePending, FenceRefused, RightMissing
+from failover_agent.journal import Journal
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Fence
 from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceRecord, FenceRecords
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.threads import Workers
 

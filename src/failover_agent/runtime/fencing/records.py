@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from failover_agent.core.model import Unknown
+from failover_agent.journal import Journal
 from failover_agent.ports import LeaseStore
-from failover_agent.runtime.journal import Journal
 
 PREFIX = "fenced#"
 ASKED, FENCED, LET_BACK = "asked", "fenced", "lifted"  # as stored

@@ -14,9 +14,9 @@ from dataclasses import replace
 from failover_agent.core.failover.fencing import Fencing
 from failover_agent.core.model import Member, Unknown
 from failover_agent.errors import AgentError, FenceRefused, NodeFenced
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Fence
 from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceRecord, FenceRecords
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 
 LOOK_S = 10.0

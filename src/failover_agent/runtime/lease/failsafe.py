@@ -11,8 +11,8 @@ from functools import partial
 
 from failover_agent.core.lease.promises import Promise, ask_from, carried_until, promised_until, to_ask
 from failover_agent.core.model import LeaseItem, PeerReport, Timings, Unknown
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Peers
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.state import LeaseState
 from failover_agent.runtime.threads import Workers
 

@@ -15,8 +15,8 @@ from collections.abc import Callable
 from enum import Enum
 
 from failover_agent.errors import GateFailed
+from failover_agent.journal import Journal
 from failover_agent.ports import Gate
-from failover_agent.runtime.journal import Journal
 
 
 class GateRole(Enum):

@@ -30,8 +30,8 @@ from failover_agent.core.model import (
 from failover_agent.core.monitoring.health import Renewals
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Gate, LeaseStore, StateFiles
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease import changes, release, restart, resume
 from failover_agent.runtime.lease.clients import ClientTurns
 from failover_agent.runtime.lease.failsafe import Failsafe

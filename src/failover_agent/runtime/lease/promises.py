@@ -21,8 +21,8 @@ from failover_agent.core.lease.promises import (
     why_not_promise,
 )
 from failover_agent.core.model import LeaseItem
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock
-from failover_agent.runtime.journal import Journal
 
 
 class Promises:

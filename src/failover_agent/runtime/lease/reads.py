@@ -7,8 +7,8 @@ from failover_agent.core.model import LeaseSeen, Unknown
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.core.timings import RESTART_TTL_S
 from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
 from failover_agent.ports import StateFiles
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.gate import Gatekeeper, GateRole
 
 NOTE = "reads"

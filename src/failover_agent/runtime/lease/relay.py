@@ -24,8 +24,8 @@ from failover_agent.core.model import (
 from failover_agent.core.network.backoff import is_throttled
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, PeerRefused, RenewedThroughPeer
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, LeaseStore, Peers, RouteTables
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.threads import Workers
 
 RENEWING = "reaching DynamoDB directly"

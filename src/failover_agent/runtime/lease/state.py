@@ -40,8 +40,8 @@ from failover_agent.core.monitoring.health import Renewals
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.core.timings import CLOCK_RATE_ERROR, RESTART_TTL_S
 from failover_agent.errors import AgentError, CarriedByPromises
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, LeaseStore
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.gate import Gatekeeper
 from failover_agent.runtime.lease.saved import Identity, Pending, SavedLease
 

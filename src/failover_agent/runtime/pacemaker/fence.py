@@ -12,11 +12,11 @@ from collections.abc import Callable, Mapping
 from failover_agent.core.model import Member, Unknown
 from failover_agent.core.network.backoff import is_throttled
 from failover_agent.errors import AgentError, FenceRefused
+from failover_agent.journal import Journal
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Fence, Pacemaker
 from failover_agent.runtime.fencing.fence import A_PERSON
 from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceRecord, FenceRecords
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.pacemaker.requests import DONE, FAILED, Answer
 
 IT_RUNS = Answer(2)

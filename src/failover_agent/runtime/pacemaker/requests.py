@@ -19,9 +19,9 @@ from failover_agent.core.failover.pausing import failover_is_paused
 from failover_agent.core.model import PacemakerRequest, Role, Server, ServerState, Unknown
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, PacemakerUnable
+from failover_agent.journal import Journal
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Pacemaker, Postgres, StateFiles
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.threads import Workers
 

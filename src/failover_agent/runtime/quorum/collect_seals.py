@@ -18,8 +18,8 @@ from failover_agent.core.failover.seals import CollectedSeals, Seal, Sealed, cou
 from failover_agent.core.model import LeaseItem, LeaseSeen, Unknown
 from failover_agent.core.replication.quorum import seals_needed
 from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Peers
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.quorum.seals import Sealer
 from failover_agent.runtime.threads import Workers
 

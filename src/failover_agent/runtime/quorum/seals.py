@@ -17,9 +17,9 @@ from failover_agent.core.lease.suspicion import suspects_after_s
 from failover_agent.core.model import LeaseItem, LeaseSeen, Timings
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, PeerRefused
+from failover_agent.journal import Journal
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Postgres, StateFiles
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.promises import Promises
 
 NOTE = "seal"  # both in state_dir: they must survive a reboot

@@ -33,9 +33,9 @@ from failover_agent.core.replication.quorum import (
 from failover_agent.core.replication.sync_choice import MOST_MEMBERS, Choice, Standby, choose
 from failover_agent.core.snapshot import HeldLease, Snapshot
 from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Postgres
-from failover_agent.runtime.journal import Journal
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.lease.state import SyncSetChange
 

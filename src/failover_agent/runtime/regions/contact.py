@@ -16,6 +16,8 @@ from failover_agent.core.model import LeaseItem, Member, NodeReport, Server, Unk
 from failover_agent.core.regions import readiness, terms
 from failover_agent.core.regions.partner import (
     FRESH_S,
+    READ_S,
+    REQUEST_S,
     Obstacle,
     PartnerAnswer,
     PartnerView,
@@ -25,15 +27,12 @@ from failover_agent.core.regions.partner import (
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError
+from failover_agent.journal import Journal
 from failover_agent.json_values import NotUnderstood, decode
-from failover_agent.ports import Clock, LeaseStore, Peers, StateFiles
-from failover_agent.runtime.journal import Journal
+from failover_agent.ports import Clock, LeaseStore, Peers, StateFiles, witness
 from failover_agent.runtime.lease.keeper import LeaseKeeper
-from failover_agent.runtime.regions import witness
 from failover_agent.runtime.threads import Workers
 
-REQUEST_S = 2.0  # for a request to another region, which may include a TLS handshake
-READ_S = 5.0  # between two reads of every node, so that a local failover waits for none
 HOLDER_READ_S = 1.0  # also after a failed read
 UNSERVED_S = 60.0  # without a witness, silence permits writing only this soon after the cluster last served
 MOST_CHARACTERS = 300  # of a reason; one that cannot be decoded quotes the entire answer

@@ -9,10 +9,10 @@ from failover_agent.core.regions import terms
 from failover_agent.core.regions.partner import PartnerAnswer, Witness
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import DetachIncomplete, PartnerDetached
+from failover_agent.ports import witness
 from failover_agent.runtime.commands.command import LOOK_FIRST, log_order
 from failover_agent.runtime.lease.changes import if_paired_as
 from failover_agent.runtime.lease.state import Change
-from failover_agent.runtime.regions import witness
 from failover_agent.runtime.regions.steps import AGAIN, Step
 
 WRITE_S = 15.0  # allows for a brief DynamoDB outage

@@ -12,9 +12,10 @@ from failover_agent.core.regions.partner import Witness
 from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, DetachIncomplete, PartnerDetached, RegionRefused
 from failover_agent.killpoints import crash_point
+from failover_agent.ports import witness
 from failover_agent.runtime.commands.command import LOOK_FIRST, Command, CommandContext
 from failover_agent.runtime.context import AgentContext
-from failover_agent.runtime.regions import Regions, witness
+from failover_agent.runtime.regions import Regions
 
 LOOK_S = 0.1
 AGAIN = "Nothing was changed. Run the command again"

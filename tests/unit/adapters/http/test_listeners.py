@@ -24,9 +24,9 @@ from failover_agent.core.failover.seals import Seal, Sealed
 from failover_agent.core.model import Fork, Member, NodeReport, PeerReport, Server, ServerState, Unknown
 from failover_agent.core.requests import LocalOnly, OperatorRequest
 from failover_agent.errors import FenceRefused, PeerRefused
+from failover_agent.journal import Journal
 from failover_agent.json_values import NotUnderstood, decode, encode
 from failover_agent.runtime.commands.registry import command_for
-from failover_agent.runtime.journal import Journal
 
 REPORT = NodeReport(
     name="db1",

@@ -25,7 +25,7 @@ from failover_agent.core.model import (
 )
 from failover_agent.core.timings import CLOCK_RATE_ERROR, PROFILES
 from failover_agent.errors import GateFailed
-from failover_agent.runtime.journal import Journal
+from failover_agent.journal import Journal
 from failover_agent.runtime.lease.keeper import LeaseKeeper
 from failover_agent.runtime.lease.saved import Identity
 
