@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.primacy.primacy.src.failover_agent.session_options import options
+from ansible_collections.primacy.primacy.src.primacy.common.session_options import options
 
 
 class FilterModule:

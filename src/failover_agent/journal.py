@@ -12,7 +12,7 @@ from collections.abc import Callable
 from failover_agent.core.model import Unknown
 from failover_agent.core.rules.rule import Decision
 from failover_agent.errors import AgentError, from_fields
-from failover_agent.runtime import logfmt
+from primacy.common import logfmt
 
 PROBLEM_LASTS_S = 60.0
 

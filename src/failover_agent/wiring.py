@@ -23,7 +23,6 @@ from failover_agent.adapters.http.identity import AgentIdentities
 from failover_agent.adapters.http.peers import HttpPeers, client_context
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.addresses import DummyAddresses
-from failover_agent.adapters.linux.certificates import expiries
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.connection_reset import TcpClients
 from failover_agent.adapters.linux.gate import NftGate
@@ -54,6 +53,7 @@ from failover_agent.runtime.fencing.fence import NoFencing
 from failover_agent.runtime.generations import OtherGeneration
 from failover_agent.runtime.primary_changes import PrimaryChanges
 from failover_agent.runtime.regions import Partner
+from primacy.common.certificates import expiries
 
 WAL_SOCKET = ".failover-agent"  # next to PostgreSQL's socket: its user cannot access run_dir
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")

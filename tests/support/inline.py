@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from failover_agent.runtime.threads import Work
+from primacy.common.threads import Work
 
 
 class Inline:

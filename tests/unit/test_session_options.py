@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from failover_agent.session_options import options, settings
+from primacy.common.session_options import options, settings
 
 ROOT = Path(__file__).parents[2]
 CLIENT = r"\b(psql|pg_dump|pg_dumpall|pg_restore|pg_amcheck|vacuumdb|reindexdb)\b"

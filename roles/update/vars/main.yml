@@ -17,7 +17,7 @@ update__request:
   lower: "{{ update__lower | default(false) }}"
 # Most hosts have none of our packages, so the modules travel with the request, each after those that it imports.
 update__modules:
-  - failover_agent.session_options
+  - primacy.common.session_options
   - failover_agent.monitor.updates
   - primacy.hosts.update_packages
   - primacy.hosts.update_services

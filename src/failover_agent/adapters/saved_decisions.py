@@ -16,11 +16,11 @@ from dataclasses import dataclass, fields
 from pathlib import Path
 
 from failover_agent import json_values
-from failover_agent.adapters.linux.files import write_durably
 from failover_agent.core.model import LeaseSeen
 from failover_agent.core.rules.rule import Decision
 from failover_agent.core.snapshot import Action, Snapshot
 from failover_agent.errors import SnapshotUnreadable
+from primacy.common.files import write_durably
 
 KEPT_FILES = 50
 WAITING_MAX = 16

@@ -12,11 +12,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from failover_agent import session_options
-from failover_agent.adapters.linux import programs
 from failover_agent.backup.settings import Settings
 from failover_agent.core.replication import lsn
 from failover_agent.errors import LedgerFailed
+from primacy.common import programs, session_options
 
 SQL_S = 30.0
 SESSION = session_options.options(

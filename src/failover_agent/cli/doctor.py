@@ -17,7 +17,7 @@ from failover_agent.cli.table import show_problems
 from failover_agent.doctor import checks
 from failover_agent.errors import AgentError, ConfigRefused
 from failover_agent.runtime.doctor import Finding, Result, examine, problems
-from failover_agent.runtime.threads import Threads
+from primacy.common.threads import Threads
 
 DEADLINE_S = 30.0
 

@@ -291,6 +291,6 @@ def _ended(order: Mapping[str, Any], why: str) -> RestoreRefused:
 
 def _back_up_now() -> None:
     """Start a full backup without waiting the few minutes for the timer."""
-    from failover_agent.adapters.linux import programs
+    from primacy.common import programs
 
     programs.run(("systemctl", "start", "--no-block", "failover-backup.service"), timeout_s=10)

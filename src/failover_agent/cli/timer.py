@@ -11,7 +11,7 @@ from failover_agent import config, schedule
 from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.cli.control import control_client, lease_store
 from failover_agent.errors import AgentError
-from failover_agent.runtime import logfmt
+from primacy.common import logfmt
 
 if TYPE_CHECKING:
     from failover_agent.ports import LeaseStore

@@ -31,7 +31,7 @@ from failover_agent.partner_wiring import make_partner_peers, open_witness
 from failover_agent.plans import postgres_plan
 from failover_agent.ports import witness
 from failover_agent.runtime.doctor import Check, Finding
-from failover_agent.runtime.threads import Threads
+from primacy.common.threads import Threads
 
 _SLOT = f"""
 SELECT (SELECT setting::bigint FROM pg_settings WHERE name = 'max_slot_wal_keep_size'),

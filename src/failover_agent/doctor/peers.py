@@ -25,7 +25,7 @@ from failover_agent.errors import (
 )
 from failover_agent.plans import others, postgres_plan
 from failover_agent.runtime.doctor import Finding
-from failover_agent.runtime.threads import Threads
+from primacy.common.threads import Threads
 
 ANSWER_TIMEOUT_S = 5.0
 

@@ -12,7 +12,6 @@ from typing import Any
 import psycopg
 
 from failover_agent.adapters.linux.systemd import looks
-from failover_agent.adapters.postgres.access.scram import scram_verifier
 from failover_agent.drill.node import Node
 from failover_agent.drill.notes import LOCK_S, Drill, Part
 from failover_agent.drill.plan import unhealthy
@@ -20,6 +19,7 @@ from failover_agent.drill.region import LEG_S
 from failover_agent.drill.report import Report, broken_promises, longest_gap_s, pauses_s
 from failover_agent.drill.writer import LOGIN, Writer
 from failover_agent.errors import DrillFailed
+from primacy.common.scram import scram_verifier
 
 JOIN_S = 150.0  # a scheduled drill's nodes join at their timer's next run
 STEP_S = 30.0

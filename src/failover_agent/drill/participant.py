@@ -7,7 +7,6 @@ import time
 
 import psycopg
 
-from failover_agent.adapters.linux import programs
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.drill import faults, region
 from failover_agent.drill.node import COMMAND_S, LONGEST_S, Node, settled
@@ -15,6 +14,7 @@ from failover_agent.drill.notes import Drill
 from failover_agent.drill.observer import LOOK_S
 from failover_agent.drill.plan import unhealthy
 from failover_agent.errors import AgentError, DrillFailed
+from primacy.common import programs
 
 
 def take_part(node: Node, drill_id: str) -> None:

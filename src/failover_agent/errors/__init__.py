@@ -5,8 +5,8 @@
 """
 
 from failover_agent.errors.backup import *
-from failover_agent.errors.base import *
 from failover_agent.errors.cloud import *
 from failover_agent.errors.cluster import *
 from failover_agent.errors.node import *
 from failover_agent.errors.regions import *
+from primacy.common.errors import *

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from failover_agent.errors.base import AgentError
+from primacy.common.errors import AgentError
 
 # Permissions and connectivity.
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from failover_agent.errors.base import AgentError
+from primacy.common.errors import AgentError
 
 # The other nodes.
 

@@ -13,7 +13,7 @@ import jwt
 import urllib3
 
 from failover_agent.iam_login.settings import Settings
-from failover_agent.runtime import logfmt
+from primacy.common import logfmt
 
 log = logging.getLogger(__name__)
 

@@ -14,7 +14,7 @@ from failover_agent.adapters.linux.systemd import NotifySupervisor
 from failover_agent.iam_login import ldap, tokens
 from failover_agent.iam_login.keys import KeyStore
 from failover_agent.iam_login.settings import Settings
-from failover_agent.runtime import logfmt
+from primacy.common import logfmt
 
 log = logging.getLogger(__name__)
 

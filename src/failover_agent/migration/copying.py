@@ -8,7 +8,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 from psycopg.conninfo import make_conninfo
 
-from failover_agent.adapters.postgres.access.scram import scram_verifier
 from failover_agent.adapters.postgres.access.session import unprivileged
 from failover_agent.killpoints import crash_point
 from failover_agent.migration import (
@@ -29,6 +28,7 @@ from failover_agent.migration.replication import MARKER, NAME, Subscription
 from failover_agent.migration.server import Session, literal, name
 from failover_agent.migration.state import Database
 from failover_agent.migration.work import Work
+from primacy.common.scram import scram_verifier
 
 _DEFERRED = f"{NAME}.deferred_index"
 # Indexes that nothing depends on, and that their definition describes completely. They are faster to build

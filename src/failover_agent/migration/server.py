@@ -10,10 +10,10 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from failover_agent import session_options
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.access import session
 from failover_agent.migration.errors import MigrationFailed
+from primacy.common import session_options
 
 Side = Literal["source", "target"]
 APPLICATION = "primacy-migration"

@@ -10,12 +10,12 @@ from pathlib import Path
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from failover_agent.adapters.linux.files import write_if_other
 from failover_agent.migration import catalog
 from failover_agent.migration.errors import MigrationFailed
 from failover_agent.migration.gate import Gate
 from failover_agent.migration.server import Server, Side
 from failover_agent.migration.state import Migration, Options, Store
+from primacy.common.files import write_if_other
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,7 +24,7 @@ from failover_agent.core.lease.turns import partition_key
 from failover_agent.journal import Journal
 from failover_agent.monitor.client import read_socket, target
 from failover_agent.monitor.config import MonitorConfig
-from failover_agent.monitor.journal import Entry, Follower
+from primacy.common.journal import Entry, Follower
 
 ROLE = "primacy_monitor"
 FRESH_S = 2.0

@@ -12,11 +12,11 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from failover_agent.adapters.linux import sockets
 from failover_agent.pool_watch import pooler, server, silence, watch
 from failover_agent.pool_watch.pause import Pause
 from failover_agent.pool_watch.silence import Silence
 from failover_agent.pool_watch.waiting import Waiting
+from primacy.common import sockets
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,9 +12,9 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from failover_agent.adapters.linux.certificates import common_name
 from failover_agent.pool_watch.silence import MARK
 from failover_agent.pool_watch.watch import End, LoginRefused, Server
+from primacy.common.certificates import common_name
 
 CONNECT_TIMEOUT_S = 0.1  # enough within a region; a timeout is retried immediately
 HANDSHAKE_TIMEOUT_S = 2.0

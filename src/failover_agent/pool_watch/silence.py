@@ -12,7 +12,7 @@ import subprocess
 import time
 from collections.abc import Callable
 
-from failover_agent.adapters.linux import sockets
+from primacy.common import sockets
 
 BORNE_S = 5.0  # the agents have rerouted a virtual IP by then
 PROBE_S = 2.0

@@ -10,8 +10,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from failover_agent.adapters.linux import sockets
-from failover_agent.adapters.linux.certificates import expiries
+from primacy.common import sockets
+from primacy.common.certificates import expiries
 
 EVERY_S = 5.0
 TEXT = """\

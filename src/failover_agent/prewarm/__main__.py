@@ -11,11 +11,11 @@ from itertools import count
 import psycopg
 
 from failover_agent import config, plans
-from failover_agent.adapters.linux.files import write_durably
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.errors import AgentError
 from failover_agent.prewarm import blocks
+from primacy.common.files import write_durably
 
 NAME = "failover-prewarm"
 CONNECT_TIMEOUT_S = 10

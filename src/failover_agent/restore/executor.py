@@ -18,10 +18,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from failover_agent.adapters.linux import files, programs
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.replication import lsn
 from failover_agent.errors import PostgresFailed, RestoreFailed
+from primacy.common import files, programs
 
 Ask = Callable[[str], tuple[Any, ...] | None]  # runs a statement; raises PostgresFailed
 Progress = Callable[[str], None]

@@ -10,7 +10,6 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from failover_agent.adapters.linux import programs
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.runner import SESSION, BackupRunner, NotAllowed, Permission
 from failover_agent.backup.settings import Settings
@@ -19,6 +18,7 @@ from failover_agent.errors import RestoreRefused
 from failover_agent.restore import planner, targets, versions
 from failover_agent.restore.executor import Executor
 from failover_agent.restore.plan import DelayedStandby, Plan, Refusal
+from primacy.common import programs
 
 TELL_S, SQL_S, FIND_S = 5.0, 30.0, 3600.0
 SHOWN = 10

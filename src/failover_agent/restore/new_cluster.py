@@ -22,8 +22,6 @@ from typing import Any
 import psycopg
 from psycopg import conninfo, sql
 
-from failover_agent import session_options
-from failover_agent.adapters.linux import files, programs
 from failover_agent.adapters.postgres.data_dir import on_disk, timelines
 from failover_agent.backup import markers
 from failover_agent.backup.catalog import Catalog
@@ -34,6 +32,7 @@ from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
 from failover_agent.restore import planner, targets, times, versions
 from failover_agent.restore.executor import Executor, Position
 from failover_agent.restore.plan import Refusal
+from primacy.common import files, programs, session_options
 
 ATTEMPTS = 3
 STOP_S, TELL_S = 3600, 30.0

@@ -10,10 +10,9 @@ from typing import Any
 import psycopg
 from psycopg.sql import SQL, Composable, Identifier, Literal
 
-from failover_agent import session_options
-from failover_agent.adapters.postgres.access import scram
 from failover_agent.rotation.secret import Version
 from failover_agent.rotation.settings import Endpoint, Role, RotationFailed, Settings
+from primacy.common import scram, session_options
 
 NAME = "failover-rotation"
 # Tells our login roles from others of the same name. plugins/modules/declared_objects.py reads it too.

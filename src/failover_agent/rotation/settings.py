@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
-from failover_agent.adapters.linux.files import write_durably
+from primacy.common.files import write_durably
 
 PATH = Path("/etc/primacy/rotation.json")
 RESULTS = Path("/var/lib/primacy-rotation/results.json")

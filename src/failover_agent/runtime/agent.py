@@ -45,7 +45,7 @@ from failover_agent.runtime.observe import Observer
 from failover_agent.runtime.pacemaker.answers import answer
 from failover_agent.runtime.regions.answers import answer_partner, partner_status
 from failover_agent.runtime.status import cluster_status
-from failover_agent.runtime.threads import Threads, Workers
+from primacy.common.threads import Threads, Workers
 
 __all__ = ["Agent", "Ports", "Settings"]
 

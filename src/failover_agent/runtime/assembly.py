@@ -36,9 +36,9 @@ from failover_agent.runtime.reinit import Reinit
 from failover_agent.runtime.restores import Restores
 from failover_agent.runtime.role_maintenance import RoleMaintenance
 from failover_agent.runtime.slots import SlotKeeper
-from failover_agent.runtime.threads import Workers
 from failover_agent.runtime.upgrades import Upgrades
 from failover_agent.runtime.verification import Verification
+from primacy.common.threads import Workers
 
 
 def _claimants(settings: Settings) -> tuple[str, ...]:

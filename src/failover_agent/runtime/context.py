@@ -65,9 +65,9 @@ from failover_agent.runtime.restores import NoInPlaceRestore, Restores
 from failover_agent.runtime.role_maintenance import RoleMaintenance
 from failover_agent.runtime.slots import SlotKeeper
 from failover_agent.runtime.stream_first import StreamFirst
-from failover_agent.runtime.threads import Workers
 from failover_agent.runtime.upgrades import Upgrades
 from failover_agent.runtime.verification import Verification
+from primacy.common.threads import Workers
 
 
 class NoPooler:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from failover_agent.errors import AgentError, CheckTookTooLong
 from failover_agent.ports import Clock
-from failover_agent.runtime.threads import Workers
+from primacy.common.threads import Workers
 
 
 @dataclass(frozen=True, slots=True)

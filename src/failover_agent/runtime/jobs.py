@@ -8,7 +8,7 @@ from collections.abc import Callable
 from failover_agent.errors import AgentError, NoRoomForClone
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Progress
-from failover_agent.runtime.threads import Workers
+from primacy.common.threads import Workers
 
 REST_S = 1.0  # after a failed job, before the next may start
 COOLDOWN_S = 30.0  # after releasing the lease because PostgreSQL failed here: other nodes go first

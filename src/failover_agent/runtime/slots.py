@@ -32,7 +32,7 @@ from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import AgentError, SlotGivenUp
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Postgres
-from failover_agent.runtime.threads import Workers
+from primacy.common.threads import Workers
 
 EVERY_S = 2.0
 WHERE = "keeping replication slots"

@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
-from failover_agent.adapters.linux.files import write_durably
 from failover_agent.errors import ConfigRefused
 from failover_agent.storage import filesystem
 from failover_agent.storage.decision import Sample
+from primacy.common.files import write_durably
 
 PATH = Path("/etc/primacy/storage.json")
 STATE = Path("/run/primacy-storage/state.json")  # lost at boot, like the monotonic clock

@@ -13,11 +13,11 @@ from pathlib import Path
 import psycopg
 from psycopg import errors, sql
 
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import UpgradeFailed
 from failover_agent.upgrade import databases, target
 from failover_agent.upgrade import dependents as on
+from primacy.common import files
 
 Answers = Mapping[str, str]  # by behaviour
 _UNSUPPORTED = "unsupported"  # so nothing that this version stored depends on it

@@ -15,15 +15,15 @@ from pathlib import Path
 
 from psycopg.conninfo import make_conninfo
 
-from failover_agent.adapters.linux.programs import Finished
 from failover_agent.adapters.postgres.plan import SUPERUSER, PostgresPlan
 from failover_agent.adapters.postgres.upgrade.tools import JOBS, PGOPTIONS
-from failover_agent.session_options import as_options
 from failover_agent.upgrade import databases
 from failover_agent.upgrade.catalogs import quoted
 from failover_agent.upgrade.findings import Finding, listed, one_line, refusal, warning
 from failover_agent.upgrade.scratch import Scratch
 from failover_agent.upgrade.target import KEEPS_STATISTICS
+from primacy.common.programs import Finished
+from primacy.common.session_options import as_options
 
 ERRORS_SHOWN = 10
 LOCK_WAIT = "--lock-wait-timeout=10s"

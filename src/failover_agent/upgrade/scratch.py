@@ -12,7 +12,6 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from failover_agent.adapters.linux import programs
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server.settings import give_to_postgres
@@ -21,6 +20,7 @@ from failover_agent.errors import PostgresFailed
 from failover_agent.upgrade import databases
 from failover_agent.upgrade.findings import one_line
 from failover_agent.upgrade.target import Target
+from primacy.common import programs
 
 START_S = 300.0
 PROGRAM_S = 6 * 3600.0

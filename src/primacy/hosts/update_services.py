@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Collection
 from typing import Any
 
-from failover_agent import session_options
+from primacy.common import session_options
 from primacy.hosts.update_packages import Stop, must, run
 
 POSTGRES = "primacy-postgresql.service"

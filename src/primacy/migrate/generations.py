@@ -16,10 +16,10 @@ import secrets
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from failover_agent import session_options
 from primacy.cli.choose import choose
 from primacy.cli.connection import Cluster, Host
 from primacy.cli.errors import Failure
+from primacy.common import session_options
 from primacy.controller import protection
 from primacy.migrate.playbooks import Say, play
 

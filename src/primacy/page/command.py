@@ -73,7 +73,7 @@ def _serve(cluster: Cluster, port: int, browse: bool) -> None:
 
 
 def _save(cluster: Cluster, file: Path) -> None:
-    from failover_agent.adapters.linux.files import write_durably
+    from primacy.common.files import write_durably
     from primacy.page.feed import GROUPINGS, Feed, View
     from primacy.page.files import snapshot
 

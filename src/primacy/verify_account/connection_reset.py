@@ -11,8 +11,8 @@ from __future__ import annotations
 import re
 import socket
 
-from failover_agent.adapters.linux.sockets import tickle_ack
 from failover_agent.core.network.connection_reset import AFTER_S, Connection
+from primacy.common.sockets import tickle_ack
 
 ENDS = Connection("10.255.255.4", 5432, "10.255.255.5", 20000)
 RESET = "the connection was reset"

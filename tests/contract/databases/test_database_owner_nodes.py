@@ -12,7 +12,6 @@ from typing import Any
 
 import pytest
 
-from failover_agent import session_options
 from failover_agent.adapters.postgres.access import logins as own_logins
 from failover_agent.adapters.postgres.access.own_roles import OwnRoles
 from failover_agent.adapters.postgres.access.sql import LocalSql
@@ -28,6 +27,7 @@ from failover_agent.prewarm import __main__ as prewarm
 from failover_agent.rotation import logins
 from failover_agent.rotation.settings import Role, Settings
 from failover_agent.upgrade import extensions
+from primacy.common import session_options
 from tests.contract.databases.owned_server import Owned, owned, planted
 from tests.contract.logins.test_ldap_sync import LIBRARIES
 from tests.contract.postgres_nodes import until

@@ -16,7 +16,7 @@ from failover_agent.config import load
 from failover_agent.doctor import checks
 from failover_agent.errors import AgentError
 from failover_agent.runtime.doctor import examine, problems
-from failover_agent.runtime.threads import Threads
+from primacy.common.threads import Threads
 from tests.contract.failover.test_agents import API, MOTO_PORT, VIP, World, world
 from tests.contract.moto_server import TABLE, administrator
 from tests.contract.namespaces import entered

@@ -16,7 +16,6 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.adapters.linux import sockets
 from failover_agent.adapters.linux.addresses import DummyAddresses
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.connection_reset import TcpClients
@@ -24,6 +23,7 @@ from failover_agent.adapters.linux.gate import NftGate
 from failover_agent.adapters.linux.gate_table import GatePlan
 from failover_agent.core.network.connection_reset import Connection, SynCopies
 from failover_agent.core.network.forwarding import Forwarding
+from primacy.common import sockets
 from primacy.hosts import plain_server
 from tests.contract.namespaces import entered, ip
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from failover_agent import session_options
+from primacy.common import session_options
 from primacy.inventory import directory, hba
 from rehearsal.waiting import wait_for
 from tests.contract.databases.test_settings_rendered import as_postgres, free_port

@@ -19,13 +19,13 @@ from pathlib import Path
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from failover_agent import killpoints, session_options
-from failover_agent.adapters.linux import programs
+from failover_agent import killpoints
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres import PostgresPlan
 from failover_agent.adapters.postgres.upgrade import LocalUpgrade
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace
 from failover_agent.ports import Prepared
+from primacy.common import programs, session_options
 from tests.support.postgres_plan import PLAN
 from tests.support.postgres_versions import bin_dir, has_column_versions
 

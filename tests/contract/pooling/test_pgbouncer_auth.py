@@ -7,7 +7,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from failover_agent import session_options
+from primacy.common import session_options
 from primacy.hosts import pgbouncer_auth
 from tests.contract.databases.test_declared_objects import server
 

@@ -20,7 +20,7 @@ from failover_agent.doctor.partner import slot_room
 from failover_agent.errors import NoRoomForClone, PostgresFailed, RewindNotBegun, SlotGivenUp
 from failover_agent.journal import Journal
 from failover_agent.runtime.slots import SlotKeeper
-from failover_agent.runtime.threads import Threads
+from primacy.common.threads import Threads
 from tests.contract.postgres_nodes import USER, empty_nodes, look
 from tests.contract.replication.test_tablespaces import Pair, fill, pair_with_spaces
 from tests.unit.core.test_region_rules import holding, view

@@ -24,7 +24,7 @@ from failover_agent.monitor.history.text import as_text
 from failover_agent.plans import postgres_plan
 from failover_agent.prewarm import __main__ as prewarm
 from failover_agent.runtime.doctor import examine, problems
-from failover_agent.runtime.threads import Threads
+from primacy.common.threads import Threads
 from tests.contract.doctor.test_doctor_end_to_end import NOT_HERE
 from tests.contract.failover.test_agents import World, world
 from tests.contract.namespaces import entered

@@ -14,7 +14,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from failover_agent.adapters.linux import programs
+from primacy.common import programs
 from tests.contract.major_upgrade.linked_nodes import Node
 from tests.contract.verify.servers import VERSION, Servers, found, servers
 

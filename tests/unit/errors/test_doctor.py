@@ -33,7 +33,7 @@ from failover_agent.errors import (
     SourceDestCheckOn,
 )
 from failover_agent.runtime.doctor import Check, Finding, Result, examine, problems
-from failover_agent.runtime.threads import Threads
+from primacy.common.threads import Threads
 
 CHECK_ON = SourceDestCheckOn.about("check of eni-1", value="on", expected="off", hint="Switch it off.")
 

@@ -14,7 +14,6 @@ from typing import Any
 
 import pytest
 
-from failover_agent.monitor.journal import Entry
 from failover_agent.monitor.load import reports, sample, store
 from failover_agent.monitor.load.activity import in_tree_order
 from failover_agent.monitor.load.copies import Copier
@@ -23,6 +22,7 @@ from failover_agent.monitor.load.logins import FailedLogins
 from failover_agent.monitor.load.reports import Period
 from failover_agent.monitor.load.routes import Routes
 from failover_agent.monitor.load.sample import Sample
+from primacy.common.journal import Entry
 
 T = 490_000 * HOUR_S
 

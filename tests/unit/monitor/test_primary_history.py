@@ -17,7 +17,7 @@ from failover_agent.monitor.history.changes import Change, read_changes
 from failover_agent.monitor.history.records import KEPT_CHANGES, KEPT_LOCALLY, PREFIX
 from failover_agent.monitor.history.store import CACHED_S, REPLAY_S, CachedHistory, Recorder
 from failover_agent.monitor.history.text import as_text
-from failover_agent.runtime import logfmt
+from primacy.common import logfmt
 
 
 class FailingStore(MemoryLeaseStore):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from failover_agent.runtime.logfmt import line
+from primacy.common.logfmt import line
 
 
 @pytest.mark.parametrize(

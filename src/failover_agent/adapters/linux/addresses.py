@@ -13,9 +13,10 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from failover_agent.adapters.linux import forwarding, programs, rtnetlink, sockets
+from failover_agent.adapters.linux import forwarding, rtnetlink
 from failover_agent.core.network.forwarding import Forwarding
 from failover_agent.errors import VipNotBound
+from primacy.common import programs, sockets
 
 INTERFACE = "primacy-vip"
 LOOPBACK = "lo"

@@ -16,9 +16,9 @@ import struct
 import threading
 from collections.abc import Iterable, Iterator
 
-from failover_agent.adapters.linux import netlink
 from failover_agent.adapters.linux import nftables as nft
 from failover_agent.errors import PostgresFailed
+from primacy.common import netlink
 
 TABLE = "failover_cut"
 TIMEOUT_S = 3.0

@@ -5,10 +5,11 @@ from __future__ import annotations
 import contextlib
 import socket
 
-from failover_agent.adapters.linux import programs, sockets, syn_copies
+from failover_agent.adapters.linux import syn_copies
 from failover_agent.core.network.connection_reset import Connection, SynCopies
 from failover_agent.errors import ClientsNotTold
 from failover_agent.ports import Clock
+from primacy.common import programs, sockets
 
 LISTED_FOR_S = 1.0  # every member asks, and each listing scans the kernel's entire connection table
 SEND_TIMEOUT_S = 1.0

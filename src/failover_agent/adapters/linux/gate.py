@@ -14,7 +14,6 @@ import threading
 from collections.abc import Callable
 from typing import Protocol
 
-from failover_agent.adapters.linux import programs, sockets
 from failover_agent.adapters.linux.gate_netlink import GateKernel, GateWatch
 from failover_agent.adapters.linux.gate_table import (
     OPEN_SET,
@@ -26,6 +25,7 @@ from failover_agent.adapters.linux.gate_table import (
 )
 from failover_agent.errors import GateFailed
 from failover_agent.ports import Clock
+from primacy.common import programs, sockets
 
 NFT_TIMEOUT_S = 5.0
 # If opening took longer, the element would outlive its deadline, so it is written again (L5: gate latency).

@@ -14,9 +14,9 @@ from array import array
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from failover_agent.adapters.linux import netlink
 from failover_agent.adapters.linux import nftables as nft
 from failover_agent.adapters.linux.gate_table import OPEN_SET, PASSING_CHAIN, TABLE_NAME
+from primacy.common import netlink
 
 _GROUP_NFTABLES = 7
 _META_TIME_NS = 30

@@ -9,7 +9,7 @@ import os
 import struct
 from collections.abc import Sequence
 
-from failover_agent.adapters.linux import netlink
+from primacy.common import netlink
 
 NETLINK_NETFILTER = 12
 SUBSYSTEM = 10

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from failover_agent.adapters.linux import programs, sockets
 from failover_agent.ports import Clock
+from primacy.common import programs, sockets
 
 UNITS = ("primacy-pgpool.service", "primacy-pgbouncer.service")
 SHOW_S = 1.0

@@ -6,8 +6,8 @@ import json
 from collections.abc import Mapping
 from pathlib import Path
 
-from failover_agent.adapters.linux.files import remove_durably, write_durably
 from failover_agent.errors import FileNotWritten
+from primacy.common.files import remove_durably, write_durably
 
 ADOPT = "adopt"
 

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Protocol
 
-from failover_agent.adapters.linux import programs
 from failover_agent.errors import PostgresFailed
+from primacy.common import programs
 
 CGROUP_ROOTS = (Path("/sys/fs/cgroup"), Path("/sys/fs/cgroup/unified"))
 SHOW_TIMEOUT_S = 5.0

@@ -5,10 +5,10 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
-from failover_agent.adapters.linux import programs
 from failover_agent.adapters.linux.systemd import unit_states
 from failover_agent.core.lease.clock_rate import CHRONY, TimeSync, limits
 from failover_agent.errors import ClockRateUnbound
+from primacy.common import programs
 
 OTHERS = ("systemd-timesyncd.service", "ntpsec.service", "ntp.service", "openntpd.service")
 CHRONY_FILES = Path("/etc/chrony")

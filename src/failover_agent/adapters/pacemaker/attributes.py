@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from failover_agent.adapters.linux.programs import TookTooLong, run
 from failover_agent.adapters.pacemaker import inspect
 from failover_agent.core.failover.fencing import Membership
 from failover_agent.core.model import Unknown
 from failover_agent.errors import PacemakerSilent
+from primacy.common.programs import TookTooLong, run
 
 RESOURCE = "postgresql"  # its id in the configuration that roles/pacemaker loads
 SCORE = f"master-{RESOURCE}"  # how Pacemaker names a resource's promotion score

@@ -14,7 +14,6 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from failover_agent.adapters.linux.files import write_durably
 from failover_agent.backup import settings as backup_settings
 from failover_agent.monitor import pair, updates
 from failover_agent.monitor.alerts import (
@@ -33,6 +32,7 @@ from failover_agent.monitor.alerts.conditions import LOGINS_WINDOW_S, NEAR_MISSE
 from failover_agent.monitor.alerts.table import ALERTS
 from failover_agent.monitor.alerts.tracking import Active
 from failover_agent.monitor.context import Monitor
+from primacy.common.files import write_durably
 
 T = TypeVar("T")
 

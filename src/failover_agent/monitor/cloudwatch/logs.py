@@ -19,7 +19,7 @@ from typing import Any
 from botocore.exceptions import ClientError
 
 from failover_agent.adapters.aws.client import code_of
-from failover_agent.adapters.linux.files import write_durably
+from primacy.common.files import write_durably
 
 # PutLogEvents takes 10,000 events and 1 MiB. Smaller batches need less memory.
 MOST_EVENTS = 2000

@@ -9,8 +9,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from failover_agent.adapters.linux.files import write_durably
 from failover_agent.monitor.alerts.conditions import Json
+from primacy.common.files import write_durably
 
 MOST = 500  # of waiting events and of remembered deliveries, per target; the oldest are dropped
 RESOLVED_AFTER_S = 30.0  # a restarted monitor needs this long to hear the others' alerts again

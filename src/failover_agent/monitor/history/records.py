@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from dataclasses import dataclass, field
 
-from failover_agent.runtime import logfmt
+from primacy.common import logfmt
 
 PREFIX = "change#"  # never `history#`: agents refuse to rejoin if they cannot parse a key there
 KEPT_CHANGES = 100  # nodes may not delete items, so keys are reused

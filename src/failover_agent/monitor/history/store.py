@@ -18,12 +18,12 @@ from pathlib import Path
 from typing import Any
 
 from failover_agent import json_values
-from failover_agent.adapters.linux.files import write_durably
 from failover_agent.core.model import Unknown
 from failover_agent.errors import AgentError
 from failover_agent.monitor.history.changes import DEFAULT_LIMIT, Change, read_changes
 from failover_agent.monitor.history.records import Record, Records, key_of
 from failover_agent.ports import LeaseStore
+from primacy.common.files import write_durably
 
 CACHED_S = 10.0
 REPLAY_S = 10.0  # a new monitor first reads the recent journal

@@ -11,7 +11,7 @@ from typing import Any
 import psycopg
 
 from failover_agent.monitor.load import sample
-from failover_agent.monitor.sql_text import without_literals
+from primacy.common.sql_text import without_literals
 
 STATEMENT_CHARS = 1024
 OLDEST_WAITERS = 20  # pg_blocking_pids briefly locks the lock manager, so it is not called for all

@@ -14,9 +14,9 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import Any
 
-from failover_agent.monitor.journal import Entry
 from failover_agent.monitor.load.files import HOUR_S, HourFiles
 from failover_agent.monitor.load.sample import OTHER
+from primacy.common.journal import Entry
 
 UNKNOWN = "(unknown)"
 REASONS = {

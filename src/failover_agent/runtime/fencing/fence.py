@@ -23,7 +23,7 @@ from failover_agent.killpoints import crash_point
 from failover_agent.ports import Clock, Fence
 from failover_agent.runtime.fencing.records import ASKED, FENCED, LET_BACK, FenceRecord, FenceRecords
 from failover_agent.runtime.lease.keeper import LeaseKeeper
-from failover_agent.runtime.threads import Workers
+from primacy.common.threads import Workers
 
 ASK_AGAIN_S = 10.0  # before repeating a fence request that has had no visible effect
 A_PERSON = "a person's word"

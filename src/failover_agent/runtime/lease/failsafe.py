@@ -14,7 +14,7 @@ from failover_agent.core.model import LeaseItem, PeerReport, Timings, Unknown
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, Peers
 from failover_agent.runtime.lease.state import LeaseState
-from failover_agent.runtime.threads import Workers
+from primacy.common.threads import Workers
 
 AGAIN_S = 0.2  # between two requests to the same member
 WHERE = "asking for promises"

@@ -26,7 +26,7 @@ from failover_agent.core.snapshot import HeldLease
 from failover_agent.errors import AgentError, PeerRefused, RenewedThroughPeer
 from failover_agent.journal import Journal
 from failover_agent.ports import Clock, LeaseStore, Peers, RouteTables
-from failover_agent.runtime.threads import Workers
+from primacy.common.threads import Workers
 
 RENEWING = "reaching DynamoDB directly"
 

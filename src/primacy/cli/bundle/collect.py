@@ -12,13 +12,13 @@ from datetime import UTC, datetime
 from importlib.metadata import version
 from typing import Any
 
-from failover_agent import session_options
 from primacy.cli.bundle import secrets as secret
 from primacy.cli.bundle import server_log, settings
 from primacy.cli.bundle.secrets import REMOVED, Secrets
 from primacy.cli.connection import Cluster, Host, none_answers
 from primacy.cli.errors import Failure, Unreachable
 from primacy.cli.text import printable
+from primacy.common import session_options
 
 AT_ONCE = 4  # commands on one host, so that one that hangs on a volume does not hold up the others
 OWN_LOGS = ("failover-agent", "failover-gate", "failover-monitor", "failover-backup", "primacy-pool-watch")

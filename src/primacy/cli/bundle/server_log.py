@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import re
 
-from failover_agent.monitor.sql_text import without_literals
 from primacy.cli.bundle.secrets import REMOVED
+from primacy.common.sql_text import without_literals
 
 STATEMENT_CHARACTERS = 2000
 

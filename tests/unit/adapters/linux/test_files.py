@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.adapters.linux.files import write_durably, write_if_other
 from failover_agent.adapters.linux.state_files import JsonStateFiles, TokenFile
+from primacy.common.files import write_durably, write_if_other
 
 
 def test_a_replaced_file_has_its_mode_before_its_text(tmp_path: Path) -> None:

@@ -12,9 +12,9 @@ import pytest
 from tests.support.postgres_plan import PLAN
 
 from failover_agent.adapters.postgres.access import session
-from failover_agent.adapters.postgres.access.scram import scram_verifier
 from failover_agent.adapters.postgres.server.settings import agent_config, quoted, written_upstream
 from failover_agent.errors import PostgresFailed
+from primacy.common.scram import scram_verifier
 
 
 def test_a_standby_calls_its_upstream_by_the_replication_port_over_verified_tls() -> None:

@@ -10,10 +10,10 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from failover_agent.adapters.postgres.access import passwords
-from failover_agent.adapters.postgres.access.scram import date_of, dated_verifier, is_of
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import REWIND_FUNCTIONS
+from primacy.common.scram import date_of, dated_verifier, is_of
 
 TIMEOUT_S = 5.0
 # Enough connections for all members at once, plus `failoverctl doctor` on each.

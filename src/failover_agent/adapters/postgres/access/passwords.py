@@ -10,13 +10,13 @@ import os
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.access.logins import secret_of
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.model import Unknown
 from failover_agent.errors import PostgresFailed
 from failover_agent.json_values import NotUnderstood, decode, encode
+from primacy.common import files
 
 AskMember = Callable[[str], Mapping[str, object] | Unknown]  # returns the member's `told`
 

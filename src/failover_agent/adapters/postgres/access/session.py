@@ -13,8 +13,8 @@ from psycopg.adapt import Loader
 from psycopg.conninfo import make_conninfo
 from psycopg.types.json import set_json_loads
 
-from failover_agent import session_options
 from failover_agent.adapters.postgres.plan import REPLICATOR, SUPERUSER, PostgresPlan
+from primacy.common import session_options
 
 # For local superuser sessions: only they may set the first, and our commits must not wait for a standby.
 _SUPERUSERS = {"session_preload_libraries": "", "synchronous_commit": "local"}

@@ -12,7 +12,6 @@ from __future__ import annotations
 import contextlib
 import shutil
 
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.data_dir import on_disk, tablespaces
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.rebuild import rewind
@@ -20,6 +19,7 @@ from failover_agent.adapters.postgres.rebuild.initdb_and_clone import moment_of,
 from failover_agent.core.replication.history import restored_timeline
 from failover_agent.errors import AgentError, PostgresFailed
 from failover_agent.killpoints import crash_point
+from primacy.common import files
 
 
 def discard(plan: PostgresPlan, upstream: str, half_restored: bool) -> None:

@@ -12,11 +12,11 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 from pathlib import Path
 
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.backup.archive import Unarchived, is_segment
 from failover_agent.errors import PostgresFailed
+from primacy.common import files
 
 DONE, READY = ".done", ".ready"
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import PostgresFailed
+from primacy.common import files
 
 _HINT = "The agent clones this node instead; the old directory is kept beside it."
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from failover_agent.adapters.linux import programs
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.model import Unknown
 from failover_agent.errors import DataDirectoryRefused
+from primacy.common import programs
 
 
 def line_end(plan: PostgresPlan) -> on_disk.Flushed | Unknown:

@@ -15,13 +15,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from failover_agent.adapters.linux import programs
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.model import Fork, Unknown
 from failover_agent.core.replication import lsn
 from failover_agent.core.replication.history import parse_history as parse_history
 from failover_agent.errors import DataDirectoryDamaged, DataDirectoryRefused, HalfClonedDirectory
+from primacy.common import programs
 
 PROGRAM_TIMEOUT_S = 5.0
 BRIEF_S = 1.0  # while a caller waits for the server to stop

@@ -27,12 +27,12 @@ from pathlib import Path
 
 import psycopg
 
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.errors import PostgresFailed, TablespaceFolderMissing
 from failover_agent.killpoints import crash_point
+from primacy.common import files
 
 _CLONE, _REWIND, _KEPT = "primacy-clone-", "primacy-rewind-", "primacy-kept-"
 _OLD = "pgsql_tmp.primacy-"  # pg_rewind copies no path with this prefix, and PostgreSQL does not look here

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import re
 
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.regions.terms import next_own
 from failover_agent.errors import PostgresFailed
+from primacy.common import files
 
 MARK = "# Passed over by failover-agent: another node had this timeline, and nobody followed it.\n"
 _HISTORY = re.compile(r"^([0-9A-F]{8})\.history$")

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import re
 
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild import initdb_and_clone
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.errors import DataDirectoryRefused
+from primacy.common import files
 
 AUTO_CONFIG = "postgresql.auto.conf"
 _EMPTY_AUTO_CONFIG = (

@@ -14,7 +14,6 @@ from pathlib import Path
 
 import psycopg
 
-from failover_agent.adapters.linux import files, programs
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.data_dir import on_disk, tablespaces
 from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind
@@ -28,6 +27,7 @@ from failover_agent.core.replication.copying import Source
 from failover_agent.errors import PostgresFailed
 from failover_agent.ports import Progress
 from failover_agent.restore.executor import Executor
+from primacy.common import files, programs
 
 ASK_PRIMARY_S = 10
 CHOOSE_S = 60.0  # S3 may stall; after this long, the primary is copied instead

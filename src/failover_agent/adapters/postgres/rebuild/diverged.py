@@ -12,13 +12,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from failover_agent.adapters.linux import programs
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.data_dir.on_disk import ControlFile
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.core.model import Fork
 from failover_agent.core.replication import lsn
+from primacy.common import programs
 
 WALDUMP_TIMEOUT_S = 60.0
 WALDUMP_BYTES_PER_S = 5 << 20  # a region that was cut off may have diverged by gigabytes

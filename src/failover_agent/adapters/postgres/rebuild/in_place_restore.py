@@ -10,7 +10,6 @@ import contextlib
 import time
 from typing import Any
 
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind, is_half_rewound, note_rewind
@@ -23,6 +22,7 @@ from failover_agent.core.replication.delayed_standby import Replayed
 from failover_agent.errors import PostgresFailed, RestoreFailed
 from failover_agent.ports import Progress
 from failover_agent.restore.executor import Executor
+from primacy.common import files
 
 ASK_S = 5.0
 LOOK_S = 0.5

@@ -11,10 +11,8 @@ import shutil
 import time
 from pathlib import Path
 
-from failover_agent.adapters.linux import files, programs
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.access.logins import is_wrong_password, refused
-from failover_agent.adapters.postgres.access.scram import scram_verifier
 from failover_agent.adapters.postgres.data_dir import tablespaces
 from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, SUPERUSER, PostgresPlan
@@ -23,6 +21,8 @@ from failover_agent.adapters.postgres.server import settings
 from failover_agent.errors import DataDirectoryRefused, PostgresFailed
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress
+from primacy.common import files, programs
+from primacy.common.scram import scram_verifier
 
 INIT_TIMEOUT_S = 300.0
 CLONE_TIMEOUT_S = 24 * 3600.0

@@ -20,7 +20,6 @@ import psycopg
 
 from failover_agent.adapters.archive import FOR_REWIND
 from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
-from failover_agent.adapters.linux import files, programs
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.access.logins import is_wrong_password, refused
@@ -40,6 +39,7 @@ from failover_agent.core.replication.rejoin import last_shared
 from failover_agent.errors import AgentError, LoginRefused, PostgresFailed, RewindNotBegun, RewindPostponed
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress
+from primacy.common import files, programs
 
 RECOVERY_TIMEOUT_S = 3600.0
 REWIND_TIMEOUT_S = 6 * 3600.0

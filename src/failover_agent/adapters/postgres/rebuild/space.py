@@ -13,11 +13,11 @@ from pathlib import Path
 
 import psycopg
 
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.data_dir import tablespaces
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.errors import FileNotWritten, NoRoomForClone, PostgresFailed, ReinitRefused
+from primacy.common import files
 
 MIB = 1 << 20
 SPARE = 0.1  # of the copy's size, for what is written meanwhile

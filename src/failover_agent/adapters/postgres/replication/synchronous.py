@@ -21,7 +21,6 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.plan import PostgresPlan
@@ -30,6 +29,7 @@ from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.model import Unknown
 from failover_agent.core.replication.quorum import CommitQuorum, SyncSeen, waits
 from failover_agent.errors import AgentError, PostgresFailed
+from primacy.common import files
 
 COMMAND_TIMEOUT_S = 3.0
 SHOWN_S = 3.0  # from the reload until a new connection shows it

@@ -6,7 +6,6 @@ import contextlib
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager
 
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.linux.systemd import Unit, looks
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.data_dir import archive_status, on_disk, tablespaces, timelines
@@ -20,6 +19,7 @@ from failover_agent.core.model import SyncSet, Unknown
 from failover_agent.core.replication.quorum import NOBODY, at_start
 from failover_agent.errors import AgentError, PostgresFailed
 from failover_agent.killpoints import crash_point
+from primacy.common import files
 
 # Crash recovery replays at most what lies between two checkpoints.
 START_TIMEOUT_S = 300.0

@@ -7,9 +7,9 @@ leftover file at startup.
 
 from __future__ import annotations
 
-from failover_agent.adapters.linux import programs
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import LeaseMovedOn, PostgresFailed
+from primacy.common import programs
 
 HELPER_TIMEOUT_S = 5.0
 _TOO_LATE = 75

@@ -14,13 +14,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from types import MappingProxyType
 
-from failover_agent.adapters.linux import files, programs
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.replication.standby_names import parsed, standby_names
 from failover_agent.core.model import Unknown
 from failover_agent.core.replication.quorum import NOBODY, CommitQuorum
 from failover_agent.errors import PostgresFailed
+from primacy.common import files, programs
 
 ASK_FILES_S = 5.0
 NOTHING_RAISED: Mapping[str, int | str] = MappingProxyType({})

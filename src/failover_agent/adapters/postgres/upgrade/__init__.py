@@ -18,7 +18,6 @@ from pathlib import Path
 from typing import TypeVar
 
 from failover_agent.adapters.archive import UPGRADED_FROM
-from failover_agent.adapters.linux import files
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.adapters.postgres.upgrade import bundle as bundles
@@ -38,6 +37,7 @@ from failover_agent.core.replication import lsn
 from failover_agent.errors import UpgradeFailed
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Prepared, Progress
+from primacy.common import files
 
 __all__ = ["PGOPTIONS", "LocalUpgrade", "discard", "prepare", "read_prepared"]
 

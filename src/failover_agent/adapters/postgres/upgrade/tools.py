@@ -10,14 +10,13 @@ from pathlib import Path
 
 import psycopg
 
-from failover_agent import session_options
-from failover_agent.adapters.linux import files, programs
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server.settings import quoted
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace, locations, remove_tree
 from failover_agent.errors import UpgradeFailed
 from failover_agent.ports import Prepared
+from primacy.common import files, programs, session_options
 
 PORT = 50432  # only names the socket
 PROGRAM_TIMEOUT_S = 300.0

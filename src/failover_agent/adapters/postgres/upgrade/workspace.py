@@ -19,11 +19,11 @@ from dataclasses import asdict, dataclass, field
 from enum import StrEnum
 from pathlib import Path
 
-from failover_agent.adapters.linux import files, programs
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import process, settings
 from failover_agent.errors import UpgradeFailed
+from primacy.common import files, programs
 
 CONTROL, DISABLED_CONTROL = "global/pg_control", "global/pg_control.old"
 SHUTDOWN_S = 10.0  # for a leftover server's fast shutdown, before it is killed
