@@ -15,11 +15,11 @@ from failover_agent.adapters.http import metrics
 from failover_agent.backup import record
 from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.model import NodeReport, Server, ServerState, SyncProgress
-from failover_agent.monitor import updates
 from failover_agent.monitor.alerts import metrics as joined
 from failover_agent.monitor.alerts import partner
-from failover_agent.pool_watch import waiting
 from manual.table import table
+from primacy.hosts.pool_watch import waiting
+from primacy.hosts.update import pending as updates
 
 PAGE = """\
 # Metrics

@@ -6,7 +6,7 @@
     argv:
       - python3
       - -c
-      - "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/failover_agent/cli/healthy.py') }}"
+      - "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/healthy.py') }}"
       - "{{ failover_agent__request | combine({'noted': failover_agent__answer.noted | default({}) if item else {}}) | to_json }}"
     expand_argument_vars: false
   register: failover_agent__copies

@@ -17,7 +17,7 @@
     argv:
       - python3
       - -c
-      - "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/failover_agent/cli/healthy.py') }}"
+      - "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/healthy.py') }}"
       - "{{ ({'nodes': none, 'routed': false} | combine(failover_agent__wait)) | to_json }}"
     expand_argument_vars: false
   register: failover_agent__waited_old

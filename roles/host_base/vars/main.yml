@@ -13,7 +13,7 @@ host_base__files:
     content: "{{ lookup('ansible.builtin.template', 'journald.conf.j2') }}"
   - {path: /usr/local/lib/primacy, state: directory}
   - path: /usr/local/lib/primacy/updates.py
-    content: "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/failover_agent/monitor/updates.py', rstrip=false) }}"
+    content: "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/update/pending.py', rstrip=false) }}"
   - path: /etc/systemd/system/primacy-updates.service
     content: "{{ lookup('ansible.builtin.file', 'primacy-updates.service', rstrip=false) }}"
   - path: /etc/systemd/system/primacy-updates.timer

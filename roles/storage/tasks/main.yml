@@ -6,7 +6,7 @@
     argv:
       - /usr/bin/python3
       - -c
-      - "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/failover_agent/storage/filesystem.py') }}"
+      - "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/filesystem.py') }}"
       - "{{ postgresql_data_device }}"
       - --size-gib={{ storage__size_gib }}
     expand_argument_vars: false

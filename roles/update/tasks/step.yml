@@ -1,5 +1,5 @@
 ---
-# Runs the step update__step of src/primacy/hosts/update_host.py. Its answer is update__result.
+# Runs the step update__step of src/primacy/hosts/update/host.py. Its answer is update__result.
 - name: "Run the step {{ update__step }}"
   ansible.builtin.command:
     argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', 'load.py') }}"]

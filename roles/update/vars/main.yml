@@ -18,10 +18,10 @@ update__request:
 # Most hosts have none of our packages, so the modules travel with the request, each after those that it imports.
 update__modules:
   - primacy.common.session_options
-  - failover_agent.monitor.updates
-  - primacy.hosts.update_packages
-  - primacy.hosts.update_services
-  - primacy.hosts.update_host
+  - primacy.hosts.update.pending
+  - primacy.hosts.update.packages
+  - primacy.hosts.update.services
+  - primacy.hosts.update.host
 update__sources: >-
   {{ query('ansible.builtin.file', *(update__modules | map('replace', '.', '/')
   | map('regex_replace', '^(.*)$', role_path ~ '/../../src/\1.py'))) }}

@@ -10,9 +10,9 @@ from rich.markup import escape
 from rich.table import Table
 
 from failover_agent.cli import replicas
-from failover_agent.cli.healthy import HEALTHY, is_parked
 from failover_agent.monitor import pair
 from failover_agent.schedule import describe
+from primacy.hosts.healthy import HEALTHY, is_parked
 
 CERTIFICATE_WARNING_DAYS = 30
 LISTS_WARNING_S = 86400

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from failover_agent.cli.healthy import problems
 from failover_agent.core.failover.fencing import Fencing
 from failover_agent.errors import DrillRefused
 from failover_agent.monitor import pair
+from primacy.hosts.healthy import problems
 
 Json = Mapping[str, Any]
 

@@ -8,9 +8,9 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from failover_agent.errors import ConfigRefused
-from failover_agent.storage import filesystem
 from failover_agent.storage.decision import Sample
 from primacy.common.files import write_durably
+from primacy.hosts import filesystem
 
 PATH = Path("/etc/primacy/storage.json")
 STATE = Path("/run/primacy-storage/state.json")  # lost at boot, like the monotonic clock

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import re
 
-from failover_agent.storage import filesystem
+from primacy.hosts import filesystem
 
 ADDRESS, DEVICE, FROM_GIB, TO_GIB = "10.255.255.6", "/dev/sdf", 1, 2
 MOUNTED, GROWN = "the file system is mounted", "it grew while mounted"

@@ -17,7 +17,7 @@ import pytest
 
 from failover_agent.monitor.alerts import metrics
 from failover_agent.monitor.alerts.database import Database
-from primacy.hosts import update_services
+from primacy.hosts.update import services as update_services
 from tests.contract.postgres_nodes import USER, newest_bin_dir, until
 
 pytestmark = pytest.mark.slow

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from failover_agent.pool_watch import server, silence
-from failover_agent.pool_watch.silence import BORNE_S, Silence
+from primacy.hosts.pool_watch import server, silence
+from primacy.hosts.pool_watch.silence import BORNE_S, Silence
 from tests.contract.namespaces import entered, ip, node_with_neighbours
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]

@@ -16,9 +16,9 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.pool_watch import server
-from failover_agent.pool_watch.watch import End
 from primacy.common import sockets
+from primacy.hosts.pool_watch import server
+from primacy.hosts.pool_watch.watch import End
 from tests.contract.namespaces import entered, ip, node_with_neighbours
 from tests.support.certificates import Authority, certify
 

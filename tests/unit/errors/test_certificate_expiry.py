@@ -11,8 +11,8 @@ from tests.support.certificates import Authority, certify
 from failover_agent.adapters.http import metrics
 from failover_agent.cli.table import certificate_lines
 from failover_agent.core.model import NodeReport, Unknown
-from failover_agent.pool_watch.waiting import Waiting
 from primacy.common.certificates import expiries
+from primacy.hosts.pool_watch.waiting import Waiting
 
 DAY_S = 86400
 

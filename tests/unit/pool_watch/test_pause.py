@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.pool_watch import pause, pooler
-from failover_agent.pool_watch.pause import Pause
+from primacy.hosts.pool_watch import pause, pooler
+from primacy.hosts.pool_watch.pause import Pause
 
 SOON_S = 30.0
 

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 
 import pytest
 
-from failover_agent.pool_watch.watch import AGAIN_AFTER_S, BLIP_S, End, Moved, Server, follow
+from primacy.hosts.pool_watch.watch import AGAIN_AFTER_S, BLIP_S, End, Moved, Server, follow
 
 DB1, DB2 = Server("172.16.52.1", "db1's"), Server("172.16.52.1", "db2's")
 IN_ORDER, RESET, SILENT = End

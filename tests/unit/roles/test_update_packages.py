@@ -6,8 +6,8 @@ import subprocess
 import pytest
 
 from failover_agent.adapters.postgres.access.poolers import CHANNEL
-from primacy.hosts.update_packages import ENVIRONMENT, Stop, no_restarts, parse
-from primacy.hosts.update_services import HANDOVER
+from primacy.hosts.update.packages import ENVIRONMENT, Stop, no_restarts, parse
+from primacy.hosts.update.services import HANDOVER
 
 OWN = "#!/bin/sh\nexit 104\n"
 

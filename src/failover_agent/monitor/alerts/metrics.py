@@ -9,9 +9,9 @@ from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.core import GaugeMetricFamily, Metric
 from prometheus_client.parser import text_string_to_metric_families
 
-from failover_agent.monitor import updates
 from failover_agent.monitor.alerts.conditions import Json
 from failover_agent.monitor.alerts.table import ALERTS
+from primacy.hosts.update import pending as updates
 
 Families = Sequence[Metric] | None  # None: the source is silent or damaged
 

@@ -11,12 +11,12 @@ from tests.support.safety import overlapping_gates
 from tests.support.world import VIP
 
 from failover_agent.adapters.http import checks
-from failover_agent.cli import healthy
 from failover_agent.core.model import Endpoint
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.errors import PostgresFailed
 from failover_agent.runtime import agent
 from failover_agent.runtime.commands.turn import STOP_S
+from primacy.hosts import healthy
 
 READER = Endpoint("reader", "172.16.52.2", 5432, "reader")
 POOL = Endpoint("pool", "172.16.52.3", 6432, "pool")

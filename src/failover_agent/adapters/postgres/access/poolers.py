@@ -1,6 +1,6 @@
 """Notifies poolers before a switchover, so that their clients wait instead of being disconnected.
 
-A watcher (`failover_agent.pool_watch`) listens next to each PgBouncer that can be paused. This is best
+A watcher (`primacy.hosts.pool_watch`) listens next to each PgBouncer that can be paused. This is best
 effort: without a watcher, or with a transaction that runs too long, clients are disconnected as usual.
 A primary that gives its clients to another generation keeps running, so it also terminates their backends.
 """

@@ -17,11 +17,10 @@ from fnmatch import fnmatch
 from pathlib import Path
 from typing import Any
 
-from failover_agent.monitor import updates
-from primacy.hosts import update_packages as packages
-from primacy.hosts import update_services as services
-from primacy.hosts.update_packages import STATE, Stop, must, run
-from primacy.hosts.update_services import PACEMAKER, POOLERS, POSTGRES, Server, systemctl
+from primacy.hosts.update import packages, services
+from primacy.hosts.update import pending as updates
+from primacy.hosts.update.packages import STATE, Stop, must, run
+from primacy.hosts.update.services import PACEMAKER, POOLERS, POSTGRES, Server, systemctl
 
 PLAN, UNFINISHED, POOLS = STATE / "plan.json", STATE / "unfinished.json", STATE / "resize-pools"
 # What the roles hold on a database node. Any other hold is the user's.

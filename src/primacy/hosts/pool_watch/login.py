@@ -8,7 +8,7 @@ from pathlib import Path
 import psycopg
 from psycopg import pq
 
-from failover_agent.pool_watch.watch import LoginRefused
+from primacy.hosts.pool_watch.watch import LoginRefused
 
 ROLE = "primacy_pool_watch"
 CHANNEL = "primacy_handover"

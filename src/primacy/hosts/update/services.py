@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection
 from typing import Any
 
 from primacy.common import session_options
-from primacy.hosts.update_packages import Stop, must, run
+from primacy.hosts.update.packages import Stop, must, run
 
 POSTGRES = "primacy-postgresql.service"
 POOLERS = ("primacy-pgbouncer.service", "primacy-pgpool.service")

@@ -12,11 +12,11 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from failover_agent.pool_watch import pooler, server, silence, watch
-from failover_agent.pool_watch.pause import Pause
-from failover_agent.pool_watch.silence import Silence
-from failover_agent.pool_watch.waiting import Waiting
 from primacy.common import sockets
+from primacy.hosts.pool_watch import pooler, server, silence, watch
+from primacy.hosts.pool_watch.pause import Pause
+from primacy.hosts.pool_watch.silence import Silence
+from primacy.hosts.pool_watch.waiting import Waiting
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,9 +12,9 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from failover_agent.pool_watch.silence import MARK
-from failover_agent.pool_watch.watch import End, LoginRefused, Server
 from primacy.common.certificates import common_name
+from primacy.hosts.pool_watch.silence import MARK
+from primacy.hosts.pool_watch.watch import End, LoginRefused, Server
 
 CONNECT_TIMEOUT_S = 0.1  # enough within a region; a timeout is retried immediately
 HANDSHAKE_TIMEOUT_S = 2.0
@@ -38,7 +38,7 @@ class Connection:
         try:
             address = str(self._line.getpeername()[0])
             if secret:
-                from failover_agent.pool_watch import login  # pgpool's hosts have no psycopg
+                from primacy.hosts.pool_watch import login  # pgpool's hosts have no psycopg
 
                 self._session = login.Session(address, port, secret)
             # libpq does not show the certificate. This connection spans the login, so both reach one server.

@@ -12,7 +12,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
-from failover_agent.pool_watch import pooler
+from primacy.hosts.pool_watch import pooler
 
 UNMOVED_S = 2.0  # the agent gives transactions half a second, then closes its gate
 LONGEST_S = 10.0

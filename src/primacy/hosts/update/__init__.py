@@ -1,0 +1,1 @@
+"""Finds and installs a host's updates, and restarts what they replace."""
