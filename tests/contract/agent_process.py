@@ -9,8 +9,8 @@ import os
 import sys
 from pathlib import Path
 
-from failover_agent.cli.daemon import live
 from failover_agent.config import load
+from failover_agent.daemon import live
 from failover_agent.plans import postgres_plan
 from failover_agent.wiring import open_listeners, wire
 

@@ -8,7 +8,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from failover_agent.cli.version import own_version
+from failover_agent.version import own_version
 from rehearsal.benchmarks import page
 from tests.sim.regions.run import FIRST_SEED
 

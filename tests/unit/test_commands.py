@@ -11,7 +11,7 @@ from tests.sim.__main__ import main as sim
 
 from ec2_lab.cli import main as ec2_lab
 from failover_agent.cli.ctl import main as failoverctl
-from failover_agent.cli.daemon import main as failover_agent
+from failover_agent.daemon import main as failover_agent
 from primacy.cli.main import main as primacy
 from rehearsal.cli import main as run
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import click
 
 from ec2_lab.cli import main as ec2_lab
-from failover_agent.cli.archive import archive_main, restore_main
+from failover_agent.archive import archive_main, restore_main
 from failover_agent.cli.ctl import main as failoverctl
-from failover_agent.cli.daemon import main as failover_agent
+from failover_agent.daemon import main as failover_agent
 from manual.table import table
 from primacy.cli.main import main as primacy
 

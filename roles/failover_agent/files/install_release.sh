@@ -20,7 +20,7 @@ install_wheel() {
     venv/bin/python - <<'IMPORT'
 import botocore.session
 import failover_agent.cli.ctl
-import failover_agent.cli.daemon
+import failover_agent.daemon
 import failover_agent.cli.doctor
 
 for service in ("dynamodb", "ec2"):

@@ -39,9 +39,9 @@ from failover_agent.cli.take_clients import take_clients
 from failover_agent.cli.top import top
 from failover_agent.cli.upgrade import upgrade
 from failover_agent.cli.verify import verify
-from failover_agent.cli.version import own_version
 from failover_agent.cli.wait import wait
 from failover_agent.core.model import Mode, Stack
+from failover_agent.version import own_version
 
 READ_S = 10.0  # a node reads the holder's lease update within this time, unless it cannot reach DynamoDB
 

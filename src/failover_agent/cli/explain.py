@@ -15,9 +15,9 @@ from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.adapters.saved_decisions import load, plain_decision
 from failover_agent.cli.output import print_json, stdout_console
 from failover_agent.cli.topics import Topic, about
-from failover_agent.cli.version import own_version
 from failover_agent.core.rules import decide
 from failover_agent.errors import NameNotKnown, NoAgent
+from failover_agent.version import own_version
 
 LOOK_FURTHER = (
     "Run `systemctl status failover-agent`, then `failoverctl doctor`, which needs no agent."

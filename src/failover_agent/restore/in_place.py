@@ -10,13 +10,13 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from failover_agent.adapters.postgres.rebuild.executor import Executor
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.runner import SESSION, BackupRunner, NotAllowed, Permission
 from failover_agent.backup.settings import Settings
 from failover_agent.core.backup.restoring import from_plain
 from failover_agent.errors import RestoreRefused
 from failover_agent.restore import planner, targets, versions
-from failover_agent.restore.executor import Executor
 from failover_agent.restore.plan import DelayedStandby, Plan, Refusal
 from primacy.common import programs
 

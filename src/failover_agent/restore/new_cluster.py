@@ -23,6 +23,7 @@ import psycopg
 from psycopg import conninfo, sql
 
 from failover_agent.adapters.postgres.data_dir import on_disk, timelines
+from failover_agent.adapters.postgres.rebuild.executor import Executor, Position
 from failover_agent.backup import markers
 from failover_agent.backup.catalog import Catalog
 from failover_agent.backup.repository import Repository
@@ -30,7 +31,6 @@ from failover_agent.backup.settings import Settings
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
 from failover_agent.restore import planner, targets, times, versions
-from failover_agent.restore.executor import Executor, Position
 from failover_agent.restore.plan import Refusal
 from primacy.common import files, programs, session_options
 

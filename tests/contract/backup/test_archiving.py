@@ -126,7 +126,7 @@ def behind(what: str, place: Path, command: str, listener: Path | None = None) -
         copy.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(SOURCES / "failover_agent" / part, copy)
     script = place / f"program/failover-{what}"
-    script.write_text(f"from failover_agent.cli.archive import {what}_main\n\n{what}_main()\n")
+    script.write_text(f"from failover_agent.archive import {what}_main\n\n{what}_main()\n")
     whole = f"/usr/bin/python3 {script} {listener or place / 'door'} %f {shlex.quote(command)}"
     return "'" + whole.replace("'", "''") + "'"
 

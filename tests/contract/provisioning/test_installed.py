@@ -75,7 +75,7 @@ def test_a_tarball_and_a_git_url_give_the_same_collection_with_the_agent_and_wit
     assert contents(cloned) == {
         name: digest for name, digest in contents(collection).items() if not name.startswith("inventory/own")
     }
-    assert "src/failover_agent/cli/daemon.py" in contents(collection)
+    assert "src/failover_agent/daemon.py" in contents(collection)
     assert [path for path in collection.rglob("*") if path.name == "password"] == []
 
 

@@ -10,12 +10,13 @@ from pathlib import Path
 
 import pytest
 
+from failover_agent.adapters.postgres.rebuild import executor
 from failover_agent.backup import markers, restore_check
 from failover_agent.backup.markers import RestoreMarkers
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.settings import Settings
 from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
-from failover_agent.restore import executor, times
+from failover_agent.restore import times
 from failover_agent.restore.new_cluster import NewCluster, Request
 from tests.contract.archived_server import CLUSTER, archived_server, as_postgres
 from tests.contract.restore.failing_fetches import failing_fetches

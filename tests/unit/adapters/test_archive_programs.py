@@ -56,7 +56,7 @@ def listener(referee: Referee, tmp_path: Path) -> Iterator[Path]:
 
 
 def start(program: str, listener: Path, command: str, cwd: Path) -> subprocess.Popen[str]:
-    code = f"from failover_agent.cli.archive import {program}_main; {program}_main()"
+    code = f"from failover_agent.archive import {program}_main; {program}_main()"
     argv = (sys.executable, "-c", code, str(listener), NAME, command)
     return subprocess.Popen(argv, cwd=cwd, stderr=subprocess.PIPE, text=True)
 

@@ -19,6 +19,7 @@ from failover_agent.adapters.postgres.data_dir import on_disk, tablespaces
 from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild import space
+from failover_agent.adapters.postgres.rebuild.executor import Executor
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import fresh_place, moment_of, take_place
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.backup.restoring import Restoring
@@ -26,7 +27,6 @@ from failover_agent.core.replication import lsn
 from failover_agent.core.replication.copying import Source
 from failover_agent.errors import PostgresFailed
 from failover_agent.ports import Progress
-from failover_agent.restore.executor import Executor
 from primacy.common import files, programs
 
 ASK_PRIMARY_S = 10

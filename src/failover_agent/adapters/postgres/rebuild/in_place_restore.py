@@ -14,6 +14,7 @@ from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.data_dir.interrupted import forget_rewind, is_half_rewound, note_rewind
 from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.rebuild.executor import Executor
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.adapters.postgres.server.control import ServerControl
 from failover_agent.core.backup.restoring import Restoring
@@ -21,7 +22,6 @@ from failover_agent.core.replication import lsn
 from failover_agent.core.replication.delayed_standby import Replayed
 from failover_agent.errors import PostgresFailed, RestoreFailed
 from failover_agent.ports import Progress
-from failover_agent.restore.executor import Executor
 from primacy.common import files
 
 ASK_S = 5.0

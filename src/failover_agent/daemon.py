@@ -15,8 +15,8 @@ from pathlib import Path
 import click
 
 from failover_agent import config as configuration
-from failover_agent.cli.version import own_version
 from failover_agent.errors import AgentError
+from failover_agent.version import own_version
 from failover_agent.wiring import Wired, open_listeners, wire
 
 gc.freeze()  # never scan those objects later either: it could delay a failover

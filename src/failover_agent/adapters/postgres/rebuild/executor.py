@@ -125,7 +125,12 @@ class Executor:
     def recovery_settings(self) -> dict[str, str]:
         """Return the recovery settings. A request from release 24e36fc has a time and no LSN."""
         order = self.order
-        fetch = (sys.executable, "-m", "failover_agent.restore.fetch", order.wal if order.end_lsn else "all")
+        fetch = (
+            sys.executable,
+            "-m",
+            "failover_agent.adapters.postgres.rebuild.fetch",
+            order.wal if order.end_lsn else "all",
+        )
         ours = shlex.join((*fetch, order.whole_before, str(FETCH_TRIES))).replace("%", "%%")
         theirs = shlex.join((*self._command(), "--log-level-stderr=error")).replace("%", "%%")
         target = {"recovery_target_time": order.until.replace("Z", "+00")}
