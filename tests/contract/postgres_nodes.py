@@ -24,8 +24,8 @@ from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan
 from failover_agent.core.model import Server
 from failover_agent.core.replication import lsn
-from failover_agent.doctor.host import look_again
 from failover_agent.errors import PostgresFailed
+from primacy.node.ctl.doctor.host import look_again
 from tests.support.certificates import Authority
 
 from .namespaces import entered, node_with_neighbours

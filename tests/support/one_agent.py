@@ -15,8 +15,8 @@ from typing import Any
 import yaml
 from click.testing import CliRunner, Result
 
-from failover_agent.cli import ctl
 from failover_agent.core.requests import PATH
+from primacy.node.ctl import main as ctl
 from tests.unit.test_config import GOOD
 
 Plain = dict[str, Any]

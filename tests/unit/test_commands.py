@@ -10,9 +10,9 @@ from click.testing import CliRunner
 from tests.sim.__main__ import main as sim
 
 from ec2_lab.cli import main as ec2_lab
-from failover_agent.cli.ctl import main as failoverctl
 from failover_agent.daemon import main as failover_agent
 from primacy.cli.main import main as primacy
+from primacy.node.ctl.main import main as failoverctl
 from rehearsal.cli import main as run
 
 PROGRAMS = {

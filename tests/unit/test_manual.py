@@ -12,8 +12,8 @@ from pathlib import Path
 import click
 import pytest
 
-from failover_agent.cli.ctl import main
 from manual import metrics
+from primacy.node.ctl.main import main
 
 ROOT = Path(__file__).parents[2]
 PAGES = [

@@ -11,10 +11,10 @@ import click
 
 from ec2_lab.cli import main as ec2_lab
 from failover_agent.archive import archive_main, restore_main
-from failover_agent.cli.ctl import main as failoverctl
 from failover_agent.daemon import main as failover_agent
 from manual.table import table
 from primacy.cli.main import main as primacy
+from primacy.node.ctl.main import main as failoverctl
 
 RUN = Path(__file__).parents[2] / "run"
 

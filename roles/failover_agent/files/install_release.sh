@@ -19,9 +19,9 @@ install_wheel() {
     ln -sfn venv/bin bin
     venv/bin/python - <<'IMPORT'
 import botocore.session
-import failover_agent.cli.ctl
+import primacy.node.ctl.main
 import failover_agent.daemon
-import failover_agent.cli.doctor
+import primacy.node.ctl.doctor.command
 
 for service in ("dynamodb", "ec2"):
     botocore.session.get_session().create_client(

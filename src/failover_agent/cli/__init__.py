@@ -1,1 +1,1 @@
-"""Command-line entry points: the daemon, failoverctl and the WAL archive wrappers."""
+"""Released entry points of programs in `primacy`."""

@@ -14,7 +14,6 @@ import psycopg
 from psycopg import sql
 
 from failover_agent.adapters.aws.lease_store import open_store
-from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.access import session
 from failover_agent.config import Config
@@ -24,6 +23,7 @@ from failover_agent.drill.writer import LOGIN, TABLE
 from failover_agent.errors import DrillFailed, NoAgent
 from failover_agent.plans import postgres_plan
 from primacy.common import programs
+from primacy.node.control_client import ControlClient
 
 COMMAND_S = 60.0
 REQUEST_S = 5.0

@@ -14,7 +14,7 @@ from failover_agent.core.model import Unknown
 from failover_agent.drill.plan import Plan, refused
 from failover_agent.errors import DrillFailed
 from failover_agent.ports import LeaseStore
-from failover_agent.schedule import DRILL_REPORTS
+from primacy.node.schedule import DRILL_REPORTS
 
 T = TypeVar("T")
 

@@ -10,10 +10,10 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.errors import AgentError
 from failover_agent.migration.errors import MigrationFailed
 from failover_agent.migration.gate import Gate
+from primacy.node.control_client import ControlClient
 
 if TYPE_CHECKING:
     from failover_agent.config import Config

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
-from failover_agent.adapters.http.control_client import UnixConnection
 from failover_agent.errors import NoMonitor
+from primacy.node.control_client import UnixConnection
 
 SOCKET = Path("/run/failover-monitor/monitor.sock")
 TIMEOUT_S = 10.0

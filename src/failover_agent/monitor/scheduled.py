@@ -11,8 +11,8 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from failover_agent import schedule
 from failover_agent.errors import StoreUnreachable
+from primacy.node import schedule
 
 if TYPE_CHECKING:
     from failover_agent.monitor.context import Monitor

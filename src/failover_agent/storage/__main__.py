@@ -15,12 +15,12 @@ from typing import Any
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.aws import volumes
-from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.errors import AgentError
 from failover_agent.storage import settings
 from failover_agent.storage.decision import GIB, HOUR_S, Sample, clone_needs_bytes, decide, primary_of
 from failover_agent.storage.settings import Settings, State
 from primacy.hosts import filesystem
+from primacy.node.control_client import ControlClient
 
 TIMEOUT_S = 10.0
 DEVICE_TIMEOUT_S = 20.0  # after which the next run grows the file system

@@ -5,12 +5,12 @@ from __future__ import annotations
 import sys
 
 from failover_agent import config
-from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import AgentError
 from failover_agent.ports import VERIFY_DUE
 from failover_agent.verify.run import FOLLOWING, Agent, Request, plan_of, verify
+from primacy.node.control_client import ControlClient
 
 
 def after_rewind(plan: PostgresPlan, agent: Agent) -> list[str]:

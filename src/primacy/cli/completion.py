@@ -32,7 +32,7 @@ def node_names(context: click.Context, _: click.Parameter | None, incomplete: st
 
 def failoverctl_command(words: list[str]) -> click.Command:
     """Return the subcommand of this installation's failoverctl that `words` name, or else its group."""
-    from failover_agent.cli.ctl import main
+    from primacy.node.ctl.main import main
 
     command: click.Command = main
     for word in words:

@@ -14,8 +14,8 @@ import pytest
 
 from failover_agent.adapters.postgres import PostgresPlan
 from failover_agent.adapters.postgres.data_dir import on_disk
-from failover_agent.adapters.postgres.rebuild import adopt
 from failover_agent.errors import DataDirectoryRefused
+from primacy.node.ctl import adopt
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.unit.roles.programs import ROLES
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from failover_agent.adapters.http.control_client import ControlClient
+from primacy.node.control_client import ControlClient
 from tests.contract.failover.test_agents import World, _writable, handed_over, world
 from tests.contract.postgres_nodes import SOON_S, USER, all_received, until
 

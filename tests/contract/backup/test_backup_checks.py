@@ -18,8 +18,8 @@ from failover_agent.backup import __main__ as program
 from failover_agent.backup import restore_test, settings
 from failover_agent.backup.markers import RestoreMarkers
 from failover_agent.backup.settings import Settings
-from failover_agent.cli import ctl
 from failover_agent.restore import times
+from primacy.node.ctl import main as ctl
 from tests.contract.archived_server import CLUSTER, Server, archived_server, as_postgres
 from tests.unit.backup.test_turns import Referee
 

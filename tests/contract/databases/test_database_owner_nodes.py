@@ -18,7 +18,6 @@ from failover_agent.adapters.postgres.access.sql import LocalSql
 from failover_agent.adapters.postgres.data_dir import tablespaces
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild import space
-from failover_agent.adapters.postgres.replication import unprotected_commits
 from failover_agent.adapters.probes.commits import _SAMPLE
 from failover_agent.adapters.probes.sessions import SessionProbe
 from failover_agent.drill import node, writer
@@ -28,6 +27,7 @@ from failover_agent.rotation import logins
 from failover_agent.rotation.settings import Role, Settings
 from failover_agent.upgrade import extensions
 from primacy.common import session_options
+from primacy.node.ctl.doctor import unprotected_commits
 from tests.contract.databases.owned_server import Owned, owned, planted
 from tests.contract.logins.test_ldap_sync import LIBRARIES
 from tests.contract.postgres_nodes import until

@@ -13,10 +13,10 @@ import pytest
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.config import load
-from failover_agent.doctor import checks
 from failover_agent.errors import AgentError
-from failover_agent.runtime.doctor import examine, problems
 from primacy.common.threads import Threads
+from primacy.node.ctl.doctor import checks
+from primacy.node.ctl.doctor.checks import examine, problems
 from tests.contract.failover.test_agents import API, MOTO_PORT, VIP, World, world
 from tests.contract.moto_server import TABLE, administrator
 from tests.contract.namespaces import entered

@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
-from failover_agent.adapters.aws.inspect import Ec2Inspector
 from failover_agent.adapters.aws.route_tables import Ec2RouteTables
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.core.model import Unknown
 from failover_agent.errors import ApiRefused, RouteDidNotMove
 from failover_agent.ports import RouteTables
+from primacy.node.ctl.doctor.inspect_aws import Ec2Inspector
 from tests.contract.moto_server import MotoServer, administrator, client
 from tests.support.egress import NodeRoutes
 from tests.support.machine import HandClock

@@ -25,9 +25,9 @@ import pytest
 import yaml
 
 from failover_agent import killpoints
-from failover_agent.adapters.http.control_client import ControlClient, Refused
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.errors import AgentError
+from primacy.node.control_client import ControlClient, Refused
 from tests.contract.moto_server import REGION, TABLE, MotoServer, administrator
 from tests.contract.namespaces import entered, ip, node_with_neighbours
 from tests.contract.postgres_nodes import (

@@ -15,11 +15,11 @@ from failover_agent.backup.record import BackupState, Record
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.runner import BackupRunner, Permission
 from failover_agent.backup.window import Window
-from failover_agent.cli.backup import backup as backup_command
 from failover_agent.errors import RestoreRefused
 from failover_agent.restore import clone_source, in_place, preview, targets, times, versions
 from failover_agent.restore.new_cluster import NewCluster, Request
 from failover_agent.restore.plan import Plan, Refusal
+from primacy.node.ctl.backup import backup as backup_command
 from tests.contract.archived_server import CLUSTER, as_postgres
 from tests.contract.major_upgrade.archived_upgrade import Upgrade, upgrade_of_archived_server
 

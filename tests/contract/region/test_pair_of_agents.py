@@ -17,8 +17,8 @@ import urllib3
 import yaml
 
 from failover_agent import config
-from failover_agent.adapters.http.control_client import ControlClient, Refused
 from failover_agent.adapters.http.peers import client_context
+from primacy.node.control_client import ControlClient, Refused
 from tests.contract.failover.test_agents import World, world
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import MEMBERS, USER, until

@@ -16,11 +16,11 @@ from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.rebuild import space
 from failover_agent.core.replication.slots import CreateSlot
-from failover_agent.doctor.partner import slot_room
 from failover_agent.errors import NoRoomForClone, PostgresFailed, RewindNotBegun, SlotGivenUp
 from failover_agent.journal import Journal
 from failover_agent.runtime.slots import SlotKeeper
 from primacy.common.threads import Threads
+from primacy.node.ctl.doctor.partner import slot_room
 from tests.contract.postgres_nodes import USER, empty_nodes, look
 from tests.contract.replication.test_tablespaces import Pair, fill, pair_with_spaces
 from tests.unit.core.test_region_rules import holding, view

@@ -11,9 +11,8 @@ import psycopg
 import pytest
 from rich.console import Console
 
-from failover_agent import config, doctor
+from failover_agent import config
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.cli import table
 from failover_agent.monitor import pair
 from failover_agent.monitor.alerts.conditions import Seen
 from failover_agent.monitor.alerts.database import Database
@@ -23,9 +22,10 @@ from failover_agent.monitor.history.store import Recorder
 from failover_agent.monitor.history.text import as_text
 from failover_agent.plans import postgres_plan
 from failover_agent.prewarm import __main__ as prewarm
-from failover_agent.runtime.doctor import examine, problems
 from primacy.common.threads import Threads
 from primacy.hosts import healthy
+from primacy.node.ctl import doctor, table
+from primacy.node.ctl.doctor.checks import examine, problems
 from tests.contract.doctor.test_doctor_end_to_end import NOT_HERE
 from tests.contract.failover.test_agents import World, world
 from tests.contract.namespaces import entered

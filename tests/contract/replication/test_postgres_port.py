@@ -18,9 +18,9 @@ from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.model import Server, ServerState
-from failover_agent.doctor.host import look_again
 from failover_agent.errors import LeaseMovedOn
 from failover_agent.ports import Clock, Postgres
+from primacy.node.ctl.doctor.host import look_again
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import two_nodes
 from tests.support.world import World

@@ -11,7 +11,6 @@ import psycopg
 import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.postgres.replication.unprotected_commits import outside
 from failover_agent.core.model import ServerState
 from failover_agent.core.replication.slots import (
     CreateSlot,
@@ -21,6 +20,7 @@ from failover_agent.core.replication.slots import (
     plan,
     slot_name,
 )
+from primacy.node.ctl.doctor.unprotected_commits import outside
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, two_nodes, until
 

@@ -16,13 +16,13 @@ import pytest
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan
-from failover_agent.adapters.postgres.replication.unprotected_commits import outside
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.adapters.postgres.server.observe import ServerObserver
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Unknown
 from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, SyncSeen, waits
 from failover_agent.errors import PostgresFailed
+from primacy.node.ctl.doctor.unprotected_commits import outside
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, taken, two_nodes, until
 

@@ -15,8 +15,8 @@ from failover_agent.adapters.postgres.data_dir import on_disk, timelines
 from failover_agent.adapters.postgres.data_dir.seen_timeline import SeenTimeline
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Server, ServerState
-from failover_agent.doctor.host import look_again
 from failover_agent.errors import PostgresFailed
+from primacy.node.ctl.doctor.host import look_again
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, all_received, look, two_nodes, until
 

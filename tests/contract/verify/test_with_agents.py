@@ -10,12 +10,12 @@ from typing import Any
 
 import pytest
 
-from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.config import load
 from failover_agent.ports import VERIFY_DUE
 from failover_agent.verify.__main__ import after_rewind
 from failover_agent.verify.run import plan_of
+from primacy.node.control_client import ControlClient
 from tests.contract.failover.test_agents import World, world
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import until
@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid()
 
 
 def ctl(world: World, name: str, *words: str) -> subprocess.CompletedProcess[str]:
-    argv = (sys.executable, "-m", "failover_agent.cli.ctl", "--config", str(world.configs[name]), *words)
+    argv = (sys.executable, "-m", "primacy.node.ctl.main", "--config", str(world.configs[name]), *words)
     with entered(world.nodes[name].namespace):
         done = subprocess.run(argv, capture_output=True, text=True, check=False)
     print(done.stderr, done.stdout)

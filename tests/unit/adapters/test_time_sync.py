@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.adapters.linux import time_sync
-from failover_agent.core.lease.clock_rate import CHRONY, TimeSync
 from failover_agent.errors import ClockRateUnbound
+from primacy.node.ctl.doctor import time_sync
+from primacy.node.ctl.doctor.clock_rate import CHRONY, TimeSync
 
 
 def program(folder: Path, name: str, script: str) -> None:

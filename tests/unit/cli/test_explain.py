@@ -9,9 +9,9 @@ import pytest
 from click.testing import CliRunner
 from tests.support.one_agent import OneAgent
 
-from failover_agent.cli import ctl
-from failover_agent.cli.topics import about, all_topics
 from failover_agent.errors import LeaseMissing, NameNotKnown, StoreUnreachable
+from primacy.node.ctl import main as ctl
+from primacy.node.ctl.topics import about, all_topics
 
 
 def explained(*words: str) -> list[dict[str, Any]]:

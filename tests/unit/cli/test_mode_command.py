@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from tests.support.one_agent import OneAgent
 
-from failover_agent.cli import ctl
+from primacy.node.ctl import main as ctl
 
 SET = {"k": 1, "members": ["db2"], "version": 2, "commits_hang_for": [], "in_place": True, "waiting_for": ""}
 OLD = {**SET, "members": ["db7"]}

@@ -10,10 +10,10 @@ import sys
 import pytest
 from tests.support.one_agent import OneAgent
 
-from failover_agent.cli import doctor
-from failover_agent.cli.output import stdout_console
 from failover_agent.errors import LeaseMissing
-from failover_agent.runtime.doctor import Check, Finding
+from primacy.node.ctl.doctor import command as doctor
+from primacy.node.ctl.doctor.checks import Check, Finding
+from primacy.node.ctl.output import stdout_console
 
 LONG = " ".join(["a long explanation"] * 12)
 PROBLEM = LeaseMissing.about("lease [of] c", value=LONG, expected="a lease", hint=f"Remedy: {LONG}")
@@ -92,7 +92,7 @@ def test_a_failed_check_keeps_message_and_remedy(agent: OneAgent, monkeypatch: p
 @pytest.mark.parametrize("reader_has_left", [False, True])
 def test_neither_latin_1_nor_a_reader_that_leaves_fails_a_command(reader_has_left: bool) -> None:
     program = (
-        "from failover_agent.cli import ctl, output\n"
+        "from primacy.node.ctl import ctl, output\n"
         "ctl.main.command('arrow')(lambda: output.stdout_console().print('\\u2192'))\n"
         "ctl.main(['arrow'])"
     )

@@ -9,8 +9,8 @@ from tests.sim.regions.outages import RARER
 from tests.support.one_agent import OneAgent
 from tests.support.pair_status import partner
 
-from failover_agent.cli.region import region
-from failover_agent.cli.table import partner_lines
+from primacy.node.ctl.region import region
+from primacy.node.ctl.table import partner_lines
 
 LOSS = {
     "timeline": 3,

@@ -16,8 +16,8 @@ from failover_agent.adapters.postgres.rebuild.executor import Executor
 from failover_agent.backup import settings
 from failover_agent.backup.repository import Repository
 from failover_agent.backup.settings import Settings
-from failover_agent.cli import restore
 from failover_agent.restore import in_place
+from primacy.node.ctl import restore
 
 TO = ("restore", "--to", "2026-12-24T12:00:06.654321Z")
 ORDER = {"until": TO[2], "why": "", "left": "2026-12-24T12:09:59.123Z", "left_timeline": 1}

@@ -13,14 +13,14 @@ import pytest
 from tests.support.memory import MemoryLeaseStore
 from tests.support.one_agent import OneAgent
 
-from failover_agent import schedule
-from failover_agent.adapters.http.control_client import ControlClient
-from failover_agent.cli import switchover
-from failover_agent.cli.timer import run_if_due
 from failover_agent.core.model import Unknown
 from failover_agent.errors import AgentError, PeerRefused
 from failover_agent.monitor.scheduled import Scheduled
 from failover_agent.restore import times
+from primacy.node import schedule
+from primacy.node.control_client import ControlClient
+from primacy.node.ctl import switchover
+from primacy.node.ctl.timer import run_if_due
 
 AT = int(time.time()) + 86400
 POSSIBLE = {"ok": True, "possible": True, "from": "db1", "target": "db2", "why_not": "", "standbys": []}

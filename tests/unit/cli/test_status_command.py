@@ -17,7 +17,7 @@ from rich.console import Console
 from tests.support import pair_status
 from tests.support.one_agent import OneAgent, one_agent
 
-from failover_agent.cli import status, table
+from primacy.node.ctl import status, table
 
 NOW = time.time()
 MEMBER = {
@@ -86,7 +86,7 @@ def test_a_narrow_terminal_cuts_nothing_off() -> None:
 def test_watch_outlasts_the_agent_and_ends_when_its_reader_leaves(agent: OneAgent) -> None:
     agent.answers["/cluster"] = lambda _: CLUSTER
     words = ("--config", str(agent.config), "status", "--watch", "--interval", "0.1", "--json")
-    command = (sys.executable, "-m", "failover_agent.cli.ctl", *words)
+    command = (sys.executable, "-m", "primacy.node.ctl.main", *words)
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as watch:
         assert watch.stdout
         assert watch.stderr

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from failover_agent.cli.upgrade import follow
 from failover_agent.errors import NoAgent, UpgradeFailed
+from primacy.node.ctl.upgrade import follow
 
 
 def status(state: str, *, serves: bool, attempt: str = "2", why: str = "") -> dict[str, Any]:

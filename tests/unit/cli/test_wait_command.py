@@ -114,7 +114,7 @@ def test_a_hung_agent_gets_no_more_time_than_is_left(tmp_path, monkeypatch):
 @pytest.mark.parametrize("words", [("status", "--json"), ("wait",), ("explain", "streaming"), ("--help",)])
 def test_output_that_cannot_be_written_is_an_error_without_a_traceback(agent, words):
     agent.answers["/cluster"] = lambda _: status()
-    command = (sys.executable, "-m", "failover_agent.cli.ctl", "--config", agent.config, *words)
+    command = (sys.executable, "-m", "primacy.node.ctl.main", "--config", agent.config, *words)
 
     with Path("/dev/full").open("w") as full:
         done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True)

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.core.lease.clock_rate import CHRONY, TimeSync, limits, unbound
 from failover_agent.core.lease.suspicion import expires_at, valid_until
 from failover_agent.core.model import Holder, LeaseItem, LeaseSeen, Timings
 from failover_agent.core.timings import DRIFT_PPM, GATE_LATENCY_S, OSCILLATOR_PPM, PROFILES, complaints
+from primacy.node.ctl.doctor.clock_rate import CHRONY, TimeSync, limits, unbound
 
 WRITTEN = (Path(__file__).parents[3] / "roles/host_base/files/chrony.conf").read_text()
 LEFT_ALONE = "driftfile /var/lib/chrony/chrony.drift\nmakestep 1 3\n"  # what a42a8e5 left on a node

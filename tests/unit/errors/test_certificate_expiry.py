@@ -9,10 +9,10 @@ from cryptography import x509
 from tests.support.certificates import Authority, certify
 
 from failover_agent.adapters.http import metrics
-from failover_agent.cli.table import certificate_lines
 from failover_agent.core.model import NodeReport, Unknown
 from primacy.common.certificates import expiries
 from primacy.hosts.pool_watch.waiting import Waiting
+from primacy.node.ctl.table import certificate_lines
 
 DAY_S = 86400
 

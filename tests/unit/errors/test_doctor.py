@@ -16,15 +16,12 @@ from tests.support.certificates import Authority
 from tests.support.seals import SealsNothing
 from tests.unit.test_config import but
 
-from failover_agent.adapters import inspect_host
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.peers import client_context
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.cli.ctl import main
 from failover_agent.core.model import Member, NodeReport, Server, ServerState, Unknown
 from failover_agent.core.monitoring.diagnostics import DAY_S
-from failover_agent.doctor.host import LOOKS, look_again
 from failover_agent.errors import (
     AgentError,
     CertificateUnfit,
@@ -32,8 +29,11 @@ from failover_agent.errors import (
     PeerSilent,
     SourceDestCheckOn,
 )
-from failover_agent.runtime.doctor import Check, Finding, Result, examine, problems
 from primacy.common.threads import Threads
+from primacy.node.ctl.doctor import inspect_host
+from primacy.node.ctl.doctor.checks import Check, Finding, Result, examine, problems
+from primacy.node.ctl.doctor.host import LOOKS, look_again
+from primacy.node.ctl.main import main
 
 CHECK_ON = SourceDestCheckOn.about("check of eni-1", value="on", expected="off", hint="Switch it off.")
 

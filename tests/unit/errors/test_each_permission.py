@@ -23,11 +23,11 @@ from tests.unit.test_config import but
 from ec2_lab.model import API_ADDRESS, DYNAMODB_ADDRESS
 from failover_agent.adapters.aws.iam import ACTIONS, STATEMENTS, policy
 from failover_agent.config import Config, parse
-from failover_agent.doctor import checks, cloud
 from failover_agent.errors import AgentError, RightMissing
-from failover_agent.runtime.doctor import Finding
 from failover_agent.storage import settings as storage_settings
 from failover_agent.storage.settings import Settings
+from primacy.node.ctl.doctor import checks, cloud
+from primacy.node.ctl.doctor.checks import Finding
 
 CLUSTER, TABLE = "blue", "leases"
 statements = partial(node_policy.statements, max_gib=100, replicas=True)

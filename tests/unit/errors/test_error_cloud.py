@@ -21,7 +21,6 @@ from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 from tests.unit.ec2_lab.test_api_rights import Node, deny
 
 from failover_agent.adapters.aws import client as aws
-from failover_agent.adapters.aws.inspect import Ec2Inspector, prove_may_write
 from failover_agent.adapters.aws.lease_item import to_attributes
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
 from failover_agent.adapters.aws.route_tables import Ec2RouteTables
@@ -40,6 +39,7 @@ from failover_agent.errors import (
     VipInsideVpc,
     VipRouteMissing,
 )
+from primacy.node.ctl.doctor.inspect_aws import Ec2Inspector, prove_may_write
 
 VIP = "172.16.52.1"
 TABLE, CLUSTER = "primacy", "blue"

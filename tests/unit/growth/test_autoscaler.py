@@ -8,13 +8,13 @@ import pytest
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
-from failover_agent.cli.replicas import order
 from failover_agent.errors import ReplicasRefused
 from failover_agent.journal import Journal
 from failover_agent.monitor.replicas import autoscaler, lifecycle, note
 from failover_agent.monitor.replicas.meter import Meter
 from failover_agent.monitor.replicas.model import Policy
 from primacy.controller import replicas as controller
+from primacy.node.ctl.replicas import order
 
 POLICY = Policy(max=2, sessions=10)
 

@@ -14,11 +14,11 @@ from click.testing import CliRunner
 from tests.unit.monitor.recorded import RecordedWorld
 
 from failover_agent.adapters import saved_decisions as files
-from failover_agent.cli.ctl import main
 from failover_agent.core.rules import decide
 from failover_agent.core.rules.rule import Decision
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.runtime.primary_changes import PrimaryChanges, step_of
+from primacy.node.ctl.main import main
 
 
 def saved(seen: Snapshot, decision: Decision) -> files.SavedDecision:

@@ -14,9 +14,9 @@ from click.testing import CliRunner
 
 from ec2_lab import control
 from ec2_lab.errors import NoSuchLab
-from failover_agent.cli import ctl
 from failover_agent.core.requests import Impossible, OperatorRequest
 from failover_agent.runtime.commands.command import member
+from primacy.node.ctl import main as ctl
 from rehearsal import dead_ends, waiting
 from rehearsal.clients.recorder import Recorder
 from rehearsal.cluster import Cluster

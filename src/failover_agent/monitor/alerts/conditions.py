@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from functools import wraps
 from typing import Any
 
-from failover_agent import schedule
 from failover_agent.core.replication.slots import PREFIX
 from failover_agent.monitor import pair
+from primacy.node import schedule
 
 Json = Mapping[str, Any]
 HOUR_S, DAY_S = 3600.0, 86400.0

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from failover_agent.monitor.alerts.conditions import DAY_S, Json
 from failover_agent.ports import LeaseStore
-from failover_agent.schedule import DRILL_REPORTS
+from primacy.node.schedule import DRILL_REPORTS
 
 EVERY_S = 300.0
 WINDOW_FILE = Path("/etc/systemd/system/failover-schedule.service.d/drill.conf")  # of primacy_drill_window

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.adapters.http.control_client import ControlClient, Refused
 from failover_agent.errors import ModeRefused, NoAgent
+from primacy.node.control_client import ControlClient, Refused
 
 # As cheroot says it to who connects and is silent for too long.
 TOO_SLOW = b"HTTP/1.1 408 Request Timeout\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"

@@ -15,7 +15,6 @@ import urllib3
 from tests.support.certificates import Authority
 from tests.support.seals import CarriesNothing
 
-from failover_agent.adapters.http.control_client import ControlClient, Refused
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.peers import HttpPeers, client_context
 from failover_agent.adapters.http.server import HttpServers
@@ -27,6 +26,7 @@ from failover_agent.errors import FenceRefused, PeerRefused
 from failover_agent.journal import Journal
 from failover_agent.json_values import NotUnderstood, decode, encode
 from failover_agent.runtime.commands.registry import command_for
+from primacy.node.control_client import ControlClient, Refused
 
 REPORT = NodeReport(
     name="db1",

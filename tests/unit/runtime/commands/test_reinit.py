@@ -11,7 +11,6 @@ from tests.support.requests import give
 from tests.support.safety import overlapping_gates
 from tests.support.world import World
 
-from failover_agent.cli.reinit import SILENT_S, follow
 from failover_agent.core.model import Damaged, Mode, PacemakerRequest, Server, ServerState, Unknown
 from failover_agent.core.replication.reinit import consequences, obstacle
 from failover_agent.core.requests import Impossible
@@ -19,6 +18,7 @@ from failover_agent.core.rules import decide
 from failover_agent.core.snapshot import Snapshot
 from failover_agent.errors import PeerSilent, ReinitFailed, ReinitRefused
 from failover_agent.runtime.reinit import BEGINS_WITHIN_S
+from primacy.node.ctl.reinit import SILENT_S, follow
 
 MODES = ("async", "quorum", "strict")
 

@@ -11,13 +11,13 @@ from typing import Any
 from rich.console import Console
 from rich.markup import escape
 
-from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.adapters.saved_decisions import load, plain_decision
-from failover_agent.cli.output import print_json, stdout_console
-from failover_agent.cli.topics import Topic, about
 from failover_agent.core.rules import decide
 from failover_agent.errors import NameNotKnown, NoAgent
 from failover_agent.version import own_version
+from primacy.node.control_client import ControlClient
+from primacy.node.ctl.output import print_json, stdout_console
+from primacy.node.ctl.topics import Topic, about
 
 LOOK_FURTHER = (
     "Run `systemctl status failover-agent`, then `failoverctl doctor`, which needs no agent."

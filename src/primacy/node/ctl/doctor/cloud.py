@@ -11,15 +11,15 @@ from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.aws import volumes
 from failover_agent.adapters.aws.egress import Ec2Egress
 from failover_agent.adapters.aws.fencing import IsolateSubnet, StopInstance
-from failover_agent.adapters.aws.inspect import Ec2Inspector
 from failover_agent.config import Config
 from failover_agent.core.model import LeaseItem, Unknown
 from failover_agent.core.monitoring import diagnostics
 from failover_agent.core.monitoring.diagnostics import Errors, TableSeen
-from failover_agent.doctor.peers import PeerChecks
 from failover_agent.errors import AgentError, Ec2Unreachable
-from failover_agent.runtime.doctor import Finding
 from failover_agent.storage import settings as storage_settings
+from primacy.node.ctl.doctor.checks import Finding
+from primacy.node.ctl.doctor.inspect_aws import Ec2Inspector
+from primacy.node.ctl.doctor.peers import PeerChecks
 
 API_TIMEOUT_S = 5.0
 

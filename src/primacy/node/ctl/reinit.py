@@ -11,9 +11,9 @@ from typing import Any
 import click
 
 from failover_agent.adapters.linux.systemd import looks
-from failover_agent.cli.control import control_client
-from failover_agent.cli.output import confirm, json_option, print_json, report_errors
 from failover_agent.errors import AgentError, ReinitFailed
+from primacy.node.ctl.control import control_client
+from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
 
 SILENT_S = 120.0  # enough for an agent's restart or a reboot
 WAITS = {"requested": "waiting for the primary's permit", "copied": "copied; waiting until it streams"}

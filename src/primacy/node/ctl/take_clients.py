@@ -6,9 +6,9 @@ from pathlib import Path
 
 import click
 
-from failover_agent.cli.control import control_client
-from failover_agent.cli.orders import operator, reason_option
-from failover_agent.cli.output import confirm, json_option, print_json, report_errors
+from primacy.node.ctl.control import control_client
+from primacy.node.ctl.orders import operator, reason_option
+from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
 
 
 @click.command("take-clients")

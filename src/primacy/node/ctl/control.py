@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from failover_agent import config
-from failover_agent.adapters.http.control_client import ControlClient
+from primacy.node.control_client import ControlClient
 
 if TYPE_CHECKING:
     from failover_agent.ports import LeaseStore

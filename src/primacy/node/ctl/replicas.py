@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any
 import click
 from rich.markup import escape
 
-from failover_agent.cli.control import lease_store
-from failover_agent.cli.orders import operator
-from failover_agent.cli.output import json_option, print_json, report_errors, stdout_console
 from failover_agent.errors import ReplicasRefused
 from failover_agent.monitor.replicas import note
 from failover_agent.monitor.replicas.model import Policy
-from failover_agent.schedule import utc
+from primacy.node.ctl.control import lease_store
+from primacy.node.ctl.orders import operator
+from primacy.node.ctl.output import json_option, print_json, report_errors, stdout_console
+from primacy.node.schedule import utc
 
 if TYPE_CHECKING:
     from failover_agent.ports import LeaseStore

@@ -15,14 +15,14 @@ from typing import Any
 import click
 from rich.console import Console
 
-from failover_agent import schedule
-from failover_agent.adapters.http.control_client import ControlClient
-from failover_agent.cli import table
-from failover_agent.cli.control import control_client
-from failover_agent.cli.output import print_json, report_errors, stdout_console
 from failover_agent.errors import AgentError, NoMonitor
 from failover_agent.monitor import pair
 from failover_agent.monitor.client import SOCKET, MonitorClient
+from primacy.node import schedule
+from primacy.node.control_client import ControlClient
+from primacy.node.ctl import table
+from primacy.node.ctl.control import control_client
+from primacy.node.ctl.output import print_json, report_errors, stdout_console
 
 MONITOR_S = 1.0  # for all requests to the monitor together
 HOME_AND_CLEAR = "\x1b[H\x1b[J"

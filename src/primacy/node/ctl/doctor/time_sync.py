@@ -6,9 +6,9 @@ import time
 from pathlib import Path
 
 from failover_agent.adapters.linux.systemd import unit_states
-from failover_agent.core.lease.clock_rate import CHRONY, TimeSync, limits
 from failover_agent.errors import ClockRateUnbound
 from primacy.common import programs
+from primacy.node.ctl.doctor.clock_rate import CHRONY, TimeSync, limits
 
 OTHERS = ("systemd-timesyncd.service", "ntpsec.service", "ntp.service", "openntpd.service")
 CHRONY_FILES = Path("/etc/chrony")

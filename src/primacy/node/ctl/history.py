@@ -7,8 +7,8 @@ from pathlib import Path
 
 import click
 
-from failover_agent.cli.control import lease_store
-from failover_agent.cli.output import json_option, print_json, report_errors
+from primacy.node.ctl.control import lease_store
+from primacy.node.ctl.output import json_option, print_json, report_errors
 
 TIMEOUT_S = 10.0
 

@@ -6,7 +6,6 @@ import functools
 import threading
 from collections.abc import Callable
 
-from failover_agent.adapters.aws.inspect import prove_may_write
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.postgres.access.logins import prove_login
 from failover_agent.adapters.postgres.access.sql import LocalSql
@@ -17,8 +16,6 @@ from failover_agent.core.model import LeaseItem, Server, Unknown
 from failover_agent.core.regions.partner import SLOT_OWNER, PartnerAnswer
 from failover_agent.core.replication.slots import slot_name
 from failover_agent.core.requests import OperatorRequest
-from failover_agent.doctor.cloud import API_TIMEOUT_S, client
-from failover_agent.doctor.host import RUNS
 from failover_agent.errors import (
     AgentError,
     ConfigRefused,
@@ -30,8 +27,11 @@ from failover_agent.json_values import NotUnderstood, decode
 from failover_agent.partner_wiring import make_partner_peers, open_witness
 from failover_agent.plans import postgres_plan
 from failover_agent.ports import witness
-from failover_agent.runtime.doctor import Check, Finding
 from primacy.common.threads import Threads
+from primacy.node.ctl.doctor.checks import Check, Finding
+from primacy.node.ctl.doctor.cloud import API_TIMEOUT_S, client
+from primacy.node.ctl.doctor.host import RUNS
+from primacy.node.ctl.doctor.inspect_aws import prove_may_write
 
 _SLOT = f"""
 SELECT (SELECT setting::bigint FROM pg_settings WHERE name = 'max_slot_wal_keep_size'),

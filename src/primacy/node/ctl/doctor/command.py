@@ -12,12 +12,12 @@ from rich.markup import escape
 
 from failover_agent import config as configuration
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.cli.output import print_json, stdout_console
-from failover_agent.cli.table import show_problems
-from failover_agent.doctor import checks
 from failover_agent.errors import AgentError, ConfigRefused
-from failover_agent.runtime.doctor import Finding, Result, examine, problems
 from primacy.common.threads import Threads
+from primacy.node.ctl.doctor import checks
+from primacy.node.ctl.doctor.checks import Finding, Result, examine, problems
+from primacy.node.ctl.output import print_json, stdout_console
+from primacy.node.ctl.table import show_problems
 
 DEADLINE_S = 30.0
 

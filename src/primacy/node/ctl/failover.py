@@ -8,10 +8,10 @@ from typing import Any
 
 import click
 
-from failover_agent.cli.control import control_client
-from failover_agent.cli.orders import operator, reason_option
-from failover_agent.cli.output import confirm, json_option, print_json, report_errors
 from failover_agent.errors import LossNotAccepted
+from primacy.node.ctl.control import control_client
+from primacy.node.ctl.orders import operator, reason_option
+from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
 
 
 @click.command()

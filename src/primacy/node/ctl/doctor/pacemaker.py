@@ -5,7 +5,7 @@ from __future__ import annotations
 from failover_agent.adapters.pacemaker.inspect import look
 from failover_agent.core.model import LeaseItem
 from failover_agent.core.monitoring import diagnostics
-from failover_agent.runtime.doctor import Finding
+from primacy.node.ctl.doctor.checks import Finding
 
 
 def pacemaker(item: LeaseItem | None) -> Finding:

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 import click
 
 from failover_agent import config as configuration
-from failover_agent.cli.control import control_client
-from failover_agent.cli.output import json_option, print_json, report_errors
-from failover_agent.cli.table import in_bytes
+from primacy.node.ctl.control import control_client
+from primacy.node.ctl.output import json_option, print_json, report_errors
+from primacy.node.ctl.table import in_bytes
 
 if TYPE_CHECKING:
     from failover_agent.verify.report import Node, Report

@@ -6,19 +6,19 @@ import threading
 from typing import TypeVar
 
 from failover_agent.adapters.aws.clock_skew import SERVER_CLOCK
-from failover_agent.adapters.aws.inspect import prove_may_write
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
 from failover_agent.adapters.linux.state_files import TokenFile
-from failover_agent.adapters.postgres.replication.unprotected_commits import outside
 from failover_agent.config import Config
 from failover_agent.core.model import LeaseItem, ServerState, Unknown
 from failover_agent.core.monitoring import diagnostics
 from failover_agent.core.monitoring.diagnostics import Errors
-from failover_agent.doctor.cloud import API_TIMEOUT_S, client, every
-from failover_agent.doctor.host import RUNS, Host
 from failover_agent.errors import AgentError, StoreUnreachable
 from failover_agent.plans import member
-from failover_agent.runtime.doctor import Finding
+from primacy.node.ctl.doctor.checks import Finding
+from primacy.node.ctl.doctor.cloud import API_TIMEOUT_S, client, every
+from primacy.node.ctl.doctor.host import RUNS, Host
+from primacy.node.ctl.doctor.inspect_aws import prove_may_write
+from primacy.node.ctl.doctor.unprotected_commits import outside
 
 T = TypeVar("T")
 

@@ -11,9 +11,9 @@ from typing import Any
 import click
 
 from failover_agent.adapters.linux.systemd import looks
-from failover_agent.cli.control import control_client
-from failover_agent.cli.output import confirm, json_option, print_json, report_errors
 from failover_agent.errors import AgentError, UpgradeFailed
+from primacy.node.ctl.control import control_client
+from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
 
 LOOK_S = 0.5
 UNHEARD_S = 15.0  # by then every node knows of an order, unless the primary died with it

@@ -13,15 +13,17 @@ from typing import Any, get_args
 import click
 
 from failover_agent import config as configuration
-from failover_agent.adapters.http.control_client import ControlClient
 from failover_agent.adapters.linux.systemd import looks
-from failover_agent.cli import table
-from failover_agent.cli.backup import backup
-from failover_agent.cli.control import control_client
-from failover_agent.cli.drain import drain, undrain
-from failover_agent.cli.failover import failover
-from failover_agent.cli.history import history
-from failover_agent.cli.output import (
+from failover_agent.core.model import Mode, Stack
+from failover_agent.version import own_version
+from primacy.node.control_client import ControlClient
+from primacy.node.ctl import table
+from primacy.node.ctl.backup import backup
+from primacy.node.ctl.control import control_client
+from primacy.node.ctl.drain import drain, undrain
+from primacy.node.ctl.failover import failover
+from primacy.node.ctl.history import history
+from primacy.node.ctl.output import (
     Commands,
     confirm,
     json_option,
@@ -29,19 +31,17 @@ from failover_agent.cli.output import (
     report_errors,
     stdout_console,
 )
-from failover_agent.cli.region import region
-from failover_agent.cli.reinit import reinit
-from failover_agent.cli.replicas import replicas
-from failover_agent.cli.restore import restore
-from failover_agent.cli.status import status
-from failover_agent.cli.switchover import switchover
-from failover_agent.cli.take_clients import take_clients
-from failover_agent.cli.top import top
-from failover_agent.cli.upgrade import upgrade
-from failover_agent.cli.verify import verify
-from failover_agent.cli.wait import wait
-from failover_agent.core.model import Mode, Stack
-from failover_agent.version import own_version
+from primacy.node.ctl.region import region
+from primacy.node.ctl.reinit import reinit
+from primacy.node.ctl.replicas import replicas
+from primacy.node.ctl.restore import restore
+from primacy.node.ctl.status import status
+from primacy.node.ctl.switchover import switchover
+from primacy.node.ctl.take_clients import take_clients
+from primacy.node.ctl.top import top
+from primacy.node.ctl.upgrade import upgrade
+from primacy.node.ctl.verify import verify
+from primacy.node.ctl.wait import wait
 
 READ_S = 10.0  # a node reads the holder's lease update within this time, unless it cannot reach DynamoDB
 
@@ -216,8 +216,8 @@ def print_gate_table(path: Path, as_json: bool) -> None:
 @report_errors
 def adopt_data(path: Path, system_identifier: str, as_json: bool) -> None:
     """Prepare an existing data directory to become the cluster's first node. Used by the playbooks."""
-    from failover_agent.adapters.postgres.rebuild import adopt
     from failover_agent.plans import postgres_plan
+    from primacy.node.ctl import adopt
 
     made = adopt.prepare(postgres_plan(configuration.load(path)), system_identifier)
     if as_json:
@@ -244,7 +244,7 @@ def check_config(path: Path, as_json: bool) -> None:
 @click.pass_obj
 def doctor(path: Path, as_json: bool) -> None:
     """Check everything this node depends on, without changing it. The exit status is 1 if a check fails."""
-    from failover_agent.cli.doctor import look
+    from primacy.node.ctl.doctor.command import look
 
     look(path, as_json)
 
@@ -265,7 +265,7 @@ def explain(path: Path, name: tuple[str, ...], snapshot: Path | None, as_json: b
 
     Without NAME, explain this node's current state. With NAME or --snapshot, no agent needs to be running.
     """
-    from failover_agent.cli.explain import explain_name, explain_node, explain_snapshot
+    from primacy.node.ctl.explain import explain_name, explain_node, explain_snapshot
 
     if snapshot and name:
         raise click.UsageError("give either NAME or --snapshot, not both")

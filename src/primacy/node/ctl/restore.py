@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from failover_agent import config as configuration
-from failover_agent.adapters.http.control_client import ControlClient
-from failover_agent.cli.control import control_client
-from failover_agent.cli.output import confirm, json_option, print_json, report_errors
-from failover_agent.cli.table import in_bytes
 from failover_agent.core.backup.restoring import forward_command
 from failover_agent.core.replication import lsn
 from failover_agent.errors import AgentError, BackupElsewhere, NoAgent, RestoreFailed, RestoreRefused
 from failover_agent.restore import targets, times
+from primacy.node.control_client import ControlClient
+from primacy.node.ctl.control import control_client
+from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
+from primacy.node.ctl.table import in_bytes
 
 if TYPE_CHECKING:
     from failover_agent.backup.settings import Settings

@@ -16,12 +16,12 @@ from rich.table import Table
 
 from failover_agent import config as configuration
 from failover_agent.backup.checks import STALE_S
-from failover_agent.cli.control import control_client
-from failover_agent.cli.output import confirm, json_option, print_json, report_errors, stdout_console
-from failover_agent.cli.table import in_bytes
 from failover_agent.errors import AgentError, BackupElsewhere, SnapshotRefused
 from failover_agent.monitor import pair
 from failover_agent.restore.targets import BACKUP_NAME
+from primacy.node.ctl.control import control_client
+from primacy.node.ctl.output import confirm, json_option, print_json, report_errors, stdout_console
+from primacy.node.ctl.table import in_bytes
 
 if TYPE_CHECKING:
     from failover_agent.backup.checks import Check
@@ -265,8 +265,8 @@ def delete(path: Path, name: str, yes: bool, as_json: bool) -> None:
 def _settings_of_primary(path: Path, words: str) -> Settings:
     """Load the backup settings. On a standby, raises BackupElsewhere with the command for the primary."""
     from failover_agent.adapters import archive
-    from failover_agent.adapters.http.control_client import ControlClient
     from failover_agent.backup import settings
+    from primacy.node.control_client import ControlClient
 
     known = settings.load()
     agent = configuration.load(path)

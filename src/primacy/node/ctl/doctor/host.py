@@ -6,9 +6,6 @@ import threading
 import time
 from collections.abc import Callable
 
-from failover_agent.adapters import inspect_host
-from failover_agent.adapters.http.control_client import ControlClient
-from failover_agent.adapters.linux import time_sync
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.gate import NftGate
 from failover_agent.adapters.linux.systemd import Unit, unit_states
@@ -16,14 +13,15 @@ from failover_agent.adapters.postgres import LocalPostgres
 from failover_agent.adapters.postgres.data_dir.interrupted import is_half_rewound
 from failover_agent.adapters.postgres.data_dir.on_disk import refuse_half_cloned
 from failover_agent.config import Config
-from failover_agent.core.lease import clock_rate
 from failover_agent.core.model import Server, ServerState, Unknown
 from failover_agent.core.monitoring import diagnostics
 from failover_agent.core.monitoring.problems import half_rewound, postgres_silent
 from failover_agent.errors import AgentError, from_fields
 from failover_agent.gate_plan import gate_plan
 from failover_agent.plans import postgres_plan
-from failover_agent.runtime.doctor import Finding
+from primacy.node.control_client import ControlClient
+from primacy.node.ctl.doctor import clock_rate, inspect_host, time_sync
+from primacy.node.ctl.doctor.checks import Finding
 
 GATE_UNIT, AGENT_UNIT = "failover-gate.service", "failover-agent.service"
 RUNS = (ServerState.STANDBY, ServerState.PRIMARY)

@@ -8,14 +8,14 @@ from __future__ import annotations
 from failover_agent.adapters.linux.systemd import SystemdUnit, Unit
 from failover_agent.config import Config
 from failover_agent.core.timings import impossible, relations
-from failover_agent.doctor.cloud import Cloud
-from failover_agent.doctor.host import Host
-from failover_agent.doctor.pacemaker import pacemaker
-from failover_agent.doctor.partner import PartnerChecks
-from failover_agent.doctor.peers import PeerChecks
-from failover_agent.doctor.store import Store
-from failover_agent.runtime.doctor import Check, Finding
 from failover_agent.storage import settings as storage_settings
+from primacy.node.ctl.doctor.checks import Check, Finding
+from primacy.node.ctl.doctor.cloud import Cloud
+from primacy.node.ctl.doctor.host import Host
+from primacy.node.ctl.doctor.pacemaker import pacemaker
+from primacy.node.ctl.doctor.partner import PartnerChecks
+from primacy.node.ctl.doctor.peers import PeerChecks
+from primacy.node.ctl.doctor.store import Store
 
 __all__ = ["checks"]
 

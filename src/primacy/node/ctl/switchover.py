@@ -9,15 +9,15 @@ from typing import Any
 
 import click
 
-from failover_agent import schedule
-from failover_agent.adapters.http.control_client import ANOTHER_RELEASE, ControlClient, Refused
-from failover_agent.cli.control import control_client, lease_store
-from failover_agent.cli.orders import operator, reason_option
-from failover_agent.cli.output import confirm, json_option, print_json, report_errors
-from failover_agent.cli.table import duration
 from failover_agent.errors import ScheduleRefused
 from failover_agent.monitor import pair
 from failover_agent.restore import times
+from primacy.node import schedule
+from primacy.node.control_client import ANOTHER_RELEASE, ControlClient, Refused
+from primacy.node.ctl.control import control_client, lease_store
+from primacy.node.ctl.orders import operator, reason_option
+from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
+from primacy.node.ctl.table import duration
 
 TIMER = Path("/etc/systemd/system/timers.target.wants/failover-schedule.timer")
 FURTHEST_DAYS = 366

@@ -9,7 +9,6 @@ from collections.abc import Callable
 from pathlib import Path
 
 from failover_agent.adapters.http.peers import client_context
-from failover_agent.adapters.inspect_host import PeerProbe, greet
 from failover_agent.adapters.postgres.access.logins import prove_login
 from failover_agent.adapters.postgres.data_dir.tablespaces import of_member, refuse_missing
 from failover_agent.adapters.postgres.plan import REPLICATOR, REWINDER
@@ -24,8 +23,9 @@ from failover_agent.errors import (
     TablespaceFolderMissing,
 )
 from failover_agent.plans import others, postgres_plan
-from failover_agent.runtime.doctor import Finding
 from primacy.common.threads import Threads
+from primacy.node.ctl.doctor.checks import Finding
+from primacy.node.ctl.doctor.inspect_host import PeerProbe, greet
 
 ANSWER_TIMEOUT_S = 5.0
 

@@ -9,10 +9,10 @@ from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
-from failover_agent.cli import replicas
 from failover_agent.monitor import pair
-from failover_agent.schedule import describe
 from primacy.hosts.healthy import HEALTHY, is_parked
+from primacy.node.ctl import replicas
+from primacy.node.schedule import describe
 
 CERTIFICATE_WARNING_DAYS = 30
 LISTS_WARNING_S = 86400

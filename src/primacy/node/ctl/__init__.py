@@ -1,0 +1,1 @@
+"""Command-line entry points: the daemon, failoverctl and the WAL archive wrappers."""
