@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.primacy.primacy.src.failover_agent.backup.window import (
+from ansible_collections.primacy.primacy.src.primacy.node.backup.window import (
     parse_weekly_window,
     parse_window,
 )

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.wal_gaps import Backup
 from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication import lsn
 from failover_agent.core.replication.history import parse_history
-from failover_agent.restore.planner import plan
-from failover_agent.restore.wal_records import Record
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.restore.planner import plan
+from primacy.node.backup.restore.wal_records import Record
+from primacy.node.backup.wal_gaps import Backup
 
 SEGMENT = 1 << 20
 STEP = 4096 + 64  # the distance between two records

@@ -22,7 +22,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 import zstandard
 
-from failover_agent.backup.wal_gaps import name_of
+from primacy.node.backup.wal_gaps import name_of
 from tests.support.certificates import Authority
 
 _ENTRY = (
@@ -122,7 +122,7 @@ def _benchmark(place: Path) -> None:
         settings = {"stanza": "c", "retention_days": 7, "config": f"{place}/pgbackrest.conf"}
         (place / "backup.json").write_text(json.dumps(settings))
         program = (
-            "import pathlib, sys; from failover_agent.backup import settings;"
+            "import pathlib, sys; from primacy.node.backup import settings;"
             "from primacy.node.ctl import ctl;"
             "settings.PATH = pathlib.Path(sys.argv[1]); ctl.main(['backup', 'status'])"
         )

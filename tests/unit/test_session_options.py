@@ -31,7 +31,7 @@ EXCEPTIONS = {
     "src/failover_agent/migration/schema.py": "uses Server.conninfo",
     "src/primacy/hosts/pool_watch/login.py": "an ordinary role",
     "src/primacy/hosts/pool_watch/pooler.py": "PgBouncer's console",
-    "src/failover_agent/restore/in_place.py": "uses the backup runner's SESSION",
+    "src/primacy/node/backup/restore/in_place.py": "uses the backup runner's SESSION",
     "src/failover_agent/upgrade/check.py": "only names programs",
     "src/failover_agent/upgrade/rehearsal.py": "uses pg_upgrade's PGOPTIONS",
     "src/primacy/cli/ctl.py": "the user's own session",

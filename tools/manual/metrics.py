@@ -12,7 +12,6 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from failover_agent import monitor
 from failover_agent.adapters.http import metrics
-from failover_agent.backup import record
 from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.model import NodeReport, Server, ServerState, SyncProgress
 from failover_agent.monitor.alerts import metrics as joined
@@ -20,6 +19,7 @@ from failover_agent.monitor.alerts import partner
 from manual.table import table
 from primacy.hosts.pool_watch import waiting
 from primacy.hosts.update import pending as updates
+from primacy.node.backup import record
 
 PAGE = """\
 # Metrics

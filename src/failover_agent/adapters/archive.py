@@ -31,7 +31,7 @@ FOR_REWIND = "PRIMACY_RESTORE_FOR_REWIND"
 _MOST = 125
 _USUAL_SEGMENT = 16 << 20
 UPGRADED_FROM = "upgraded-from.json"  # in a data directory that pg_upgrade made
-UPGRADE_STANZA = shlex.join((sys.executable, "-m", "failover_agent.backup.stanza"))
+UPGRADE_STANZA = shlex.join((sys.executable, "-m", "primacy.node.backup.stanza"))
 _NO_REPOSITORY = 103  # pgBackRest's exit status if, among other causes, the stanza is of another system
 
 

@@ -13,7 +13,6 @@ from typing import Any
 import click
 
 from failover_agent import config
-from failover_agent.backup.window import parse_weekly_window
 from failover_agent.drill import faults, participant
 from failover_agent.drill.node import Node
 from failover_agent.drill.notes import LOCK_S, Drill
@@ -23,6 +22,7 @@ from failover_agent.drill.report import Report, drill_id
 from failover_agent.drill.writer import check_unpublished
 from failover_agent.errors import AgentError, DrillFailed
 from failover_agent.monitor import pair
+from primacy.node.backup.window import parse_weekly_window
 from primacy.node.ctl.output import print_json, report_errors
 
 SCHEDULE = "the schedule"

@@ -14,11 +14,11 @@ from typing import Any
 from failover_agent import config, plans
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.upgrade import preparation
-from failover_agent.backup import major_upgrade
 from failover_agent.errors import AgentError, UpgradeFailed
 from failover_agent.upgrade import databases, extensions, target
 from failover_agent.upgrade.check import Check
 from failover_agent.upgrade.finish import Finish
+from primacy.node.backup import major_upgrade
 
 Report = dict[str, Any]  # has "ok", which decides the exit status
 

@@ -12,13 +12,13 @@ from pathlib import Path
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.upgrade import tools
 from failover_agent.adapters.postgres.upgrade.workspace import Step, Workspace, locations
-from failover_agent.backup import settings as backup_settings
 from failover_agent.errors import AgentError, UpgradeFailed
 from failover_agent.upgrade import afterwards, catalogs, databases, indexes, libraries, settings, suspects
 from failover_agent.upgrade.findings import Finding, refusal, warning
 from failover_agent.upgrade.rehearsal import Rehearsal
 from failover_agent.upgrade.scratch import Scratch
 from failover_agent.upgrade.target import Target
+from primacy.node.backup import settings as backup_settings
 
 MB = 1 << 20
 PROGRAMS = ("postgres", "initdb", "pg_upgrade", "pg_dump", "pg_dumpall", "pg_restore", "psql", "vacuumdb")

@@ -125,7 +125,7 @@ class Journal:
 
 
 def _since_us(_: click.Context, __: click.Parameter, text: str) -> int:
-    from failover_agent.restore import times
+    from primacy.node.backup.restore import times
 
     now_us = times.from_seconds(time.time())
     today = f"{datetime.now(UTC):%Y-%m-%d}"

@@ -1,4 +1,4 @@
-"""Run `failover_agent.restore.preview` on the controller. Changes nothing.
+"""Run `primacy.node.backup.restore.preview` on the controller. Changes nothing.
 
 Usage: plan_restore FUNCTION JSON_ARGUMENTS. Prints JSON with the `answer`, or the reason it was `refused`.
 """
@@ -9,7 +9,7 @@ import json
 import sys
 
 from failover_agent.errors import AgentError
-from failover_agent.restore import preview
+from primacy.node.backup.restore import preview
 
 if __name__ == "__main__":
     try:

@@ -19,8 +19,8 @@ from typing import Any
 from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.errors import AgentError
-from failover_agent.restore.preview import existing_systems
 from primacy.controller import data_volumes
+from primacy.node.backup.restore.preview import existing_systems
 from primacy.partner import BRIEF, PATIENT, Refused, client, description, network, shared_secrets
 from primacy.partner.description import Description
 from primacy.partner.shared_secrets import RECORD, Files

@@ -15,15 +15,15 @@ import pytest
 
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
-from failover_agent.backup import __main__ as program
-from failover_agent.backup import restore_test
-from failover_agent.backup.markers import READ
-from failover_agent.backup.record import Record
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.settings import Settings
-from failover_agent.restore import planner, times
-from failover_agent.restore.plan import Plan, Refusal
-from failover_agent.restore.targets import Target
+from primacy.node.backup import __main__ as program
+from primacy.node.backup import restore_test
+from primacy.node.backup.markers import READ
+from primacy.node.backup.record import Record
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore import planner, times
+from primacy.node.backup.restore.plan import Plan, Refusal
+from primacy.node.backup.restore.targets import Target
+from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER, Server, archived_server, as_postgres
 from tests.unit.backup.test_turns import Referee
 

@@ -12,18 +12,18 @@ import pytest
 import yaml
 
 from failover_agent.adapters.postgres.access import session
-from failover_agent.backup.markers import READ, RestoreMarkers
-from failover_agent.backup.runner import BackupRunner
-from failover_agent.backup.settings import Settings
 from failover_agent.errors import LedgerFailed, RestoreFailed
 from failover_agent.migration.server import Server as Migrated
-from failover_agent.restore import in_place
-from failover_agent.restore.new_cluster import NewCluster, Request
 from failover_agent.rotation import logins
 from failover_agent.rotation.settings import Settings as RotationSettings
 from primacy.cli.bundle import collect
 from primacy.hosts import plain_server
 from primacy.migrate import generations
+from primacy.node.backup.markers import READ, RestoreMarkers
+from primacy.node.backup.restore import in_place
+from primacy.node.backup.restore.new_cluster import NewCluster, Request
+from primacy.node.backup.runner import BackupRunner
+from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER
 from tests.contract.databases.owned_server import Owned, owned, planted, task
 from tests.support.postgres_plan import PLAN

@@ -19,10 +19,10 @@ from failover_agent.adapters import archive
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.postgres.data_dir import timelines
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.settings import Settings
 from failover_agent.core.replication import lsn
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER, Server, archived_server, as_postgres
 from tests.contract.backup.test_archiving import Agent
 from tests.contract.postgres_nodes import newest_bin_dir, until

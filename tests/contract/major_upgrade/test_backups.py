@@ -9,16 +9,16 @@ from dataclasses import asdict, dataclass, field
 import pytest
 from click.testing import CliRunner
 
-from failover_agent.backup import major_upgrade, settings
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.record import BackupState, Record
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.runner import BackupRunner, Permission
-from failover_agent.backup.window import Window
 from failover_agent.errors import RestoreRefused
-from failover_agent.restore import clone_source, in_place, preview, targets, times, versions
-from failover_agent.restore.new_cluster import NewCluster, Request
-from failover_agent.restore.plan import Plan, Refusal
+from primacy.node.backup import major_upgrade, settings
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.record import BackupState, Record
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore import clone_source, in_place, preview, targets, times, versions
+from primacy.node.backup.restore.new_cluster import NewCluster, Request
+from primacy.node.backup.restore.plan import Plan, Refusal
+from primacy.node.backup.runner import BackupRunner, Permission
+from primacy.node.backup.window import Window
 from primacy.node.ctl.backup import backup as backup_command
 from tests.contract.archived_server import CLUSTER, as_postgres
 from tests.contract.major_upgrade.archived_upgrade import Upgrade, upgrade_of_archived_server

@@ -16,12 +16,12 @@ from typing import Any
 import pytest
 
 from failover_agent.adapters.linux.systemd import looks
-from failover_agent.backup import settings as backup_settings
 from failover_agent.upgrade import catalogs, target
 from failover_agent.upgrade.check import Check, expected_downtime_s
 from failover_agent.upgrade.rehearsal import Rehearsal
 from failover_agent.upgrade.scratch import Scratch
 from failover_agent.upgrade.target import Target
+from primacy.node.backup import settings as backup_settings
 from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters import archive
-from failover_agent.backup import major_upgrade
-from failover_agent.backup.__main__ import take_turn
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.runner import BackupRunner, Permission
 from failover_agent.errors import BackupFailed
+from primacy.node.backup import major_upgrade
+from primacy.node.backup.__main__ import take_turn
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.runner import BackupRunner, Permission
 from tests.contract.archived_server import CLUSTER, as_postgres
 from tests.contract.major_upgrade.archived_upgrade import upgrade_of_archived_server
 

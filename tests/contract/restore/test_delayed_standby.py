@@ -8,7 +8,7 @@ import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.errors import PostgresFailed, RestoreFailed
-from failover_agent.restore.plan import DelayedStandby
+from primacy.node.backup.restore.plan import DelayedStandby
 from tests.contract import postgres_nodes
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, all_received, look, until

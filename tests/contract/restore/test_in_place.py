@@ -17,13 +17,13 @@ import pytest
 
 from failover_agent import killpoints
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.settings import Settings
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.core.model import ServerState
 from failover_agent.errors import PostgresFailed, RestoreRefused
-from failover_agent.restore import in_place, planner, targets, times
-from failover_agent.restore.plan import Refusal
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore import in_place, planner, targets, times
+from primacy.node.backup.restore.plan import Refusal
+from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import as_postgres
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, two_nodes, until

@@ -11,13 +11,13 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters.postgres.rebuild import executor
-from failover_agent.backup import markers, restore_check
-from failover_agent.backup.markers import RestoreMarkers
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.settings import Settings
 from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
-from failover_agent.restore import times
-from failover_agent.restore.new_cluster import NewCluster, Request
+from primacy.node.backup import markers, restore_check
+from primacy.node.backup.markers import RestoreMarkers
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore import times
+from primacy.node.backup.restore.new_cluster import NewCluster, Request
+from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER, archived_server, as_postgres
 from tests.contract.restore.failing_fetches import failing_fetches
 

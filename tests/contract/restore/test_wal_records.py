@@ -2,11 +2,11 @@
 
 import re
 
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.settings import Settings
 from failover_agent.core.replication import lsn
-from failover_agent.restore import times
-from failover_agent.restore.archived_wal import ArchivedWal
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore import times
+from primacy.node.backup.restore.archived_wal import ArchivedWal
+from primacy.node.backup.settings import Settings
 from tests.contract.archived_server import CLUSTER, archived_server, as_postgres
 
 DUMPED = re.compile(r"tx: +(\d+), lsn: (\S+), .*desc: (COMMIT|ABORT|PREPARE|RESTORE_POINT)\S* (.*)")

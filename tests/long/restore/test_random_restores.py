@@ -11,8 +11,8 @@ import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.errors import RestoreRefused
-from failover_agent.restore.new_cluster import NewCluster, Request
-from failover_agent.restore.targets import OPTIONS
+from primacy.node.backup.restore.new_cluster import NewCluster, Request
+from primacy.node.backup.restore.targets import OPTIONS
 from rehearsal.waiting import wait_for
 from tests.contract.archived_server import as_postgres
 from tests.contract.restore.failing_fetches import failing_fetches

@@ -11,9 +11,9 @@ import pytest
 from tests.unit.ec2_lab.s3_lab import S3Lab, fresh_s3
 from tests.unit.ec2_lab.test_api_rights import Node, allow
 
-from failover_agent.backup.named import MARK, NamedBackups
-from failover_agent.backup.storage import open_storage
 from failover_agent.errors import BackupFailed, ConfigRefused
+from primacy.node.backup.named import MARK, NamedBackups
+from primacy.node.backup.storage import open_storage
 
 BUCKET = "backups"
 LABEL = "20261224-160000F"

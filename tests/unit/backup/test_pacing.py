@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters import archive
-from failover_agent.backup.pacing import LEAST, MOST, BackupThrottle, Rounds
+from primacy.node.backup.pacing import LEAST, MOST, BackupThrottle, Rounds
 from rehearsal.waiting import wait_for
 
 

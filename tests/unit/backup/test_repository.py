@@ -8,14 +8,14 @@ import pytest
 import zstandard
 from tests.support.s3_listing import BACKUP_INFO, archive_of, served
 
-from failover_agent.adapters.aws.bucket import Bucket
-from failover_agent.backup.catalog import parse_backup_info
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.settings import Settings
-from failover_agent.backup.storage import LocalStorage
-from failover_agent.backup.wal_gaps import WalGap, is_on, name_of
 from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.errors import BackupFailed
+from primacy.node.backup.bucket import Bucket
+from primacy.node.backup.catalog import parse_backup_info
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.settings import Settings
+from primacy.node.backup.storage import LocalStorage
+from primacy.node.backup.wal_gaps import WalGap, is_on, name_of
 
 
 def local(place, files):

@@ -6,21 +6,21 @@ import random
 
 import pytest
 
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.checks import Check
-from failover_agent.backup.markers import Row, parse
-from failover_agent.backup.restore_check import (
+from failover_agent.errors import ProofRefused
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.checks import Check
+from primacy.node.backup.markers import Row, parse
+from primacy.node.backup.restore_check import (
     choose,
     differences,
     refuse_an_earlier_version,
     refuse_what_cannot_be_compared,
     span,
 )
-from failover_agent.backup.runner import faults_in
-from failover_agent.backup.schedule import is_to_be_read
-from failover_agent.backup.wal_gaps import Backup, Restorable, UnrecoverablePeriod, WalGap, name_of
-from failover_agent.backup.window import DAY_S, Window, parse_window
-from failover_agent.errors import ProofRefused
+from primacy.node.backup.runner import faults_in
+from primacy.node.backup.schedule import is_to_be_read
+from primacy.node.backup.wal_gaps import Backup, Restorable, UnrecoverablePeriod, WalGap, name_of
+from primacy.node.backup.window import DAY_S, Window, parse_window
 
 SEGMENT = 16 << 20
 FIRST = name_of(1, 2)

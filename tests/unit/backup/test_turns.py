@@ -15,17 +15,17 @@ from tests.unit.adapters.http.test_listeners import FakeAgent
 from failover_agent.adapters import archive
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
-from failover_agent.backup.__main__ import note, take_turn
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.checks import Check, Checks
-from failover_agent.backup.record import Record
-from failover_agent.backup.runner import BackupRunner, NotAllowed, Permission, label_zone
-from failover_agent.backup.settings import Settings
-from failover_agent.backup.wal_gaps import Backup, name_of
-from failover_agent.backup.window import Window
 from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication.history import gone_back_from
 from failover_agent.errors import LedgerFailed
+from primacy.node.backup.__main__ import note, take_turn
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.checks import Check, Checks
+from primacy.node.backup.record import Record
+from primacy.node.backup.runner import BackupRunner, NotAllowed, Permission, label_zone
+from primacy.node.backup.settings import Settings
+from primacy.node.backup.wal_gaps import Backup, name_of
+from primacy.node.backup.window import Window
 
 
 class Referee(FakeAgent):

@@ -8,7 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover_agent.backup.wal_gaps import (
+from failover_agent.core.backup.archive import TimelineHistory
+from primacy.node.backup.wal_gaps import (
     USUAL_SEGMENT,
     Backup,
     WalGap,
@@ -20,7 +21,6 @@ from failover_agent.backup.wal_gaps import (
     segment_bytes,
     wal_ranges,
 )
-from failover_agent.core.backup.archive import TimelineHistory
 
 FORK = 10 * USUAL_SEGMENT + 4096  # within segment 10
 ONE = TimelineHistory(1, ())

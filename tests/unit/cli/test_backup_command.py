@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from tests.support.one_agent import OneAgent
 
-from failover_agent.backup import settings
+from primacy.node.backup import settings
 
 
 @pytest.fixture

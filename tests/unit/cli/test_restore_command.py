@@ -13,10 +13,10 @@ from tests.support.archive_model import NOON_US, Model
 from tests.support.one_agent import OneAgent, one_agent
 
 from failover_agent.adapters.postgres.rebuild.executor import Executor
-from failover_agent.backup import settings
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.settings import Settings
-from failover_agent.restore import in_place
+from primacy.node.backup import settings
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore import in_place
+from primacy.node.backup.settings import Settings
 from primacy.node.ctl import restore
 
 TO = ("restore", "--to", "2026-12-24T12:00:06.654321Z")

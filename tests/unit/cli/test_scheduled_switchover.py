@@ -16,8 +16,8 @@ from tests.support.one_agent import OneAgent
 from failover_agent.core.model import Unknown
 from failover_agent.errors import AgentError, PeerRefused
 from failover_agent.monitor.scheduled import Scheduled
-from failover_agent.restore import times
 from primacy.node import schedule
+from primacy.node.backup.restore import times
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl import switchover
 from primacy.node.ctl.timer import run_if_due

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.wal_gaps import Backup, name_of
 from failover_agent.core.backup.archive import TimelineHistory
-from failover_agent.restore.clone_source import choose
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.restore.clone_source import choose
+from primacy.node.backup.wal_gaps import Backup, name_of
 
 SEGMENT = 16 << 20
 GB = 1_000_000_000

@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 from tests.support.archive_model import SEGMENT, US, Model, rows_of
 
-from failover_agent.backup.catalog import NamedBackup
 from failover_agent.core.backup.archive import TimelineHistory
-from failover_agent.restore.plan import DelayedStandby, Refusal
-from failover_agent.restore.planner import plan
-from failover_agent.restore.targets import OPTIONS, VARIABLES, Target
+from primacy.node.backup.catalog import NamedBackup
+from primacy.node.backup.restore.plan import DelayedStandby, Refusal
+from primacy.node.backup.restore.planner import plan
+from primacy.node.backup.restore.targets import OPTIONS, VARIABLES, Target
 
 
 @pytest.fixture

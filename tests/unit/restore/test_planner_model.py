@@ -6,8 +6,8 @@ from collections import Counter
 import pytest
 from tests.support.archive_model import NOON_US, Model, rows_of
 
-from failover_agent.restore.plan import Plan
-from failover_agent.restore.targets import Target
+from primacy.node.backup.restore.plan import Plan
+from primacy.node.backup.restore.targets import Target
 
 HISTORIES, TARGETS = 100, 30
 

@@ -3,8 +3,8 @@
 import pytest
 
 from failover_agent.errors import RestoreRefused
-from failover_agent.restore import targets, times
-from failover_agent.restore.targets import OPTIONS, Target
+from primacy.node.backup.restore import targets, times
+from primacy.node.backup.restore.targets import OPTIONS, Target
 
 NOW_US = 1_798_200_000_000_000  # 2026-12-25 12:00:00 UTC
 

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
 
-from failover_agent.backup import checks
-from failover_agent.backup.record import STATE_FILE, BackupState
 from failover_agent.monitor.alerts.conditions import Json
+from primacy.node.backup import checks
+from primacy.node.backup.record import STATE_FILE, BackupState
 
 TERM_FILE = "writer-term"  # failover-backup.path watches it
 

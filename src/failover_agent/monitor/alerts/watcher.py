@@ -14,7 +14,6 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from failover_agent.backup import settings as backup_settings
 from failover_agent.monitor import pair
 from failover_agent.monitor.alerts import (
     backups,
@@ -34,6 +33,7 @@ from failover_agent.monitor.alerts.tracking import Active
 from failover_agent.monitor.context import Monitor
 from primacy.common.files import write_durably
 from primacy.hosts.update import pending as updates
+from primacy.node.backup import settings as backup_settings
 
 T = TypeVar("T")
 

@@ -15,19 +15,19 @@ from rich.markup import escape
 from rich.table import Table
 
 from failover_agent import config as configuration
-from failover_agent.backup.checks import STALE_S
 from failover_agent.errors import AgentError, BackupElsewhere, SnapshotRefused
 from failover_agent.monitor import pair
-from failover_agent.restore.targets import BACKUP_NAME
+from primacy.node.backup.checks import STALE_S
+from primacy.node.backup.restore.targets import BACKUP_NAME
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import confirm, json_option, print_json, report_errors, stdout_console
 from primacy.node.ctl.table import in_bytes
 
 if TYPE_CHECKING:
-    from failover_agent.backup.checks import Check
-    from failover_agent.backup.named import NamedBackups
-    from failover_agent.backup.settings import Settings
-    from failover_agent.backup.wal_gaps import Backup, Restorable
+    from primacy.node.backup.checks import Check
+    from primacy.node.backup.named import NamedBackups
+    from primacy.node.backup.settings import Settings
+    from primacy.node.backup.wal_gaps import Backup, Restorable
 
 KINDS = {"full": "full", "incr": "incremental", "diff": "differential"}
 WIDTH = 100  # a backup's label is long, and people copy it
@@ -46,8 +46,8 @@ def backup() -> None:
 @report_errors
 def status(path: Path, usd_per_gib: float, as_json: bool) -> None:
     """Show the point-in-time recovery window, any WAL gaps, the storage cost and the next backup."""
-    from failover_agent.backup import settings
-    from failover_agent.backup.repository import Repository
+    from primacy.node.backup import settings
+    from primacy.node.backup.repository import Repository
 
     known = settings.load()
     repository = Repository(known)
@@ -180,8 +180,8 @@ def _unless_old(check: Mapping[str, Any], line: str) -> str:
 @report_errors
 def list_all(_path: Path, as_json: bool) -> None:
     """List the regular backups, and the named backups that are kept until you delete them."""
-    from failover_agent.backup import settings
-    from failover_agent.backup.repository import Repository
+    from primacy.node.backup import settings
+    from primacy.node.backup.repository import Repository
 
     known = settings.load()
     backups = [_plain(b) for b in Repository(known).look(whole=False).all_backups()]
@@ -211,8 +211,8 @@ def list_all(_path: Path, as_json: bool) -> None:
 @report_errors
 def create(path: Path, name: str | None, hurry: bool, as_json: bool) -> None:
     """Take an incremental backup, or with NAME a full one that is kept until deleted. Run on the primary."""
-    from failover_agent.backup.repository import Repository
-    from failover_agent.backup.runner import BackupRunner, NotAllowed, Permission
+    from primacy.node.backup.repository import Repository
+    from primacy.node.backup.runner import BackupRunner, NotAllowed, Permission
 
     words = f"create {_checked(name)}" if name else "create"
     known = _settings_of_primary(path, words)
@@ -265,7 +265,7 @@ def delete(path: Path, name: str, yes: bool, as_json: bool) -> None:
 def _settings_of_primary(path: Path, words: str) -> Settings:
     """Load the backup settings. On a standby, raises BackupElsewhere with the command for the primary."""
     from failover_agent.adapters import archive
-    from failover_agent.backup import settings
+    from primacy.node.backup import settings
     from primacy.node.control_client import ControlClient
 
     known = settings.load()
@@ -289,7 +289,7 @@ def _elsewhere(why: str, primary: str, words: str) -> BackupElsewhere:
 
 
 def _snapshots(known: Settings) -> NamedBackups:
-    from failover_agent.backup.repository import Repository
+    from primacy.node.backup.repository import Repository
 
     return Repository(known).named
 

@@ -17,15 +17,15 @@ from failover_agent import config as configuration
 from failover_agent.core.backup.restoring import forward_command
 from failover_agent.core.replication import lsn
 from failover_agent.errors import AgentError, BackupElsewhere, NoAgent, RestoreFailed, RestoreRefused
-from failover_agent.restore import targets, times
+from primacy.node.backup.restore import targets, times
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
 from primacy.node.ctl.table import in_bytes
 
 if TYPE_CHECKING:
-    from failover_agent.backup.settings import Settings
-    from failover_agent.restore.plan import DelayedStandby, Plan
+    from primacy.node.backup.restore.plan import DelayedStandby, Plan
+    from primacy.node.backup.settings import Settings
 
 LOOK_S = 1.0
 SILENT_S = 120.0  # how long a restarting agent may be unreachable
@@ -64,7 +64,7 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     Run on the primary. Clients are locked out until the restored data is verified. If the restore fails, a
     standby takes over with the old data. The last line is the command that rolls the cluster forward again.
     """
-    from failover_agent.restore import in_place
+    from primacy.node.backup.restore import in_place
 
     typed = {name.removeprefix("to_"): value for name, value in options.items() if name.startswith("to_")}
     if not any(typed.values()):
@@ -101,7 +101,7 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
 
 def _delayed_standbys(control: ControlClient, cluster: Mapping[str, Any]) -> Iterator[DelayedStandby]:
     """Yield the delayed standbys. An unreachable one is skipped with a warning, since a backup works too."""
-    from failover_agent.restore.plan import DelayedStandby
+    from primacy.node.backup.restore.plan import DelayedStandby
 
     if (order := cluster.get("restore")) and order["step"] not in OVER:
         return
@@ -116,7 +116,7 @@ def _delayed_standbys(control: ControlClient, cluster: Mapping[str, Any]) -> Ite
 
 
 def _told(plan: Plan, now_us: int) -> dict[str, Any]:
-    from failover_agent.backup.wal_gaps import Backup
+    from primacy.node.backup.wal_gaps import Backup
 
     told: dict[str, Any] = {
         "to": times.show(plan.until_us()),
@@ -175,7 +175,7 @@ def _finish(ended: Mapping[str, Any], told: Mapping[str, Any], as_json: bool) ->
 
 def _settings(path: Path, cluster: Mapping[str, Any], words: str) -> Settings:
     """Load the backup settings. On a standby, raises BackupElsewhere with the command for the primary."""
-    from failover_agent.backup import settings
+    from primacy.node.backup import settings
 
     known, me = settings.load(), configuration.load(path).node
     if cluster.get("holder") not in (me, "", None):

@@ -11,8 +11,8 @@ import click
 
 from failover_agent.errors import ScheduleRefused
 from failover_agent.monitor import pair
-from failover_agent.restore import times
 from primacy.node import schedule
+from primacy.node.backup.restore import times
 from primacy.node.control_client import ANOTHER_RELEASE, ControlClient, Refused
 from primacy.node.ctl.control import control_client, lease_store
 from primacy.node.ctl.orders import operator, reason_option

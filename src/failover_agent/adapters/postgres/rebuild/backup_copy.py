@@ -31,7 +31,7 @@ from primacy.common import files, programs
 
 ASK_PRIMARY_S = 10
 CHOOSE_S = 60.0  # S3 may stall; after this long, the primary is copied instead
-CHOOSE = (sys.executable, "-m", "failover_agent.restore.clone_source")
+CHOOSE = (sys.executable, "-m", "primacy.node.backup.restore.clone_source")
 _ABOUT_PRIMARY = """
 SELECT pg_walfile_name(pg_current_wal_insert_lsn()), pg_current_wal_insert_lsn()::text,
  (SELECT coalesce(json_object_agg(oid, pg_tablespace_location(oid)), '{}') FROM pg_tablespace

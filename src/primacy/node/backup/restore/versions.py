@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from failover_agent.backup import wal_gaps
-from failover_agent.backup.catalog import Catalog, NamedBackup
 from failover_agent.errors import RestoreRefused
-from failover_agent.restore import planner
-from failover_agent.restore.archived_wal import ArchivedWal, Reader
-from failover_agent.restore.plan import DelayedStandby, Plan, Refusal
-from failover_agent.restore.targets import Target
-from failover_agent.restore.times import from_seconds, show
+from primacy.node.backup import wal_gaps
+from primacy.node.backup.catalog import Catalog, NamedBackup
+from primacy.node.backup.restore import planner
+from primacy.node.backup.restore.archived_wal import ArchivedWal, Reader
+from primacy.node.backup.restore.plan import DelayedStandby, Plan, Refusal
+from primacy.node.backup.restore.targets import Target
+from primacy.node.backup.restore.times import from_seconds, show
 
 
 def candidates(catalog: Catalog, target: Target) -> Sequence[Catalog]:

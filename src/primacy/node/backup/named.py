@@ -13,8 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from failover_agent.backup.catalog import NamedBackup, parse_backup_info
-from failover_agent.backup.storage import Storage
+from primacy.node.backup.catalog import NamedBackup, parse_backup_info
+from primacy.node.backup.storage import Storage
 
 AT_ONCE = 8
 MARK = "snapshot.json"  # written last: a copy without it is incomplete

@@ -13,16 +13,16 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from failover_agent.adapters.aws.bucket import Bucket, region_of
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.settings import Settings
-from failover_agent.backup.wal_gaps import Backup
 from failover_agent.errors import RestoreRefused
-from failover_agent.restore import planner, targets, times, versions
-from failover_agent.restore.archived_wal import Reader
-from failover_agent.restore.plan import Plan, Refusal
-from failover_agent.restore.wal_records import Record
+from primacy.node.backup.bucket import Bucket, region_of
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore import planner, targets, times, versions
+from primacy.node.backup.restore.archived_wal import Reader
+from primacy.node.backup.restore.plan import Plan, Refusal
+from primacy.node.backup.restore.wal_records import Record
+from primacy.node.backup.settings import Settings
+from primacy.node.backup.wal_gaps import Backup
 
 ROOT = "/primacy"
 READ_SEGMENTS = 200

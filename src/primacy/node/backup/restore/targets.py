@@ -9,7 +9,7 @@ from typing import Literal
 
 from failover_agent.core.replication import lsn
 from failover_agent.errors import RestoreRefused
-from failover_agent.restore import times
+from primacy.node.backup.restore import times
 
 Kind = Literal["time", "name", "xid", "lsn", "backup", "latest"]
 

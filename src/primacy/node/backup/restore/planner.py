@@ -11,15 +11,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from failover_agent.backup import wal_gaps
-from failover_agent.backup.catalog import Catalog, NamedBackup
-from failover_agent.backup.wal_gaps import Backup
 from failover_agent.core.replication import lsn
-from failover_agent.restore.archived_wal import ArchivedWal, Reader
-from failover_agent.restore.plan import DelayedStandby, Plan, Refusal, Where
-from failover_agent.restore.targets import Target
-from failover_agent.restore.times import US, from_seconds, show
-from failover_agent.restore.wal_records import BACKUP_END_BYTES, Record, start_of
+from primacy.node.backup import wal_gaps
+from primacy.node.backup.catalog import Catalog, NamedBackup
+from primacy.node.backup.restore.archived_wal import ArchivedWal, Reader
+from primacy.node.backup.restore.plan import DelayedStandby, Plan, Refusal, Where
+from primacy.node.backup.restore.targets import Target
+from primacy.node.backup.restore.times import US, from_seconds, show
+from primacy.node.backup.restore.wal_records import BACKUP_END_BYTES, Record, start_of
+from primacy.node.backup.wal_gaps import Backup
 
 
 @dataclass(frozen=True, slots=True)

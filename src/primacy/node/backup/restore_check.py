@@ -6,11 +6,11 @@ import random
 from collections.abc import Callable, Sequence
 from math import ceil, floor
 
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.markers import Row
-from failover_agent.backup.wal_gaps import Restorable
 from failover_agent.errors import ProofRefused
-from failover_agent.restore import times
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.markers import Row
+from primacy.node.backup.restore import times
+from primacy.node.backup.wal_gaps import Restorable
 
 DRAWS = 20
 

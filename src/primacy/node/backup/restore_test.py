@@ -9,16 +9,16 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
-from failover_agent.backup import checks, markers, restore_check
-from failover_agent.backup.checks import Check
-from failover_agent.backup.markers import RestoreMarkers
-from failover_agent.backup.record import Record
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.runner import Permission
-from failover_agent.backup.settings import Settings
-from failover_agent.restore import planner, targets, times
-from failover_agent.restore.plan import Plan
-from failover_agent.restore.targets import Target
+from primacy.node.backup import checks, markers, restore_check
+from primacy.node.backup.checks import Check
+from primacy.node.backup.markers import RestoreMarkers
+from primacy.node.backup.record import Record
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore import planner, targets, times
+from primacy.node.backup.restore.plan import Plan
+from primacy.node.backup.restore.targets import Target
+from primacy.node.backup.runner import Permission
+from primacy.node.backup.settings import Settings
 
 
 def begin(known: Settings, typed: str) -> Mapping[str, str]:

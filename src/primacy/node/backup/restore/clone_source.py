@@ -13,13 +13,13 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from failover_agent.backup import settings
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.wal_gaps import Backup
 from failover_agent.errors import AgentError
-from failover_agent.restore import planner
-from failover_agent.restore.plan import backup_takes_s
+from primacy.node.backup import settings
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore import planner
+from primacy.node.backup.restore.plan import backup_takes_s
+from primacy.node.backup.wal_gaps import Backup
 
 PRIMARY_BYTES_PER_S = 40e6  # what the volume of a busy primary has left for a copy
 

@@ -58,7 +58,7 @@ def open_storage(config: Path) -> tuple[Storage, Path]:
         root = Path(options["repo1-path"])
         if options.get("repo1-type") != "s3":
             return LocalStorage(), root
-        from failover_agent.adapters.aws.bucket import Bucket  # botocore takes long to import
+        from primacy.node.backup.bucket import Bucket  # botocore takes long to import
 
         return Bucket(
             options["repo1-s3-bucket"],

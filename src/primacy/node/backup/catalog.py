@@ -9,12 +9,12 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import inf
 
-from failover_agent.backup import schedule, wal_gaps
-from failover_agent.backup.wal_gaps import USUAL_SEGMENT, Backup, WalGap
-from failover_agent.backup.window import Window
 from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication import lsn
 from failover_agent.errors import RestoreRefused
+from primacy.node.backup import schedule, wal_gaps
+from primacy.node.backup.wal_gaps import USUAL_SEGMENT, Backup, WalGap
+from primacy.node.backup.window import Window
 
 # Before a cluster's first term, it has no backups or the partner has never written.
 FIRST_TERMS = 2

@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from failover_agent.backup.settings import Settings
 from failover_agent.core.replication import lsn
 from failover_agent.errors import LedgerFailed
 from primacy.common import programs, session_options
+from primacy.node.backup.settings import Settings
 
 SQL_S = 30.0
 SESSION = session_options.options(

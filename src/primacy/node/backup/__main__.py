@@ -11,15 +11,15 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from failover_agent.backup import checks, major_upgrade, restore_test, schedule, settings, stanza
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.checks import Check, Checks
-from failover_agent.backup.markers import RestoreMarkers
-from failover_agent.backup.record import Record
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.runner import BackupRunner, NoLongerPrimary, NotAllowed, Permission
-from failover_agent.backup.settings import Settings
 from failover_agent.errors import AgentError, BackupRuns
+from primacy.node.backup import checks, major_upgrade, restore_test, schedule, settings, stanza
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.checks import Check, Checks
+from primacy.node.backup.markers import RestoreMarkers
+from primacy.node.backup.record import Record
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.runner import BackupRunner, NoLongerPrimary, NotAllowed, Permission
+from primacy.node.backup.settings import Settings
 
 LOOK_S = 300.0  # as often as the timer
 

@@ -6,8 +6,8 @@ import json
 from dataclasses import dataclass, fields
 from pathlib import Path
 
-from failover_agent.backup.window import Window, parse_window
 from failover_agent.errors import BackupsOff, ConfigRefused
+from primacy.node.backup.window import Window, parse_window
 
 PATH = Path("/etc/primacy/backup.json")
 

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 from failover_agent.errors import AgentError
-from failover_agent.restore.new_cluster import NewCluster, Request
+from primacy.node.backup.restore.new_cluster import NewCluster, Request
 
 if __name__ == "__main__":
     request = Path(sys.argv[1])

@@ -11,14 +11,14 @@ from pathlib import Path
 from typing import Any
 
 from failover_agent.adapters.postgres.rebuild.executor import Executor
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.runner import SESSION, BackupRunner, NotAllowed, Permission
-from failover_agent.backup.settings import Settings
 from failover_agent.core.backup.restoring import from_plain
 from failover_agent.errors import RestoreRefused
-from failover_agent.restore import planner, targets, versions
-from failover_agent.restore.plan import DelayedStandby, Plan, Refusal
 from primacy.common import programs
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore import planner, targets, versions
+from primacy.node.backup.restore.plan import DelayedStandby, Plan, Refusal
+from primacy.node.backup.runner import SESSION, BackupRunner, NotAllowed, Permission
+from primacy.node.backup.settings import Settings
 
 TELL_S, SQL_S, FIND_S = 5.0, 30.0, 3600.0
 SHOWN = 10

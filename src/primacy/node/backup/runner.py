@@ -19,12 +19,12 @@ from pathlib import Path
 
 from failover_agent.adapters import archive
 from failover_agent.adapters.linux.systemd import SystemdUnit, looks
-from failover_agent.backup.pacing import BackupThrottle
-from failover_agent.backup.schedule import CURED_BY_A_FULL_ONE
-from failover_agent.backup.settings import Settings
-from failover_agent.backup.wal_gaps import Backup
 from failover_agent.errors import BackupFailed, BackupRuns
 from primacy.common import programs, session_options
+from primacy.node.backup.pacing import BackupThrottle
+from primacy.node.backup.schedule import CURED_BY_A_FULL_ONE
+from primacy.node.backup.settings import Settings
+from primacy.node.backup.wal_gaps import Backup
 
 CHECKPOINT_S = 1800.0
 SQL_S = 60.0

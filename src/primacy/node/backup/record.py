@@ -8,11 +8,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
-from failover_agent.backup import checks
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.checks import Checks
-from failover_agent.backup.schedule import rest_s
-from failover_agent.backup.wal_gaps import Backup, is_on
+from primacy.node.backup import checks
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.checks import Checks
+from primacy.node.backup.schedule import rest_s
+from primacy.node.backup.wal_gaps import Backup, is_on
 
 STATE_FILE = "state.json"
 RECENT = 40  # backups: ten days' worth

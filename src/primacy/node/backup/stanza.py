@@ -22,14 +22,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from failover_agent.adapters.archive import UPGRADED_FROM
-from failover_agent.backup import settings, wal_gaps
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.settings import Settings
 from failover_agent.core.backup.archive import Unarchived, is_segment
 from failover_agent.core.replication.history import parse_history
 from failover_agent.errors import AgentError, BackupFailed
-from failover_agent.restore import wal_records
+from primacy.node.backup import settings, wal_gaps
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore import wal_records
+from primacy.node.backup.settings import Settings
 
 COMMAND_S = 300.0
 DUPLICATE = 45  # pgBackRest's exit status if the archive has other content under that name

@@ -24,15 +24,15 @@ from psycopg import conninfo, sql
 
 from failover_agent.adapters.postgres.data_dir import on_disk, timelines
 from failover_agent.adapters.postgres.rebuild.executor import Executor, Position
-from failover_agent.backup import markers
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.settings import Settings
 from failover_agent.core.backup.restoring import Restoring
 from failover_agent.errors import PostgresFailed, RestoreFailed, RestoreRefused
-from failover_agent.restore import planner, targets, times, versions
-from failover_agent.restore.plan import Refusal
 from primacy.common import files, programs, session_options
+from primacy.node.backup import markers
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.restore import planner, targets, times, versions
+from primacy.node.backup.restore.plan import Refusal
+from primacy.node.backup.settings import Settings
 
 ATTEMPTS = 3
 STOP_S, TELL_S = 3600, 30.0

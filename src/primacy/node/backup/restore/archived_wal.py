@@ -6,11 +6,11 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import groupby
 
-from failover_agent.backup import wal_gaps
-from failover_agent.backup.catalog import Catalog
-from failover_agent.backup.wal_gaps import Backup
 from failover_agent.core.backup.archive import TimelineHistory
-from failover_agent.restore.wal_records import Record
+from primacy.node.backup import wal_gaps
+from primacy.node.backup.catalog import Catalog
+from primacy.node.backup.restore.wal_records import Record
+from primacy.node.backup.wal_gaps import Backup
 
 # Returns the records that begin in the first of these consecutive segments (`wal_records.read`).
 Reader = Callable[[Iterator[str]], Sequence[Record]]

@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
-from failover_agent.backup import settings, stanza
-from failover_agent.backup.record import Record
-from failover_agent.backup.repository import Repository
-from failover_agent.backup.runner import BackupRunner, NotAllowed, Permission
-from failover_agent.backup.settings import Settings
 from failover_agent.errors import BackupElsewhere, BackupFailed, BackupRuns, BackupsOff
+from primacy.node.backup import settings, stanza
+from primacy.node.backup.record import Record
+from primacy.node.backup.repository import Repository
+from primacy.node.backup.runner import BackupRunner, NotAllowed, Permission
+from primacy.node.backup.settings import Settings
 
 AGAIN_S = 5.0  # while another backup runs
 

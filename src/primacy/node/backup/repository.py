@@ -13,18 +13,18 @@ from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 
-from failover_agent.backup import checks, wal_gaps
-from failover_agent.backup.catalog import BackupInfo, Catalog, parse_backup_info
-from failover_agent.backup.checks import Check, Checks
-from failover_agent.backup.named import NamedBackups
-from failover_agent.backup.settings import Settings
-from failover_agent.backup.storage import Storage, open_storage
-from failover_agent.backup.wal_gaps import Restorable
 from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication.history import gone_back_from, parse_history, restored_timeline
 from failover_agent.errors import BackupFailed
-from failover_agent.restore import wal_records
-from failover_agent.restore.archived_wal import ArchivedWal, Reader
+from primacy.node.backup import checks, wal_gaps
+from primacy.node.backup.catalog import BackupInfo, Catalog, parse_backup_info
+from primacy.node.backup.checks import Check, Checks
+from primacy.node.backup.named import NamedBackups
+from primacy.node.backup.restore import wal_records
+from primacy.node.backup.restore.archived_wal import ArchivedWal, Reader
+from primacy.node.backup.settings import Settings
+from primacy.node.backup.storage import Storage, open_storage
+from primacy.node.backup.wal_gaps import Restorable
 
 AT_ONCE = 16  # requests
 _SEGMENT = re.compile(r"([0-9A-F]{24})-[0-9a-f]{40}(?:\.(?:gz|zst))?")

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from failover_agent.backup.wal_gaps import Backup
 from failover_agent.errors import RestoreRefused
-from failover_agent.restore.targets import Target
-from failover_agent.restore.times import show
+from primacy.node.backup.restore.targets import Target
+from primacy.node.backup.restore.times import show
+from primacy.node.backup.wal_gaps import Backup
 
 # For estimates only; measured with data that compresses well.
 START_S, COPIED_BYTES_PER_S, SEGMENT_S, STANDBY_BYTES_PER_S = 15.0, 60e6, 0.6, 30e6
