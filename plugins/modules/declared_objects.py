@@ -81,7 +81,7 @@ GROUPS = """
 SELECT g.rolname, b.rolname FROM pg_auth_members m JOIN pg_roles g ON g.oid = m.roleid
   JOIN pg_roles b ON b.oid = m.grantor WHERE m.member = %s::regrole
 """
-# The login roles that failover_agent.rotation has created, by their comment.
+# The login roles that primacy.node.rotation has created, by their comment.
 LOGINS = """
 SELECT rolname, rolcanlogin FROM pg_roles
  WHERE starts_with(shobj_description(oid, 'pg_authid'), 'Primacy rotates this login of the role ') ORDER BY 1

@@ -6,8 +6,8 @@ import os
 
 import pytest
 
-from failover_agent.prewarm import blocks
-from failover_agent.prewarm.blocks import BLOCK_BYTES, Segment
+from primacy.node.prewarm import blocks
+from primacy.node.prewarm.blocks import BLOCK_BYTES, Segment
 
 LIST = b"<<4>>\n5,1663,100,0,2\n5,1663,100,0,0\n5,1663,100,0,131073\n0,1664,1262,2,0\n../x,1,1,0,0\n5,1663,10"
 

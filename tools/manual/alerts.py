@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from failover_agent.monitor.alerts import thresholds
-from failover_agent.monitor.alerts.table import ALERTS
 from manual.prometheus import OUTSIDE
 from manual.table import table
+from primacy.node.monitor.alerts import thresholds
+from primacy.node.monitor.alerts.table import ALERTS
 
 PAGE = """\
 # Alerts

@@ -10,16 +10,16 @@ from pathlib import Path
 from prometheus_client import core
 from prometheus_client.parser import text_string_to_metric_families
 
-from failover_agent import monitor
 from failover_agent.adapters.http import metrics
 from failover_agent.core.backup.archiving import Archiving
 from failover_agent.core.model import NodeReport, Server, ServerState, SyncProgress
-from failover_agent.monitor.alerts import metrics as joined
-from failover_agent.monitor.alerts import partner
 from manual.table import table
 from primacy.hosts.pool_watch import waiting
 from primacy.hosts.update import pending as updates
+from primacy.node import monitor
 from primacy.node.backup import record
+from primacy.node.monitor.alerts import metrics as joined
+from primacy.node.monitor.alerts import partner
 
 PAGE = """\
 # Metrics

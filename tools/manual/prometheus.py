@@ -11,7 +11,7 @@ from typing import Literal
 
 import yaml
 
-from failover_agent.monitor.alerts.table import ALERTS, RUNBOOK, Alert
+from primacy.node.monitor.alerts.table import ALERTS, RUNBOOK, Alert
 
 HEAD = """\
 ---

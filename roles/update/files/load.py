@@ -5,7 +5,7 @@ import sys
 import types
 
 sent = json.load(sys.stdin)
-for name in ("failover_agent", "failover_agent.monitor", "primacy.hosts"):
+for name in ("failover_agent", "primacy.node.monitor", "primacy.hosts"):
     sys.modules[name] = types.ModuleType(name)
 for name, source in zip(sent["modules"], sent["sources"], strict=True):
     package, _, short = name.rpartition(".")

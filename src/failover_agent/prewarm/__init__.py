@@ -1,1 +1,1 @@
-"""Keeps the pages that the primary has in shared buffers in each standby's page cache."""
+"""Released entry points of programs in `primacy`."""

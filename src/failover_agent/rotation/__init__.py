@@ -1,1 +1,1 @@
-"""Rotates application passwords between two login roles. A timer runs it, outside the agent's process."""
+"""Released entry points of programs in `primacy`."""

@@ -1,6 +1,6 @@
 """The mark of a node whose data differs, and the request to check it after a rewind (S12).
 
-The comparison itself runs in another process: see `failover_agent.verify`.
+The comparison itself runs in another process: see `primacy.node.verify`.
 """
 
 from __future__ import annotations

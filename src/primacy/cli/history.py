@@ -55,8 +55,8 @@ def history(
     from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
     from failover_agent.core.lease.turns import partition_key
     from failover_agent.errors import AgentError
-    from failover_agent.monitor.history.changes import read_changes
-    from failover_agent.monitor.history.text import as_text
+    from primacy.node.monitor.history.changes import read_changes
+    from primacy.node.monitor.history.text import as_text
 
     if not (name and region):
         try:

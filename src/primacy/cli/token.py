@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import click
 
-from failover_agent.iam_login import MAX_AGE_S, audience
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
+from primacy.node.iam_login import MAX_AGE_S, audience
 
 CHECK = "Check your AWS credentials, and that you can reach STS in that region."
 HINTS = {

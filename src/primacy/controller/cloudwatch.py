@@ -18,8 +18,8 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
-from failover_agent.monitor.cloudwatch import names
 from primacy.controller.cloudwatch_layout import ALARMS, alarm_name, alarms, dashboard, is_dashboard_of
+from primacy.node.monitor.cloudwatch import names
 from primacy.ownership.guard import Taken, is_ours, refuse_foreign
 from primacy.ownership.rule import Owner, Resource, tag_list, tags_from
 

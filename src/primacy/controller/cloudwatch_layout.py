@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from failover_agent.monitor.cloudwatch import names
+from primacy.node.monitor.cloudwatch import names
 
 Json = dict[str, Any]
 GRID_WIDTH, GRAPH_WIDTH = 24, 8

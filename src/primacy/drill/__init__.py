@@ -1,1 +1,1 @@
-"""`primacy drill`: starts a drill on the nodes (`failover_agent.drill`), and follows it."""
+"""`primacy drill`: starts a drill on the nodes (`primacy.node.drill`), and follows it."""

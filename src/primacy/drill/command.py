@@ -18,7 +18,7 @@ from primacy.cli.errors import Failure
 from primacy.cli.text import printable
 from primacy.drill import remote
 
-# As in failover_agent.drill.plan, which is too slow to import for --help and completion.
+# As in primacy.node.drill.plan, which is too slow to import for --help and completion.
 KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent", "region")
 
 
@@ -125,7 +125,7 @@ def _list(found: Mapping[str, Any], as_json: bool) -> None:
 
 
 def _render(report: Mapping[str, Any], as_json: bool) -> str:
-    from failover_agent.drill.report import text
+    from primacy.node.drill.report import text
 
     return json.dumps(report, indent=2) if as_json else "\n".join(map(printable, text(report).split("\n")))
 

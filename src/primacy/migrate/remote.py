@@ -1,4 +1,4 @@
-"""Calls `failover_agent.migration` on the target's primary, whichever node that is at the time."""
+"""Calls `primacy.node.migrate` on the target's primary, whichever node that is at the time."""
 
 from __future__ import annotations
 

@@ -15,9 +15,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from failover_agent.monitor import pair
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure, NoMonitor, Unreachable
+from primacy.node.monitor import pair
 
 GROUPINGS = ("wait", "statement", "user", "host", "database", "application")
 RANGES_S = (300, 900, 3600, 21600, 86400, 604800)

@@ -9,7 +9,7 @@ from typing import Any
 
 from botocore.exceptions import ClientError
 
-from failover_agent.adapters.aws.volumes import TOO_EARLY
+from primacy.node.storage.volumes import TOO_EARLY
 from primacy.verify_account import connection_reset, volume_growth
 from primacy.verify_account.stage import Stage, wait
 

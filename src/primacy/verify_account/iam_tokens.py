@@ -12,9 +12,9 @@ from typing import Any
 import jwt
 from botocore.exceptions import ClientError
 
-from failover_agent.iam_login import MAX_AGE_S, audience, keys, tokens
-from failover_agent.iam_login.settings import Settings
 from primacy.controller.iam_issuers import ENABLE, own_issuer
+from primacy.node.iam_login import MAX_AGE_S, audience, keys, tokens
+from primacy.node.iam_login.settings import Settings
 from primacy.ownership.rule import Tags, tag_list, tags_from
 from primacy.verify_account import names
 from primacy.verify_account.behaviours import result

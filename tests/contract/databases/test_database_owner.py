@@ -13,9 +13,6 @@ import yaml
 
 from failover_agent.adapters.postgres.access import session
 from failover_agent.errors import LedgerFailed, RestoreFailed
-from failover_agent.migration.server import Server as Migrated
-from failover_agent.rotation import logins
-from failover_agent.rotation.settings import Settings as RotationSettings
 from primacy.cli.bundle import collect
 from primacy.hosts import plain_server
 from primacy.migrate import generations
@@ -24,6 +21,9 @@ from primacy.node.backup.restore import in_place
 from primacy.node.backup.restore.new_cluster import NewCluster, Request
 from primacy.node.backup.runner import BackupRunner
 from primacy.node.backup.settings import Settings
+from primacy.node.migrate.server import Server as Migrated
+from primacy.node.rotation import logins
+from primacy.node.rotation.settings import Settings as RotationSettings
 from tests.contract.archived_server import CLUSTER
 from tests.contract.databases.owned_server import Owned, owned, planted, task
 from tests.support.postgres_plan import PLAN

@@ -20,14 +20,14 @@ from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild import space
 from failover_agent.adapters.probes.commits import _SAMPLE
 from failover_agent.adapters.probes.sessions import SessionProbe
-from failover_agent.drill import node, writer
-from failover_agent.monitor import context
-from failover_agent.prewarm import __main__ as prewarm
-from failover_agent.rotation import logins
-from failover_agent.rotation.settings import Role, Settings
-from failover_agent.upgrade import extensions
 from primacy.common import session_options
 from primacy.node.ctl.doctor import unprotected_commits
+from primacy.node.drill import node, writer
+from primacy.node.monitor import context
+from primacy.node.prewarm import __main__ as prewarm
+from primacy.node.rotation import logins
+from primacy.node.rotation.settings import Role, Settings
+from primacy.node.upgrade import extensions
 from tests.contract.databases.owned_server import Owned, owned, planted
 from tests.contract.logins.test_ldap_sync import LIBRARIES
 from tests.contract.postgres_nodes import until

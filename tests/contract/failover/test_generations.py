@@ -19,9 +19,9 @@ import yaml
 
 from failover_agent import config
 from failover_agent.adapters.http.peers import client_context
-from failover_agent.migration.errors import MigrationFailed
-from failover_agent.migration.generations import SOCKET, gates
 from primacy.node.control_client import ControlClient, Refused
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.generations import SOCKET, gates
 from tests.contract.failover.test_agents import World, world
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import MEMBERS, USER, Node, until

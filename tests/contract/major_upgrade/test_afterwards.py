@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.upgrade import afterwards
-from failover_agent.upgrade.finish import Finish
+from primacy.node.upgrade import afterwards
+from primacy.node.upgrade.finish import Finish
 from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node
 from tests.contract.major_upgrade.test_checks import (
     SUBSCRIBE,

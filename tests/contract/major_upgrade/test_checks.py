@@ -16,12 +16,12 @@ from typing import Any
 import pytest
 
 from failover_agent.adapters.linux.systemd import looks
-from failover_agent.upgrade import catalogs, target
-from failover_agent.upgrade.check import Check, expected_downtime_s
-from failover_agent.upgrade.rehearsal import Rehearsal
-from failover_agent.upgrade.scratch import Scratch
-from failover_agent.upgrade.target import Target
 from primacy.node.backup import settings as backup_settings
+from primacy.node.upgrade import catalogs, target
+from primacy.node.upgrade.check import Check, expected_downtime_s
+from primacy.node.upgrade.rehearsal import Rehearsal
+from primacy.node.upgrade.scratch import Scratch
+from primacy.node.upgrade.target import Target
 from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]

@@ -16,8 +16,8 @@ import pytest
 
 from failover_agent.adapters.postgres.upgrade import prepare
 from failover_agent.errors import BackupElsewhere, BackupFailed
-from failover_agent.upgrade import extensions, target
-from failover_agent.upgrade.finish import Finish
+from primacy.node.upgrade import extensions, target
+from primacy.node.upgrade.finish import Finish
 from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node
 from tests.contract.major_upgrade.test_checks import check, refusals, target_of, value
 from tests.unit.test_config import GOOD

@@ -6,8 +6,8 @@ import os
 
 import pytest
 
-from failover_agent.upgrade.finish import Finish
-from failover_agent.verify import indexes
+from primacy.node.upgrade.finish import Finish
+from primacy.node.verify import indexes
 from tests.contract.databases.owned_server import OBJECTS, SETTINGS
 from tests.contract.major_upgrade.linked_nodes import create, node
 from tests.contract.major_upgrade.test_checks import check, refusals, target_of

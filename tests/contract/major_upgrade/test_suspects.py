@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from failover_agent.upgrade import indexes, probes, suspects, target
-from failover_agent.upgrade.finish import Finish
+from primacy.node.upgrade import indexes, probes, suspects, target
+from primacy.node.upgrade.finish import Finish
 from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node
 from tests.contract.major_upgrade.test_checks import Report, check, objects, refusals, target_of, value
 from tests.contract.major_upgrade.test_finish import upgrade

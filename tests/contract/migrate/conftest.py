@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.migration import replication
+from primacy.node.migrate import replication
 
 from .servers import APP, LEDGER, MOVER, Move, Postgres
 

@@ -18,11 +18,11 @@ from psycopg.conninfo import make_conninfo
 
 from failover_agent import killpoints
 from failover_agent.adapters.linux.systemd import looks
-from failover_agent.migration import commands
-from failover_agent.migration.errors import MigrationFailed
-from failover_agent.migration.service import Service
-from failover_agent.migration.state import Options
-from failover_agent.migration.work import Node
+from primacy.node.migrate import commands
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.service import Service
+from primacy.node.migrate.state import Options
+from primacy.node.migrate.work import Node
 from tests.support.postgres_versions import bin_dir
 
 PATIENCE_S = 60

@@ -8,9 +8,9 @@ import time
 
 import pytest
 
-from failover_agent.migration import discarding
-from failover_agent.migration.state import Store
-from failover_agent.migration.work import Work
+from primacy.node.migrate import discarding
+from primacy.node.migrate.state import Store
+from primacy.node.migrate.work import Work
 
 from .servers import Clients
 

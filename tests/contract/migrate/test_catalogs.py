@@ -7,9 +7,9 @@ from contextlib import closing
 
 import pytest
 
-from failover_agent.migration import check_objects
-from failover_agent.migration.definitions import catalogs, differences, reading
-from failover_agent.migration.server import Server
+from primacy.node.migrate import check_objects
+from primacy.node.migrate.definitions import catalogs, differences, reading
+from primacy.node.migrate.server import Server
 
 from .schemas import EVERY_KIND
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from failover_agent.migration import commands
-from failover_agent.migration.errors import MigrationFailed
-from failover_agent.migration.state import Options
+from primacy.node.migrate import commands
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.state import Options
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

@@ -6,11 +6,11 @@ from contextlib import closing
 
 import pytest
 
-from failover_agent.migration import clients
-from failover_agent.migration.errors import MigrationFailed
-from failover_agent.migration.replication import MARKER, Subscription
-from failover_agent.migration.state import Store
-from failover_agent.migration.work import Work
+from primacy.node.migrate import clients
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.replication import MARKER, Subscription
+from primacy.node.migrate.state import Store
+from primacy.node.migrate.work import Work
 
 from .servers import Clients, until
 

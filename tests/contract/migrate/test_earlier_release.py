@@ -14,7 +14,7 @@ ROOT = Path(__file__).parents[3]
 BEGIN = """
 import sys, threading, time
 from pathlib import Path
-from failover_agent.migration import commands, service, state, work
+from primacy.node.migrate import commands, service, state, work
 local, programs, data, address, source = sys.argv[1:]
 node = work.Node(local, Path(programs), Path(data), Path(data), Path(data), lambda _: address, None)
 assert commands.start(node, state.Options(source, freeze_schema=True))["ok"]

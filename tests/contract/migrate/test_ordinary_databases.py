@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from failover_agent.migration import keyless, views
+from primacy.node.migrate import keyless, views
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.migration import commands, scratch
-from failover_agent.migration.state import Options
+from primacy.node.migrate import commands, scratch
+from primacy.node.migrate.state import Options
 from tests.support.postgres_versions import bin_dir
 
 from .schemas import EVERY_KIND

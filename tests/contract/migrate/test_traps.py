@@ -5,7 +5,7 @@ from __future__ import annotations
 import psycopg
 import pytest
 
-from failover_agent.migration import comparison, replication
+from primacy.node.migrate import comparison, replication
 
 from .servers import Clients, until
 

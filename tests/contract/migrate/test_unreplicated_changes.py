@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from failover_agent.migration import commands
+from primacy.node.migrate import commands
 from tests.support.postgres_versions import bin_dir
 
 from .servers import as_postgres, until

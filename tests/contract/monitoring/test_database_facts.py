@@ -15,9 +15,9 @@ from typing import Any
 import psycopg
 import pytest
 
-from failover_agent.monitor.alerts import metrics
-from failover_agent.monitor.alerts.database import Database
 from primacy.hosts.update import services as update_services
+from primacy.node.monitor.alerts import metrics
+from primacy.node.monitor.alerts.database import Database
 from tests.contract.postgres_nodes import USER, newest_bin_dir, until
 
 pytestmark = pytest.mark.slow
@@ -156,7 +156,7 @@ def test_wal_that_is_under_way_after_an_idle_period_is_no_lag(servers: Servers, 
     servers.sql(PRIMARY, "DROP TABLE idle")
     until(lambda: is_true("pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()"))
     clock = SimpleNamespace(time=time.time, monotonic=time.monotonic, sleep=replay)
-    monkeypatch.setattr("failover_agent.monitor.alerts.database.time", clock)
+    monkeypatch.setattr("primacy.node.monitor.alerts.database.time", clock)
 
     with closing(servers.database(STANDBY)) as database:
         assert fresh(database)["upstream_lag_s"] > 1, "without a partner, one sample is taken"

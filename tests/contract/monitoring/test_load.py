@@ -16,12 +16,12 @@ from typing import Any
 import psycopg
 import pytest
 
-from failover_agent.monitor.load import reports
-from failover_agent.monitor.load.activity import Activity
-from failover_agent.monitor.load.files import HourFiles
-from failover_agent.monitor.load.logins import FailedLogins
-from failover_agent.monitor.load.recorder import Recorder
 from primacy.common.journal import Entry
+from primacy.node.monitor.load import reports
+from primacy.node.monitor.load.activity import Activity
+from primacy.node.monitor.load.files import HourFiles
+from primacy.node.monitor.load.logins import FailedLogins
+from primacy.node.monitor.load.recorder import Recorder
 from tests.contract.failover.test_probes import Watch, fill, mount, one_node, postmaster, standing_still
 from tests.contract.postgres_nodes import Node, until
 from tests.unit.roles.programs import ROLES

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import yaml
 
-from failover_agent.monitor.alerts.table import ALERTS
+from primacy.node.monitor.alerts.table import ALERTS
 from tests.unit.test_manual import ROOT, anchors
 
 FILE = ROOT / "roles/prometheus/files/rules.yml"

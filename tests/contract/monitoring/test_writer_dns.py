@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from failover_agent.monitor import writer_dns
-from failover_agent.monitor.config import WriterDns
-from failover_agent.monitor.writer_dns import WriterRecord
+from primacy.node.monitor import writer_dns
+from primacy.node.monitor.config import WriterDns
+from primacy.node.monitor.writer_dns import WriterRecord
 from tests.contract.moto_server import REGION, MotoServer, administrator, client
 
 NAME = "shop.db.internal."

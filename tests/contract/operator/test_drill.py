@@ -19,13 +19,13 @@ import pytest
 from click.testing import CliRunner
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
-from failover_agent.drill import __main__ as commands
-from failover_agent.drill import node as nodes
-from failover_agent.drill.notes import LOCK_S, Drill, Notes
-from failover_agent.drill.observer import Observer
-from failover_agent.drill.participant import take_part
-from failover_agent.drill.plan import Plan
 from failover_agent.errors import DrillFailed, DrillRefused, PeerSilent
+from primacy.node.drill import __main__ as commands
+from primacy.node.drill import node as nodes
+from primacy.node.drill.notes import LOCK_S, Drill, Notes
+from primacy.node.drill.observer import Observer
+from primacy.node.drill.participant import take_part
+from primacy.node.drill.plan import Plan
 from tests.contract.postgres_nodes import newest_bin_dir
 from tests.support.certificates import Authority
 from tests.support.memory import MemoryLeaseStore
@@ -112,7 +112,7 @@ def begun(agents: Agents, name: str = "first", **changes: Any) -> Drill:
 
 
 def drilled(agents: Agents, server: PostgresPlan, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
-    monkeypatch.setattr("failover_agent.drill.writer._is_local", lambda _address: False)  # all of loopback is
+    monkeypatch.setattr("primacy.node.drill.writer._is_local", lambda _address: False)  # all of loopback is
     drill = begun(agents)
     parts = [
         threading.Thread(target=take_part, args=(ScriptedNode(n, agents, server), drill.id)) for n in NAMES

@@ -17,11 +17,11 @@ from typing import Any
 import psycopg
 import pytest
 
-from failover_agent.drill import node as nodes
-from failover_agent.drill.notes import LOCK_S, Drill, Notes
-from failover_agent.drill.observer import Observer
-from failover_agent.drill.participant import take_part
-from failover_agent.drill.plan import Plan
+from primacy.node.drill import node as nodes
+from primacy.node.drill.notes import LOCK_S, Drill, Notes
+from primacy.node.drill.observer import Observer
+from primacy.node.drill.participant import take_part
+from primacy.node.drill.plan import Plan
 from tests.contract.postgres_nodes import newest_bin_dir
 from tests.support import pair_status
 from tests.support.certificates import Authority
@@ -123,7 +123,7 @@ def test_the_drill_writes_in_both_clusters_and_reports_each_pause(pair: Pair) ->
 def test_nothing_is_switched_if_the_partner_would_refuse_the_drills_client(
     pair: Pair, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("failover_agent.drill.observer.STEP_S", 5)
+    monkeypatch.setattr("primacy.node.drill.observer.STEP_S", 5)
     (pair.place / "far/pg_hba.conf").write_text("local all all trust\n")
     with psycopg.connect(host=str(pair.place / "far"), port=pair.port, user="postgres") as session:
         session.execute("SELECT pg_reload_conf()")

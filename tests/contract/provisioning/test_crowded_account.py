@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 
 from ec2_lab.api import ACCOUNT, seed
-from failover_agent.monitor.cloudwatch import names
+from primacy.node.monitor.cloudwatch import names
 from tests.contract.provisioning import strangers
 from tests.contract.provisioning.account import REGIONS, Account, Key, Snapshot, differences
 from tests.contract.provisioning.operators import EVERY_FEATURE, TAG, VALUE, Operator, guardrails

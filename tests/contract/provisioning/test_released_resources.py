@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 import yaml
 
-from failover_agent.monitor.cloudwatch import names
+from primacy.node.monitor.cloudwatch import names
 from tests.contract.provisioning.account import REGIONS, Account, Key, Snapshot, differences
 from tests.contract.provisioning.operators import EVERY_FEATURE, TAG, VALUE, Operator
 from tests.unit.ec2_lab.api_lab import Lab

@@ -13,19 +13,19 @@ from rich.console import Console
 
 from failover_agent import config
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.monitor import pair
-from failover_agent.monitor.alerts.conditions import Seen
-from failover_agent.monitor.alerts.database import Database
-from failover_agent.monitor.alerts.table import ALERTS
-from failover_agent.monitor.history.changes import read_changes
-from failover_agent.monitor.history.store import Recorder
-from failover_agent.monitor.history.text import as_text
 from failover_agent.plans import postgres_plan
-from failover_agent.prewarm import __main__ as prewarm
 from primacy.common.threads import Threads
 from primacy.hosts import healthy
 from primacy.node.ctl import doctor, table
 from primacy.node.ctl.doctor.checks import examine, problems
+from primacy.node.monitor import pair
+from primacy.node.monitor.alerts.conditions import Seen
+from primacy.node.monitor.alerts.database import Database
+from primacy.node.monitor.alerts.table import ALERTS
+from primacy.node.monitor.history.changes import read_changes
+from primacy.node.monitor.history.store import Recorder
+from primacy.node.monitor.history.text import as_text
+from primacy.node.prewarm import __main__ as prewarm
 from tests.contract.doctor.test_doctor_end_to_end import NOT_HERE
 from tests.contract.failover.test_agents import World, world
 from tests.contract.namespaces import entered

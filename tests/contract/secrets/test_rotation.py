@@ -25,7 +25,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from failover_agent.rotation.settings import Results
+from primacy.node.rotation.settings import Results
 from tests.contract.databases.test_declared_objects import module, settle
 from tests.contract.moto_server import REGION, administrator
 from tests.contract.postgres_nodes import USER, newest_bin_dir, until
@@ -39,7 +39,7 @@ STEPS = ("password-staged", "password-set", "password-tested", "password-publish
 # The program, killed as soon as it has reported the event in argv[1].
 DYING = """
 import os, sys
-from failover_agent.rotation.__main__ import log, main
+from primacy.node.rotation.__main__ import log, main
 last = sys.argv.pop(1)
 main(lambda event, **fields: (log(event, **fields), event == last and os.kill(os.getpid(), 9)))
 """

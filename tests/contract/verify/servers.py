@@ -11,9 +11,9 @@ from typing import Any
 
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild.initdb_and_clone import REWIND_FUNCTIONS
-from failover_agent.verify.comparison import Progress
-from failover_agent.verify.report import Report
-from failover_agent.verify.run import Request, verify
+from primacy.node.verify.comparison import Progress
+from primacy.node.verify.report import Report
+from primacy.node.verify.run import Request, verify
 from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node
 from tests.contract.replication.test_tablespaces import folder
 

@@ -127,7 +127,7 @@ def test_a_replica_that_somebody_stopped_stays_stopped_and_is_reported(cluster):
 def test_a_node_may_not_stop_another_node(cluster):
     [other] = standby(cluster)
     stop = (
-        "import botocore.session, sys; from failover_agent.monitor import config;"
+        "import botocore.session, sys; from primacy.node.monitor import config;"
         " known = config.load(config.DEFAULT_PATH); botocore.session.get_session().create_client("
         "'ec2', known.store.region, endpoint_url=known.ec2_endpoint_url or None"
         ").stop_instances(InstanceIds=sys.argv[1:])"

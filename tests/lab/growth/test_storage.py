@@ -16,9 +16,9 @@ from typing import Any
 
 import pytest
 
-from failover_agent.storage.settings import STATE
 from primacy.controller.data_volumes import of_nodes
 from primacy.hosts.filesystem import GIB, MARKER
+from primacy.node.storage.settings import STATE
 from rehearsal.aws import client
 from rehearsal.cluster import Cluster
 from rehearsal.errors import BuildFailed

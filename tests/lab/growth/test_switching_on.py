@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from failover_agent.storage.settings import STATE
+from primacy.node.storage.settings import STATE
 from rehearsal import replicas
 from rehearsal.benchmarks import aws_s3
 from tests.lab.conftest import SPEC

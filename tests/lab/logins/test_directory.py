@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.monitor.alerts.ldap_sync import PROBLEM_FILE
+from primacy.node.monitor.alerts.ldap_sync import PROBLEM_FILE
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC

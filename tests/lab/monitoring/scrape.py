@@ -7,6 +7,6 @@ from tests.lab.monitoring import troubles
 
 
 def metrics(cluster: Cluster, node: str) -> dict[tuple[str, ...], float]:
-    read = "from failover_agent.monitor.client import *; print(read_socket(SOCKET,'/metrics',30)[1].decode())"
+    read = "from primacy.node.monitor.client import *; print(read_socket(SOCKET,'/metrics',30)[1].decode())"
     families = text_string_to_metric_families(cluster.lab.execute(node, troubles.PYTHON, "-c", read))
     return {(s.name, *s.labels.values()): s.value for family in families for s in family.samples}

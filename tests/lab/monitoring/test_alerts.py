@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from failover_agent.monitor.alerts.table import ALERTS
+from primacy.node.monitor.alerts.table import ALERTS
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 from tests.lab.monitoring import troubles

@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from failover_agent.monitor.cloudwatch import names
+from primacy.node.monitor.cloudwatch import names
 from rehearsal.aws import client
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for

@@ -8,9 +8,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
-from failover_agent.monitor.alerts.drills import WINDOW_FILE
-from failover_agent.monitor.client import SOCKET
-from failover_agent.monitor.config import DEFAULT_PATH
+from primacy.node.monitor.alerts.drills import WINDOW_FILE
+from primacy.node.monitor.client import SOCKET
+from primacy.node.monitor.config import DEFAULT_PATH
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 from tests.lab.operator.command import primacy

@@ -15,12 +15,12 @@ from tests.support.one_agent import OneAgent
 
 from failover_agent.core.model import Unknown
 from failover_agent.errors import AgentError, PeerRefused
-from failover_agent.monitor.scheduled import Scheduled
 from primacy.node import schedule
 from primacy.node.backup.restore import times
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl import switchover
 from primacy.node.ctl.timer import run_if_due
+from primacy.node.monitor.scheduled import Scheduled
 
 AT = int(time.time()) + 86400
 POSSIBLE = {"ok": True, "possible": True, "from": "db1", "target": "db2", "why_not": "", "standbys": []}

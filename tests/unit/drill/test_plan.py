@@ -10,12 +10,12 @@ import pytest
 from tests.support.pair_status import partner
 
 from failover_agent.core.failover.fencing import Fencing
-from failover_agent.drill.node import settled
-from failover_agent.drill.plan import FAILURES, KINDS, Plan, plan
-from failover_agent.drill.report import Report, broken_promises, longest_gap_s, text
 from failover_agent.errors import DrillRefused
 from primacy.drill import command
 from primacy.node.backup.window import parse_weekly_window
+from primacy.node.drill.node import settled
+from primacy.node.drill.plan import FAILURES, KINDS, Plan, plan
+from primacy.node.drill.report import Report, broken_promises, longest_gap_s, text
 
 MEMBERS = [{"name": "db1", "state": "running"}, *({"name": n, "state": "streaming"} for n in ("db2", "db3"))]
 READ1 = {"name": "read1", "state": "streaming", "replica": True}

@@ -24,10 +24,10 @@ from ec2_lab.model import API_ADDRESS, DYNAMODB_ADDRESS
 from failover_agent.adapters.aws.iam import ACTIONS, STATEMENTS, policy
 from failover_agent.config import Config, parse
 from failover_agent.errors import AgentError, RightMissing
-from failover_agent.storage import settings as storage_settings
-from failover_agent.storage.settings import Settings
 from primacy.node.ctl.doctor import checks, cloud
 from primacy.node.ctl.doctor.checks import Finding
+from primacy.node.storage import settings as storage_settings
+from primacy.node.storage.settings import Settings
 
 CLUSTER, TABLE = "blue", "leases"
 statements = partial(node_policy.statements, max_gib=100, replicas=True)

@@ -2,9 +2,9 @@
 
 from dataclasses import dataclass, field, replace
 
-from failover_agent.monitor.replicas import note
-from failover_agent.monitor.replicas.decision import decide
-from failover_agent.monitor.replicas.model import Load, Node, Orders, Plan, Policy, Seen
+from primacy.node.monitor.replicas import note
+from primacy.node.monitor.replicas.decision import decide
+from primacy.node.monitor.replicas.model import Load, Node, Orders, Plan, Policy, Seen
 
 ROUND_S, BOOT_S = 5, 40
 

@@ -10,11 +10,11 @@ from tests.unit.ec2_lab.api_lab import fresh_lab
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
 from failover_agent.errors import ReplicasRefused
 from failover_agent.journal import Journal
-from failover_agent.monitor.replicas import autoscaler, lifecycle, note
-from failover_agent.monitor.replicas.meter import Meter
-from failover_agent.monitor.replicas.model import Policy
 from primacy.controller import replicas as controller
 from primacy.node.ctl.replicas import order
+from primacy.node.monitor.replicas import autoscaler, lifecycle, note
+from primacy.node.monitor.replicas.meter import Meter
+from primacy.node.monitor.replicas.model import Policy
 
 POLICY = Policy(max=2, sessions=10)
 
@@ -100,7 +100,7 @@ class Cluster:
 @pytest.fixture
 def cluster(lab, tmp_path, monkeypatch):
     monkeypatch.setattr(lifecycle, "QUIET_S", 0)
-    monkeypatch.setattr("failover_agent.monitor.replicas.decision.QUIET_S", 0)
+    monkeypatch.setattr("primacy.node.monitor.replicas.decision.QUIET_S", 0)
     return Cluster(lab, tmp_path)
 
 

@@ -6,7 +6,7 @@ import random
 import pytest
 from tests.unit.growth.replica_world import World
 
-from failover_agent.monitor.replicas.model import Policy
+from primacy.node.monitor.replicas.model import Policy
 
 BY_CPU = Policy(max=6, cpu_percent=60)
 BY_SESSIONS = Policy(max=6, sessions=10)

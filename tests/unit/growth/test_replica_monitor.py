@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 from tests.unit.monitor.test_alert_sources import config, names, watcher
 
-from failover_agent.monitor import events
-from failover_agent.monitor.alerts import conditions
-from failover_agent.monitor.alerts.conditions import Seen
-from failover_agent.monitor.context import Monitor
+from primacy.node.monitor import events
+from primacy.node.monitor.alerts import conditions
+from primacy.node.monitor.alerts.conditions import Seen
+from primacy.node.monitor.context import Monitor
 
 MEMBERS = [
     {"name": "db1", "address": "127.0.0.1", "az": "a"},

@@ -2,8 +2,8 @@
 
 import pytest
 
-from failover_agent.monitor.replicas.model import Policy
 from primacy.inventory import Refused, replicas
+from primacy.node.monitor.replicas.model import Policy
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from failover_agent.storage.decision import GIB, Sample, decide, primary_of
+from primacy.node.storage.decision import GIB, Sample, decide, primary_of
 
 
 def history(

@@ -15,9 +15,9 @@ import pytest
 from tests.support.iam_tokens import ISSUER, KEY, PRINCIPAL, SETTINGS, claims, jwks, new_key, signed
 from tests.unit.ec2_lab.api_lab import served
 
-from failover_agent.iam_login import keys, ldap, tokens
-from failover_agent.iam_login.server import Verifier
-from failover_agent.iam_login.settings import Settings
+from primacy.node.iam_login import keys, ldap, tokens
+from primacy.node.iam_login.server import Verifier
+from primacy.node.iam_login.settings import Settings
 
 NOW = 1_800_000_000
 KNOWN = keys.parse(jwks())

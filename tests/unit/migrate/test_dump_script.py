@@ -2,7 +2,7 @@
 
 import pytest
 
-from failover_agent.migration.schema import without_internal_options
+from primacy.node.migrate.schema import without_internal_options
 
 SET = 'ALTER TABLE ONLY "public"."t" ALTER COLUMN "a" SET ({});\n'
 INTERNAL = SET.format("pg_attver=22158952")

@@ -12,10 +12,10 @@ from tests.unit.test_config import PARTNER, but
 @pytest.mark.parametrize(
     "words",
     [
-        ("failover_agent.migration", "--config", "agent.yml", "check"),
-        ("failover_agent.migration", "--config", "agent.yml", "start"),
-        ("failover_agent.migration", "--config", "agent.yml", "status"),
-        ("failover_agent.upgrade", "check", "--config", "agent.yml", "--json"),
+        ("primacy.node.migrate", "--config", "agent.yml", "check"),
+        ("primacy.node.migrate", "--config", "agent.yml", "start"),
+        ("primacy.node.migrate", "--config", "agent.yml", "status"),
+        ("primacy.node.upgrade", "check", "--config", "agent.yml", "--json"),
     ],
 )
 def test_the_refusal_names_the_partner(tmp_path, words):

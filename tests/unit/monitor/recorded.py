@@ -12,12 +12,12 @@ from tests.support.world import World
 from failover_agent.core.requests import OperatorRequest
 from failover_agent.core.rules.rule import Decision
 from failover_agent.core.snapshot import Snapshot
-from failover_agent.monitor.history.changes import Change, read_changes
-from failover_agent.monitor.history.store import Recorder
 from failover_agent.runtime.agent import Agent
 from failover_agent.runtime.commands.command import log_order
 from failover_agent.runtime.primary_changes import PrimaryChanges
 from primacy.common import logfmt
+from primacy.node.monitor.history.changes import Change, read_changes
+from primacy.node.monitor.history.store import Recorder
 
 
 class RecordedWorld(World):

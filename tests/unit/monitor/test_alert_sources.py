@@ -11,14 +11,14 @@ from prometheus_client.parser import text_string_to_metric_families
 from pydantic import ValidationError
 
 from failover_agent.core.backup.archive import TimelineHistory
-from failover_agent.monitor.alerts import backups
-from failover_agent.monitor.alerts.database import ReplayLag
-from failover_agent.monitor.alerts.watcher import Watcher
-from failover_agent.monitor.config import MonitorConfig
-from failover_agent.monitor.context import Monitor
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.record import STATE_FILE, Record
 from primacy.node.backup.wal_gaps import Backup, name_of
+from primacy.node.monitor.alerts import backups
+from primacy.node.monitor.alerts.database import ReplayLag
+from primacy.node.monitor.alerts.watcher import Watcher
+from primacy.node.monitor.config import MonitorConfig
+from primacy.node.monitor.context import Monitor
 
 LOCKS = {"at": 1, "longest_wait_s": 99, "waiting": 1, "sessions": []}
 

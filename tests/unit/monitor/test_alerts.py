@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 from tests.support import pair_status as pairs
 
-from failover_agent.monitor.alerts import thresholds
-from failover_agent.monitor.alerts.conditions import DAY_S, HOUR_S, Json, Seen
-from failover_agent.monitor.alerts.table import ALERTS, RUNBOOK
-from failover_agent.monitor.alerts.tracking import Active, advance, described, merge
+from primacy.node.monitor.alerts import thresholds
+from primacy.node.monitor.alerts.conditions import DAY_S, HOUR_S, Json, Seen
+from primacy.node.monitor.alerts.table import ALERTS, RUNBOOK
+from primacy.node.monitor.alerts.tracking import Active, advance, described, merge
 
 NOW, MIB = 1_800_000_000.0, 1 << 20
 MEMBER = {"lag_bytes": 0, "alarms": [], "replay_delay_min": 0, "certificates_expire_at": {"agent": NOW * 2}}

@@ -10,10 +10,10 @@ import pytest
 from botocore.exceptions import ClientError
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
-from failover_agent.monitor.alerts.metrics import parse
-from failover_agent.monitor.cloudwatch import metrics, names
 from primacy.controller.cloudwatch import CloudWatch, NoData, Wish
 from primacy.controller.cloudwatch_layout import ALARMS, dashboard
+from primacy.node.monitor.alerts.metrics import parse
+from primacy.node.monitor.cloudwatch import metrics, names
 
 DOCS = Path(__file__).parents[3] / "docs"
 ALL = {*names.OF_CLUSTER, *names.OF_NODE}

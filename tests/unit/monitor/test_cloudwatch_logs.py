@@ -9,8 +9,8 @@ import pytest
 from botocore.exceptions import ClientError
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
-from failover_agent.monitor.cloudwatch import logs
-from failover_agent.monitor.cloudwatch.logs import Forwarder, NotForwarded
+from primacy.node.monitor.cloudwatch import logs
+from primacy.node.monitor.cloudwatch.logs import Forwarder, NotForwarded
 
 HOUR_S = 3600
 # Like journalctl, it continues at the next entry if that of the cursor is gone.

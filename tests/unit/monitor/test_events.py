@@ -9,10 +9,10 @@ from types import SimpleNamespace
 import pytest
 from tests.support import pair_status
 
-from failover_agent.monitor.alerts.tracking import Active, described
-from failover_agent.monitor.events import deliver, notice_changes
-from failover_agent.monitor.events.outbox import MOST, RESOLVED_AFTER_S, Outbox
-from failover_agent.monitor.events.targets import Events, NotDelivered, configured
+from primacy.node.monitor.alerts.tracking import Active, described
+from primacy.node.monitor.events import deliver, notice_changes
+from primacy.node.monitor.events.outbox import MOST, RESOLVED_AFTER_S, Outbox
+from primacy.node.monitor.events.targets import Events, NotDelivered, configured
 
 NODES = ("db1", "db2", "db3")
 T0 = time.time() - 10_000

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 
-from failover_agent.monitor.events.targets import NotDelivered, Rejected, _publish
+from primacy.node.monitor.events.targets import NotDelivered, Rejected, _publish
 
 TEXTS = ("summary", "node", "subject", "detail", "action", "runbook", "key", "id")
 

@@ -14,15 +14,15 @@ from typing import Any
 
 import pytest
 
-from failover_agent.monitor.load import reports, sample, store
-from failover_agent.monitor.load.activity import in_tree_order
-from failover_agent.monitor.load.copies import Copier
-from failover_agent.monitor.load.files import HOUR_S, HOURS, SPARED_HOURS, HourFiles
-from failover_agent.monitor.load.logins import FailedLogins
-from failover_agent.monitor.load.reports import Period
-from failover_agent.monitor.load.routes import Routes
-from failover_agent.monitor.load.sample import Sample
 from primacy.common.journal import Entry
+from primacy.node.monitor.load import reports, sample, store
+from primacy.node.monitor.load.activity import in_tree_order
+from primacy.node.monitor.load.copies import Copier
+from primacy.node.monitor.load.files import HOUR_S, HOURS, SPARED_HOURS, HourFiles
+from primacy.node.monitor.load.logins import FailedLogins
+from primacy.node.monitor.load.reports import Period
+from primacy.node.monitor.load.routes import Routes
+from primacy.node.monitor.load.sample import Sample
 
 T = 490_000 * HOUR_S
 

@@ -1,6 +1,6 @@
 """The monitor tells a cluster without a migration from one whose service has stopped."""
 
-from failover_agent.monitor.alerts import migration
+from primacy.node.monitor.alerts import migration
 
 
 def test_only_an_enabled_service_without_its_directory_counts_as_stopped(tmp_path):

@@ -13,11 +13,11 @@ from tests.unit.monitor.recorded import RecordedWorld
 
 from failover_agent.core.model import Unknown
 from failover_agent.errors import StoreUnreachable
-from failover_agent.monitor.history.changes import Change, read_changes
-from failover_agent.monitor.history.records import KEPT_CHANGES, KEPT_LOCALLY, PREFIX
-from failover_agent.monitor.history.store import CACHED_S, REPLAY_S, CachedHistory, Recorder
-from failover_agent.monitor.history.text import as_text
 from primacy.common import logfmt
+from primacy.node.monitor.history.changes import Change, read_changes
+from primacy.node.monitor.history.records import KEPT_CHANGES, KEPT_LOCALLY, PREFIX
+from primacy.node.monitor.history.store import CACHED_S, REPLAY_S, CachedHistory, Recorder
+from primacy.node.monitor.history.text import as_text
 
 
 class FailingStore(MemoryLeaseStore):

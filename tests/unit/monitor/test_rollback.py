@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from failover_agent.monitor.__main__ import ROLLED_BACK, run_until_stopped
+from primacy.node.monitor.__main__ import ROLLED_BACK, run_until_stopped
 
 UNIT = Path(__file__).parents[3] / "roles/monitor/templates/failover-monitor.service.j2"
 

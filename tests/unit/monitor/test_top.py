@@ -14,11 +14,11 @@ import pytest
 from rich.console import Console
 from tests.unit.monitor.test_load_store import T, second
 
-from failover_agent.monitor.load import reports, store
-from failover_agent.monitor.load.files import HourFiles
-from failover_agent.monitor.load.logins import FailedLogins
-from failover_agent.monitor.load.routes import Routes
 from primacy.node.ctl.top import parse_since, view
+from primacy.node.monitor.load import reports, store
+from primacy.node.monitor.load.files import HourFiles
+from primacy.node.monitor.load.logins import FailedLogins
+from primacy.node.monitor.load.routes import Routes
 
 
 @pytest.mark.parametrize(

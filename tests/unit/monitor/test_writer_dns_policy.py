@@ -9,8 +9,8 @@ from tests.unit.ec2_lab.test_api_regions import signed
 from tests.unit.ec2_lab.test_api_rights import Node
 
 from ec2_lab.model import ROUTE53_ADDRESS
-from failover_agent.monitor.config import WriterDns
-from failover_agent.monitor.writer_dns import WriterRecord
+from primacy.node.monitor.config import WriterDns
+from primacy.node.monitor.writer_dns import WriterRecord
 
 NAME = "shop.db.internal"
 

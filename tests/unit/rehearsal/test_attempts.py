@@ -9,8 +9,8 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from failover_agent.drill import attempts
-from failover_agent.drill.attempts import first_of
+from primacy.node.drill import attempts
+from primacy.node.drill.attempts import first_of
 from rehearsal.clients import echo, writer
 from rehearsal.clients.program import text_of
 

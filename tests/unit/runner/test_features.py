@@ -30,8 +30,8 @@ def test_every_pattern_of_source_finds_a_file():
 @pytest.mark.parametrize(
     ("path", "features"),
     [
-        ("src/failover_agent/rotation/steps.py", ["secrets"]),
-        ("src/failover_agent/migration/deleted_since.py", ["migrate"]),
+        ("src/primacy/node/rotation/steps.py", ["secrets"]),
+        ("src/primacy/node/migrate/deleted_since.py", ["migrate"]),
         ("src/failover_agent/core/failover/fencing.py", ["failover", "fencing"]),
         ("src/failover_agent/new_service/__main__.py", []),
         ("roles/pgbouncer/tasks/main.yml", ["pooling"]),

@@ -13,7 +13,7 @@ from failover_agent.core.replication.slots import Slot
 from failover_agent.errors import LogicalSlotsAtRisk, NoRoomForClone
 from failover_agent.runtime.jobs import MEASURE_S
 from failover_agent.runtime.slots import EVERY_S
-from failover_agent.storage.decision import clone_needs_bytes
+from primacy.node.storage.decision import clone_needs_bytes
 
 SOON_S = 4 * EVERY_S
 CDC = Slot("cdc", 50, logical=True)

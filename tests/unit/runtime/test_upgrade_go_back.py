@@ -8,7 +8,7 @@ from tests.support.memory import MemoryLeaseStore
 from failover_agent.core.model import Absent, Holder, LeaseItem, Version
 from failover_agent.core.upgrade.upgrading import LeaseUpgrade
 from failover_agent.errors import UpgradeRefused
-from failover_agent.upgrade.go_back import go_back
+from primacy.node.upgrade.go_back import go_back
 
 UPGRADED = LeaseItem("shop", "new", Holder("db1", "i-1", "n"), 4, "t", 10.0, timeline=5, lsn=99).but(
     may_claim=("db1", "db2"), upgrade=LeaseUpgrade("a", 3, "old", 17, 18)

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.monitor.alerts.rotations import Rotations
-from failover_agent.rotation.settings import Result, Results
 from primacy.inventory import Refused, hba, pooler_hba, rotation
+from primacy.node.monitor.alerts.rotations import Rotations
+from primacy.node.rotation.settings import Result, Results
 
 APP = {"name": "app", "password_file": "app", "rotate_days": 30}
 REJECT = {"database": "all", "address": "10.1.0.0/16", "method": "reject"}

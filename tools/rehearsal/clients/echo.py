@@ -13,7 +13,7 @@ import socket
 import sys
 import time
 
-from failover_agent.drill.attempts import first_of
+from primacy.node.drill.attempts import first_of
 
 OPTIONS = (  # those of `service=writer`, as docs/how-to/connect.md advises
     (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),

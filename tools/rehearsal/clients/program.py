@@ -11,16 +11,16 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import ModuleType
 
-from failover_agent.drill import attempts
+from primacy.node.drill import attempts
 from rehearsal.errors import DeadEnd
 from rehearsal.lab import Lab
 
 # There is no package `failover_agent` on that host.
 _START = """\
 import sys, types
-for name in ("failover_agent", "failover_agent.drill", "failover_agent.drill.attempts"):
+for name in ("failover_agent", "primacy.node.drill", "primacy.node.drill.attempts"):
     sys.modules[name] = types.ModuleType(name)
-exec({attempts!r}, vars(sys.modules["failover_agent.drill.attempts"]))
+exec({attempts!r}, vars(sys.modules["primacy.node.drill.attempts"]))
 exec({program!r})
 """
 END_S = 15.0

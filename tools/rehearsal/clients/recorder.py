@@ -7,7 +7,7 @@ import json
 import re
 import time
 
-from failover_agent.drill.attempts import CONNECT_S
+from primacy.node.drill.attempts import CONNECT_S
 from rehearsal.clients import writer
 from rehearsal.clients.history import Ack
 from rehearsal.clients.program import Program

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from itertools import count
 
-from failover_agent.drill.attempts import CONNECT_S
+from primacy.node.drill.attempts import CONNECT_S
 from rehearsal.clients import writer
 from rehearsal.clients.history import Ack, Gap, longest_gap
 from rehearsal.clients.program import Program

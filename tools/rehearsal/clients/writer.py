@@ -20,7 +20,7 @@ import time
 
 import psycopg
 
-from failover_agent.drill.attempts import CONNECT_S, first_of
+from primacy.node.drill.attempts import CONNECT_S, first_of
 
 PREPARE_S, AGAIN_S = 30, 0.5
 PREPARED = "TABLE_EXISTS"  # set for clients in a standby cluster, which cannot create it

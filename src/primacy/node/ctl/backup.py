@@ -16,12 +16,12 @@ from rich.table import Table
 
 from failover_agent import config as configuration
 from failover_agent.errors import AgentError, BackupElsewhere, SnapshotRefused
-from failover_agent.monitor import pair
 from primacy.node.backup.checks import STALE_S
 from primacy.node.backup.restore.targets import BACKUP_NAME
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import confirm, json_option, print_json, report_errors, stdout_console
 from primacy.node.ctl.table import in_bytes
+from primacy.node.monitor import pair
 
 if TYPE_CHECKING:
     from primacy.node.backup.checks import Check

@@ -30,8 +30,8 @@ def history(path: Path, limit: int, as_json: bool) -> None:
 
     It reads DynamoDB, so neither the agent nor the monitor needs to be running.
     """
-    from failover_agent.monitor.history.changes import read_changes
-    from failover_agent.monitor.history.text import as_text
+    from primacy.node.monitor.history.changes import read_changes
+    from primacy.node.monitor.history.text import as_text
 
     changes = read_changes(lease_store(path, TIMEOUT_S))[:limit]
     if as_json:

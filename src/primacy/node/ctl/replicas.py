@@ -11,11 +11,11 @@ import click
 from rich.markup import escape
 
 from failover_agent.errors import ReplicasRefused
-from failover_agent.monitor.replicas import note
-from failover_agent.monitor.replicas.model import Policy
 from primacy.node.ctl.control import lease_store
 from primacy.node.ctl.orders import operator
 from primacy.node.ctl.output import json_option, print_json, report_errors, stdout_console
+from primacy.node.monitor.replicas import note
+from primacy.node.monitor.replicas.model import Policy
 from primacy.node.schedule import utc
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ def replicas(path: Path, count: int | None, auto: bool, as_json: bool) -> None:
 
     A count may be below the minimum, and lasts until --auto. Safe to repeat, on any node.
     """
-    from failover_agent.monitor import config
+    from primacy.node.monitor import config
 
     if auto and count is not None:
         raise click.UsageError("give either --count or --auto, not both")

@@ -16,13 +16,13 @@ import click
 from rich.console import Console
 
 from failover_agent.errors import AgentError, NoMonitor
-from failover_agent.monitor import pair
-from failover_agent.monitor.client import SOCKET, MonitorClient
 from primacy.node import schedule
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl import table
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import print_json, report_errors, stdout_console
+from primacy.node.monitor import pair
+from primacy.node.monitor.client import SOCKET, MonitorClient
 
 MONITOR_S = 1.0  # for all requests to the monitor together
 HOME_AND_CLEAR = "\x1b[H\x1b[J"

@@ -10,7 +10,6 @@ from typing import Any
 import click
 
 from failover_agent.errors import ScheduleRefused
-from failover_agent.monitor import pair
 from primacy.node import schedule
 from primacy.node.backup.restore import times
 from primacy.node.control_client import ANOTHER_RELEASE, ControlClient, Refused
@@ -18,6 +17,7 @@ from primacy.node.ctl.control import control_client, lease_store
 from primacy.node.ctl.orders import operator, reason_option
 from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
 from primacy.node.ctl.table import duration
+from primacy.node.monitor import pair
 
 TIMER = Path("/etc/systemd/system/timers.target.wants/failover-schedule.timer")
 FURTHEST_DAYS = 366

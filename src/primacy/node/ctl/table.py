@@ -9,9 +9,9 @@ from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
-from failover_agent.monitor import pair
 from primacy.hosts.healthy import HEALTHY, is_parked
 from primacy.node.ctl import replicas
+from primacy.node.monitor import pair
 from primacy.node.schedule import describe
 
 CERTIFICATE_WARNING_DAYS = 30

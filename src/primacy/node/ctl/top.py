@@ -16,8 +16,8 @@ from rich.table import Table
 from rich.text import Text
 
 from failover_agent.errors import NoMonitor
-from failover_agent.monitor.client import MonitorClient
 from primacy.node.ctl.output import json_option, print_json, report_errors, stdout_console
+from primacy.node.monitor.client import MonitorClient
 
 BY = ("wait", "statement", "user", "host", "database", "application")
 UNITS_S = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}

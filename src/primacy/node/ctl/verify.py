@@ -17,7 +17,7 @@ from primacy.node.ctl.output import json_option, print_json, report_errors
 from primacy.node.ctl.table import in_bytes
 
 if TYPE_CHECKING:
-    from failover_agent.verify.report import Node, Report
+    from primacy.node.verify.report import Node, Report
 
 EXIT_STATUS = {"equal": 0, "not verified": 1, "differs": 3}
 PROGRESS_EVERY_S = 5.0
@@ -58,7 +58,7 @@ def verify(
     The exit status is 0 if all is equal, 3 if a node differs or an index is corrupt, and 1 if something could
     not be verified.
     """
-    from failover_agent.verify import run
+    from primacy.node.verify import run
 
     request = run.Request(nodes, quick, indexes, max_rate << 20, timeout)
     report = run.verify(run.plan_of(configuration.load(path)), control_client(path), request, ProgressLines())

@@ -7,10 +7,10 @@ from pathlib import Path
 import click
 
 from failover_agent.errors import AgentError, ClusterNotWhole
-from failover_agent.monitor import pair
 from primacy.hosts import healthy as health
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import json_option, print_json, report_errors
+from primacy.node.monitor import pair
 
 
 @click.command()

@@ -8,7 +8,6 @@ from __future__ import annotations
 from failover_agent.adapters.linux.systemd import SystemdUnit, Unit
 from failover_agent.config import Config
 from failover_agent.core.timings import impossible, relations
-from failover_agent.storage import settings as storage_settings
 from primacy.node.ctl.doctor.checks import Check, Finding
 from primacy.node.ctl.doctor.cloud import Cloud
 from primacy.node.ctl.doctor.host import Host
@@ -16,6 +15,7 @@ from primacy.node.ctl.doctor.pacemaker import pacemaker
 from primacy.node.ctl.doctor.partner import PartnerChecks
 from primacy.node.ctl.doctor.peers import PeerChecks
 from primacy.node.ctl.doctor.store import Store
+from primacy.node.storage import settings as storage_settings
 
 __all__ = ["checks"]
 

@@ -8,7 +8,6 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from failover_agent.adapters.aws import client as aws
-from failover_agent.adapters.aws import volumes
 from failover_agent.adapters.aws.egress import Ec2Egress
 from failover_agent.adapters.aws.fencing import IsolateSubnet, StopInstance
 from failover_agent.config import Config
@@ -16,10 +15,11 @@ from failover_agent.core.model import LeaseItem, Unknown
 from failover_agent.core.monitoring import diagnostics
 from failover_agent.core.monitoring.diagnostics import Errors, TableSeen
 from failover_agent.errors import AgentError, Ec2Unreachable
-from failover_agent.storage import settings as storage_settings
 from primacy.node.ctl.doctor.checks import Finding
 from primacy.node.ctl.doctor.inspect_aws import Ec2Inspector
 from primacy.node.ctl.doctor.peers import PeerChecks
+from primacy.node.storage import settings as storage_settings
+from primacy.node.storage import volumes
 
 API_TIMEOUT_S = 5.0
 

@@ -1,0 +1,192 @@
+"""The commands that `primacy drill` and the schedule's timer run on a node, as root. Each prints JSON."""
+
+from __future__ import annotations
+
+import functools
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import asdict
+from typing import Any
+
+import click
+
+from failover_agent import config
+from failover_agent.errors import AgentError, DrillFailed
+from primacy.node.backup.window import parse_weekly_window
+from primacy.node.ctl.output import print_json, report_errors
+from primacy.node.drill import faults, participant
+from primacy.node.drill.node import Node
+from primacy.node.drill.notes import LOCK_S, Drill
+from primacy.node.drill.observer import Observer
+from primacy.node.drill.plan import KINDS, Plan, check_unattended, refused
+from primacy.node.drill.report import Report, drill_id
+from primacy.node.drill.writer import check_unpublished
+from primacy.node.monitor import pair
+
+SCHEDULE = "the schedule"
+kind_argument = click.argument("kind", type=click.Choice(KINDS))
+id_argument = click.argument("wanted")
+
+
+@click.group()
+def main() -> None:
+    """Used by `primacy drill`."""
+
+
+def _node() -> Node:
+    return Node(config.load(config.DEFAULT_PATH))
+
+
+def answers(command: Callable[..., Mapping[str, Any]]) -> Callable[..., None]:
+    """Pass this node to the command, and print its result or its error's fields."""
+
+    @functools.wraps(command)
+    def run(**arguments: Any) -> None:
+        try:
+            print_json(command(_node(), **arguments))
+        except AgentError as error:
+            print_json(error.fields())
+            sys.exit(1)
+
+    return run
+
+
+@main.command()
+@kind_argument
+@answers
+def check(node: Node, kind: str) -> dict[str, Any]:
+    """Print the plan, or refuse. Changes nothing."""
+    plan = _plan(node, kind)
+    node.check_doctor(kind)
+    return asdict(plan)
+
+
+@main.command()
+@kind_argument
+@click.option("--by", required=True)
+@click.option("--confirmed", multiple=True, help="A notice that the operator has accepted.")
+@answers
+def begin(node: Node, kind: str, by: str, confirmed: tuple[str, ...]) -> dict[str, Any]:
+    """Check again and take the lock. Nothing happens until every node has joined."""
+    drill = _new(node, kind, by)
+    if list(confirmed) != drill.plan.notices:
+        raise refused(kind, "the cluster has changed since the question", "no change", "Run it again.")
+    _lock(node, drill)
+    return asdict(drill)
+
+
+def _lock(node: Node, drill: Drill) -> None:
+    """Take the lock, and store the report that stands unless the observer replaces it."""
+    node.notes.lock(drill)
+    report = Report(drill.id, drill.plan.kind, node.config.cluster, drill.by, drill.began_at, result="failed")
+    report.reasons.append(f"the observer {drill.plan.observer} did not finish the drill")
+    node.notes.keep(asdict(report))
+
+
+def _plan(node: Node, kind: str) -> Plan:
+    plan = node.plan(kind)
+    check_unpublished(node.postgres, kind)
+    return plan
+
+
+def _new(node: Node, kind: str, by: str) -> Drill:
+    plan, now = _plan(node, kind), time.time()
+    return Drill(drill_id(kind, now), plan, by, now, until=now + LOCK_S)
+
+
+@main.command()
+@id_argument
+@answers
+def join(node: Node, wanted: str) -> dict[str, Any]:
+    """Start this node's part in the background. A replica has none."""
+    if not node.config.me.replica:
+        node.join(wanted)
+    return {}
+
+
+@main.command("take-part")
+@id_argument
+def take_part(wanted: str) -> None:
+    """Run this node's part."""
+    node = _node()
+    drill, parts = node.notes.read()
+    # An observer that rejoins has lost its measurements; the lock then expires.
+    if drill and drill.id == wanted and drill.plan.observer == node.name and node.name not in parts:
+        threading.Thread(target=Observer(node, drill).run).start()
+    participant.take_part(node, wanted)
+
+
+@main.command("nat-fault")
+@id_argument
+@click.option("--failed", default="", help="Record that the script could not be started, and why.")
+@answers
+def nat_fault(node: Node, wanted: str, failed: str) -> dict[str, Any]:
+    """Record that the fault begins, and print the script for the NAT instance, which runs no agent."""
+    drill, _ = node.notes.read()
+    if drill is None or drill.id != wanted:
+        raise DrillFailed(f"drill {wanted} is not running", hint="See `primacy drill --list`.")
+    try:
+        if failed:
+            raise DrillFailed(failed, hint=DrillFailed.remedy)
+        participant.announce_fault(node, drill)
+    except AgentError as error:
+        node.notes.tell(drill.plan.victim, drill, "refused", error.args[0])
+        return {}
+    return {"script": faults.script("nat", drill.plan.hold_s, drill.fault_by)}
+
+
+@main.command()
+@id_argument
+@click.option("--seen", default=0, help="Wait a while for the log to have more lines than this.")
+@answers
+def follow(node: Node, wanted: str, seen: int) -> dict[str, Any]:
+    """Print the drill's progress, and its report once it has one."""
+    for _ in range(20):
+        drill, _parts = node.notes.read()
+        if drill is None or drill.id != wanted or not drill.is_running(time.time()):
+            log = drill.log if drill and drill.id == wanted else []
+            return {"step": "ended", "log": log, "report": next(iter(node.notes.reports(wanted)), None)}
+        if len(drill.log) > seen:
+            break
+        time.sleep(1)  # DynamoDB notifies no one
+    assert drill is not None
+    return {"step": drill.step, "log": drill.log}
+
+
+@main.command("list")
+@answers
+def list_reports(node: Node) -> dict[str, Any]:
+    """Print the running drill and the reports, newest first."""
+    drill, _ = node.notes.read()
+    running = drill.id if drill and drill.is_running(time.time()) else None
+    return {"running": running, "reports": [one for one in node.notes.reports() if one["id"] != running]}
+
+
+@main.command()
+@click.option("--window", required=True, help="Such as 'Sun 03:00-04:00', in UTC.")
+@report_errors
+def scheduled(window: str) -> None:
+    """Begin or join this window's switchover drill. `timer` runs this on every node."""
+    now = time.time()
+    node = _node()
+    if node.config.me.replica or pair.is_standby_cluster(node.status()):
+        return
+    if (opened_at := parse_weekly_window(window).opened_at(now)) is not None and node.notes.claim_window(
+        opened_at
+    ):
+        try:
+            new = _new(node, "switchover", SCHEDULE)
+            check_unattended(new.plan)
+            _lock(node, new)
+        except AgentError as error:
+            report = Report(drill_id("switchover", now), "switchover", node.config.cluster, SCHEDULE, now)
+            node.notes.keep(asdict(report) | {"reasons": [error.args[0]]})
+    drill, parts = node.notes.read()
+    if drill and drill.by == SCHEDULE and drill.is_running(time.time()) and node.name not in parts:
+        node.join(drill.id)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,127 @@
+"""This node's agent, commands and database, as a drill uses them."""
+
+from __future__ import annotations
+
+import json
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from datetime import UTC, datetime
+from typing import Any
+
+import psycopg
+from psycopg import sql
+
+from failover_agent.adapters.aws.lease_store import open_store
+from failover_agent.adapters.linux.systemd import looks
+from failover_agent.adapters.postgres.access import session
+from failover_agent.config import Config
+from failover_agent.errors import DrillFailed, NoAgent
+from failover_agent.plans import postgres_plan
+from primacy.common import programs
+from primacy.node.control_client import ControlClient
+from primacy.node.drill.notes import Drill, Notes
+from primacy.node.drill.plan import Plan, plan, refused, unhealthy
+from primacy.node.drill.writer import LOGIN, TABLE
+
+COMMAND_S = 60.0
+REQUEST_S = 5.0
+SETTLE_S = 5.0
+LONGEST_S = 3600  # systemd ends a drill's processes after this time, and its login expires
+
+
+def settled(read: Callable[[], dict[str, Any]], within_s: float = SETTLE_S) -> dict[str, Any]:
+    """Return the first healthy status, or the last one: during a lease renewal, no sync set is in place."""
+    for _left in looks(within_s, every_s=0.3):
+        status = read()
+        if not any(unhealthy(status)):
+            break
+    return status
+
+
+class Node:
+    def __init__(self, config: Config) -> None:
+        self.config, self.name, self.postgres = config, config.node, postgres_plan(config)
+        self.control = ControlClient(config.run_dir / "control.sock")
+        store = open_store(config.partition, **config.store.model_dump(), timeout_s=REQUEST_S)
+        self.notes = Notes(store, time.time)
+
+    def status(self) -> dict[str, Any] | None:
+        try:
+            return self.control.cluster(REQUEST_S)
+        except NoAgent:
+            return None
+
+    def ctl(self, *words: str, timeout_s: float = COMMAND_S) -> dict[str, Any]:
+        """Return the JSON of a failoverctl command: its result, or its error's fields."""
+        try:
+            done = programs.run(("/usr/local/bin/failoverctl", *words, "--json"), timeout_s=timeout_s)
+        except programs.TookTooLong as late:
+            return {"message": str(late)}
+        try:
+            return dict(json.loads(done.out))
+        except ValueError:
+            return {"message": done.last_words()}
+
+    def doctor(self) -> str:
+        """Return the problems that `failoverctl doctor` finds; empty if it passes."""
+        found = self.ctl("doctor")
+        messages = "; ".join(problem["message"] for problem in found.get("problems", [found]))
+        return "" if found.get("fine") else f"doctor fails on {self.name}: {messages}"
+
+    def plan(self, kind: str) -> Plan:
+        """Plan a drill without changing anything. Raises AgentError."""
+        self.notes.check_free(kind)
+        dry_run, config = self.ctl("switchover", "--dry-run"), self.config
+        status = settled(self.control.cluster)
+        return plan(kind, status, dry_run, config.fence_policy(), config.timing().ttl_s)
+
+    def check_doctor(self, kind: str) -> None:
+        if wrong := self.doctor():
+            raise refused(kind, wrong, "every check to pass", f"Run `failoverctl doctor` on {self.name}.")
+
+    def join(self, drill_id: str) -> None:
+        """Start this node's part in a unit of its own, which outlives the caller and the agent."""
+        unit = (f"--unit=failover-drill-{drill_id}", f"--property=RuntimeMaxSec={LONGEST_S}")
+        part = (sys.executable, "-I", "-m", "failover_agent.drill", "take-part", drill_id)
+        done = programs.run(("systemd-run", "--quiet", "--collect", *unit, *part), timeout_s=COMMAND_S)
+        if not done.ok and "already" not in done.err:
+            raise DrillFailed(f"cannot start the drill's unit: {done.last_words()}", hint="See `journalctl`.")
+
+    def create_login(self, drill: Drill) -> None:
+        """Create the writer's login and table, replacing those of an earlier drill. Raises psycopg.Error."""
+        expires = datetime.fromtimestamp(drill.began_at + LONGEST_S, UTC).isoformat()
+        create = sql.SQL(f"CREATE ROLE {LOGIN} LOGIN CONNECTION LIMIT 20 PASSWORD {{}} VALID UNTIL {{}}")
+        with self._superuser() as connection:
+            _drop(connection)
+            connection.execute(create.format(drill.verifier, expires))
+            connection.execute(f"GRANT CONNECT ON DATABASE postgres TO {LOGIN}")
+            connection.execute(f"CREATE SCHEMA {LOGIN}")
+            connection.execute(f"CREATE TABLE {TABLE} (id bigint PRIMARY KEY)")
+            connection.execute(f"GRANT USAGE ON SCHEMA {LOGIN} TO {LOGIN}")
+            connection.execute(f"GRANT SELECT, INSERT ON {TABLE} TO {LOGIN}")
+
+    def drop_login(self) -> bool:
+        """Drop the login and the table if this is the primary. True if it is."""
+        with self._superuser() as connection:
+            if connection.execute("SELECT 1 WHERE pg_is_in_recovery()").fetchall():
+                return False
+            _drop(connection)
+            return True
+
+    @contextmanager
+    def _superuser(self) -> Iterator[psycopg.Connection[Any]]:
+        """Yield a local session for one transaction."""
+        limit = {"statement_timeout": "10s"}
+        with session.connect(self.postgres, LOGIN, connect_timeout_s=5, more=limit) as made:
+            yield made
+
+
+def _drop(connection: psycopg.Connection[Any]) -> None:
+    """Drop without CASCADE, so that nothing of anyone else's goes with it."""
+    if connection.execute("SELECT 1 FROM pg_roles WHERE rolname = %s", (LOGIN,)).fetchall():
+        connection.execute(f"DROP TABLE IF EXISTS {TABLE}")
+        connection.execute(f"DROP SCHEMA IF EXISTS {LOGIN}")
+        connection.execute(f"REVOKE ALL ON DATABASE postgres FROM {LOGIN}")
+        connection.execute(f"DROP ROLE {LOGIN}")

@@ -1,0 +1,93 @@
+"""Every node's part: runs doctor, manages the login while it is the primary, and may be the victim."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+
+import psycopg
+
+from failover_agent.adapters.linux.systemd import looks
+from failover_agent.errors import AgentError, DrillFailed
+from primacy.common import programs
+from primacy.node.drill import faults, region
+from primacy.node.drill.node import COMMAND_S, LONGEST_S, Node, settled
+from primacy.node.drill.notes import Drill
+from primacy.node.drill.observer import LOOK_S
+from primacy.node.drill.plan import unhealthy
+
+
+def take_part(node: Node, drill_id: str) -> None:
+    """Follow the drill until it ends or its lock expires. A node that rejoins repeats nothing."""
+    for _left in looks(LONGEST_S, LOOK_S):
+        with contextlib.suppress(DrillFailed):  # DynamoDB is unreachable, as it is for a victim
+            drill, parts = node.notes.read()
+            if drill is None or drill.id != drill_id:
+                return
+            if not drill.is_running(time.time()):
+                if drill.step != "ended":  # the observer is gone
+                    _drop_login(node)
+                return
+            state = parts[node.name].state if node.name in parts else ""
+            if outcome := _step(node, drill, state):
+                _tell(node, drill, *outcome)
+
+
+def _step(node: Node, drill: Drill, state: str) -> tuple[str, str] | None:
+    """Do what the drill's step asks of this node. Returns its new state and the reason."""
+    try:
+        if (drill.step, state) == ("checking", ""):
+            return ("refused", wrong) if (wrong := node.doctor()) else ("ready", "")
+        if (drill.step, state) == ("preparing", "ready") and node.name == drill.plan.primary:
+            node.create_login(drill)
+            return "prepared", ""
+        if (drill.step, state) == ("writing", "prepared") and node.name == drill.plan.victim:
+            announce_fault(node, drill)
+            return _cause(node, drill)
+    except (AgentError, psycopg.Error) as error:
+        return "refused", f"{node.name}: {error.args[0]}"
+    return ("removed", "") if drill.step == "removing" and state != "removed" and _drop_login(node) else None
+
+
+def announce_fault(node: Node, drill: Drill) -> None:
+    """Check the cluster one last time, and record that the fault begins. Raises AgentError."""
+    status = settled(node.control.cluster)
+    wrong = list(unhealthy(status))
+    if status["epoch"] != drill.plan.epoch:
+        wrong.append("the primary has changed")
+    if drill.step != "writing" or time.time() > drill.fault_by:
+        wrong.append("the time for it has passed")
+    if wrong:
+        raise DrillFailed(f"no fault was caused: {'; '.join(wrong)}", hint="See `failoverctl status`.")
+    node.notes.tell(drill.plan.victim, drill, "fault")
+
+
+def _cause(node: Node, drill: Drill) -> tuple[str, str]:
+    plan = drill.plan
+    try:
+        if plan.kind == "switchover":
+            node.control.order("switchover", to=plan.successor, by=drill.by, reason=f"drill {drill.id}")
+            return "done", ""
+        if plan.kind == "region":
+            region.there_and_back(node, plan)
+            return "done", ""
+        script = faults.script(plan.kind, plan.hold_s, drill.fault_by)
+        done = programs.run(("sh", "-c", script), timeout_s=plan.hold_s + COMMAND_S)
+    except (AgentError, programs.TookTooLong) as error:
+        return "failed", f"{node.name}: {error.args[0]}"
+    return ("done", "") if done.ok else ("failed", f"{node.name}: the fault failed: {done.last_words()}")
+
+
+def _tell(node: Node, drill: Drill, state: str, why: str) -> None:
+    for _left in looks(COMMAND_S, LOOK_S):
+        with contextlib.suppress(DrillFailed):
+            return node.notes.tell(node.name, drill, state, why)
+    return None
+
+
+def _drop_login(node: Node) -> bool:
+    try:
+        return node.drop_login()
+    except psycopg.Error as error:
+        print(f"cannot drop the drill's login: {error}", flush=True)
+        return False

@@ -1,0 +1,169 @@
+"""Decides whether the cluster would survive a drill, and which host plays which part. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from failover_agent.core.failover.fencing import Fencing
+from failover_agent.errors import DrillRefused
+from primacy.hosts.healthy import problems
+from primacy.node.monitor import pair
+
+Json = Mapping[str, Any]
+
+KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent", "region")
+FAILURES = ("power-loss", "cut-off", "agent")  # the primary does not hand over
+SHORTEST_HOLD_S = 30
+NAT_HOLD_S = 45  # three failed probes, then the repair
+REGION_HOLD_S = 10  # the partner stays the writer for so long after this cluster follows it
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    kind: str
+    victim: str  # the primary, or a NAT instance
+    observer: str  # the standby that writes and reports
+    primary: str
+    successor: str  # CLUSTER.NODE in a region drill
+    epoch: int
+    mode: str
+    hold_s: int  # the fault expires after this time
+    notices: list[str] = field(default_factory=list)
+    lost_slots: list[str] = field(default_factory=list)  # the logical slots that the successor lacks
+
+
+def unhealthy(status: Json) -> Iterator[str]:
+    """Yield each reason why the cluster is not ready for a failure."""
+    yield from problems(status, None, routed=True)
+    yield from (problem["message"] for problem in status.get("problems", ()))
+    if status["paused"]:
+        yield "automatic failover is paused"
+    if (sync := status["sync"]) and not (sync["members"] and sync["in_place"]):
+        yield "no synchronous standby is in place"
+
+
+def plan(kind: str, status: Json, dry_run: Json, fencing: Fencing, ttl_s: float) -> Plan:
+    """Return the plan, given the output of `status` and `switchover --dry-run`. Raises DrillRefused."""
+    if pair.is_standby_cluster(status):
+        value, writer = f"{status['cluster']} is a standby cluster", status["partner"]["cluster"]
+        raise refused(kind, value, "the cluster that writes", f"Run the drill in {writer}.")
+    if not status.get("clients", True):
+        value = f"generation {status['generation']} does not have the clients"
+        raise refused(kind, value, "the generation that serves", "Run the drill in the other generation.")
+    if wrong := list(unhealthy(status)):
+        hint = "Run `failoverctl resume`." if status["paused"] else "See `failoverctl status`."
+        raise refused(kind, "; ".join(wrong), "a healthy cluster", hint)
+    if kind == "region":
+        return _of_region(status)
+    if not dry_run.get("possible"):
+        why = [f"{s['name']}: {s['why_not']}" for s in dry_run.get("standbys", ()) if s["why_not"]]
+        value = "; ".join(why) or dry_run.get("why_not") or dry_run.get("message") or "no standby"
+        raise refused(kind, value, "a standby that can take over", "See `failoverctl switchover --dry-run`.")
+    if kind in FAILURES:
+        _check_failure(kind, status, dry_run, fencing)
+    primary, successor = status["holder"], dry_run["target"]
+    standbys = [member["name"] for member in _counting(status) if member["name"] != primary]
+    observer = max(standbys, key=lambda name: (name != successor, name))  # the least likely to be promoted
+    victim = _nat(status) if kind == "nat" else primary
+    hold_s = {"switchover": 0, "nat": NAT_HOLD_S}.get(kind, max(SHORTEST_HOLD_S, round(3 * ttl_s)))
+    made = Plan(kind, victim, observer, primary, successor, status["epoch"], status["mode"], hold_s)
+    made.notices.extend(_notices(made, dry_run, fencing))
+    if kind != "nat":
+        made.lost_slots.extend(
+            slot
+            for one in dry_run["standbys"]
+            if one["name"] == successor
+            for slot in one["lost_logical_slots"]
+        )
+    return made
+
+
+def check_unattended(made: Plan) -> None:
+    """Raise DrillRefused if the drill would destroy something, which needs an operator's yes."""
+    if made.lost_slots:
+        value = f"promoting {made.successor} would lose the logical slots {', '.join(made.lost_slots)}"
+        hint = "Run `primacy drill switchover`, which asks, or unset primacy_drill_window."
+        raise refused(made.kind, value, "a scheduled drill that loses nothing", hint)
+
+
+def refused(kind: str, value: str, expected: str, hint: str) -> DrillRefused:
+    return DrillRefused.about(
+        f"{kind} drill", value=value, expected=expected, hint=f"{hint} Nothing was changed."
+    )
+
+
+def _counting(status: Json) -> list[Json]:
+    """Return the members that take part. A replica may be powered off at any time."""
+    return [member for member in status["members"] if not member.get("replica")]
+
+
+def _of_region(status: Json) -> Plan:
+    partner, primary = status.get("partner"), status["holder"]
+    if not partner or partner["state"] != "writer":
+        value = f"the cluster is {partner['state']}" if partner else "the cluster has no partner"
+        raise refused("region", value, "the writer of a pair", "See docs/concepts/regions.md.")
+    if not (partner["reachable"] and partner["streaming"] and partner["holder"]):
+        value = f"{partner['cluster']} is not streaming"
+        raise refused("region", value, "a standby cluster that can take over", "See `failoverctl status`.")
+    observer = max((member["name"] for member in _counting(status)), key=lambda name: (name != primary, name))
+    notices = [
+        f"{partner['cluster']} in {partner['region']} becomes the writer, and then hands back.",
+        "Sessions on the primary end twice. Clients that know only this region cannot write in between.",
+        "Consumers of logical replication slots find no slot in the partner, and may have to copy again.",
+        "With backups, each cluster starts a full backup when it becomes the writer.",
+    ]
+    epoch, mode = status["epoch"], status["mode"]
+    return Plan("region", primary, observer, primary, partner["holder"], epoch, mode, REGION_HOLD_S, notices)
+
+
+def _check_failure(kind: str, status: Json, dry_run: Json, fencing: Fencing) -> None:
+    instead = "run `primacy drill switchover`."
+    if fencing.method != "none" and fencing.undo != "automatic":
+        value = f"fencing by {fencing.method} would keep {status['holder']} out until someone unfences it"
+        hint = f"Set primacy_fencing to method stop-instance with undo automatic, or {instead}"
+        raise refused(kind, value, "a cluster that recovers without an operator", hint)
+    if kind == "agent" and status["stack"] == "pacemaker":
+        value = "Pacemaker chooses the primary"
+        raise refused(kind, value, "the agents to choose it", "Run `primacy drill power-loss` instead.")
+    streaming = [member for member in _counting(status) if member["state"] == "streaming"]
+    if status["mode"] == "strict" and len(streaming) <= status["sync"]["k"]:
+        value = f"in strict mode, {dry_run['target']} could not commit until {status['holder']} is back"
+        raise refused(kind, value, "enough standbys for the new primary", f"Add a node, or {instead}")
+
+
+def _nat(status: Json) -> str:
+    """Return the NAT instance of the primary's zone. Raises DrillRefused unless another can replace it."""
+    egress = status["way_out"]
+    if egress["kind"] != "nat-instances":
+        raise refused("nat", "the cluster has no NAT instances", "two or more", "Choose another drill.")
+    victim = next((zone["leads_to"] for zone in egress["zones"] if status["holder"] in zone["nodes"]), "")
+    if not victim or not any(zone["open"] and zone["leads_to"] != victim for zone in egress["zones"]):
+        value = f"no node is known to reach EC2 without {victim or 'the NAT instance of the primary'}"
+        raise refused("nat", value, "a second NAT instance in use", "See `failoverctl status`.")
+    return str(victim)
+
+
+def _notices(made: Plan, dry_run: Json, fencing: Fencing) -> Iterator[str]:
+    victim, hold_s = made.victim, made.hold_s
+    yield {
+        "switchover": f"{victim} hands over to {made.successor}.",
+        "power-loss": f"{victim} drops off the network and reboots at once, without flushing its disks.",
+        "cut-off": f"{victim} drops all network traffic for {hold_s} s.",
+        "agent": f"The agent of {victim} is stopped for {hold_s} s.",
+        "nat": f"{victim} forwards nothing for {hold_s} s.",
+    }[made.kind]
+    if made.kind == "nat":
+        yield "Database clients should notice nothing. Outbound connections from its zones break repeatedly."
+        return
+    yield "Sessions on the primary end, open transactions roll back, and writes fail until it is replaced."
+    yield f"{victim} returns as a standby, and stays one."
+    for standby in dry_run["standbys"]:
+        if standby["lost_logical_slots"] and (made.kind in FAILURES or standby["name"] == made.successor):
+            slots = ", ".join(standby["lost_logical_slots"])
+            yield f"Promoting {standby['name']} LOSES the logical replication slots {slots}."
+    if made.kind in FAILURES and made.mode == "async":
+        yield "The mode is async: your applications' commits that no standby has received yet will be LOST."
+    if made.kind in FAILURES and fencing.method != "none":
+        yield f"Fencing stops and starts {victim}'s instance. Writes wait for EC2, possibly for minutes."

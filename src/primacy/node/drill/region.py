@@ -1,0 +1,43 @@
+"""The region drill's fault, which the primary causes: a switchover to the partner, and back."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+from failover_agent.adapters.linux.systemd import looks
+from failover_agent.errors import DrillFailed
+from primacy.node.drill.node import Node
+from primacy.node.drill.plan import Json, Plan, unhealthy
+
+LEG_S = 300.0  # for the former writer to follow, and for each switchover
+AGAIN_S = 2.0
+
+
+def there_and_back(node: Node, plan: Plan) -> None:
+    """Switch over, wait until this cluster follows, and switch back. Raises DrillFailed."""
+    here, partner = node.config.cluster, plan.successor.partition(".")[0]
+    if refusal := _switch(node, partner):
+        raise DrillFailed(f"the switchover to {partner} failed: {refusal}", hint=DrillFailed.remedy)
+    _wait(lambda: _not_following(node.status()), f"{partner} stays the writer")
+    time.sleep(plan.hold_s)  # the observer writes there meanwhile
+    _wait(lambda: _switch(node, here), f"the switchover back from {partner} failed")
+
+
+def _switch(node: Node, to: str) -> str:
+    """Return why the switchover failed; empty if `to` is the writer."""
+    return str(node.ctl("region", "switchover", "--to", to, "--yes", timeout_s=LEG_S).get("message", ""))
+
+
+def _not_following(status: Json | None) -> str:
+    if status is None:
+        return "the agent does not answer"
+    state = status["partner"]["state"]
+    return "; ".join(unhealthy(status)) if state == "standby" else f"this cluster's state is {state}"
+
+
+def _wait(wrong: Callable[[], str], consequence: str) -> None:
+    for _left in looks(LEG_S, AGAIN_S):
+        if not (why := wrong()):
+            return
+    raise DrillFailed(f"{consequence}: {why}; see `failoverctl status`", hint=DrillFailed.remedy)

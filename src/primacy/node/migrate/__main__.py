@@ -1,0 +1,117 @@
+"""`python -m failover_agent.migration`: the service, and what `primacy migrate` runs on a node."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import pwd
+import signal
+import sys
+import threading
+from json import dumps
+from pathlib import Path
+
+from psycopg.conninfo import make_conninfo
+
+from failover_agent import config, json_values
+from failover_agent.adapters.postgres.plan import SUPERUSER
+from failover_agent.errors import AgentError
+from primacy.node.migrate import commands
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.gate import Gate
+from primacy.node.migrate.service import Service
+from primacy.node.migrate.state import Options
+from primacy.node.migrate.work import Node
+
+RUN_DIR = Path("/run/failover-migration")
+ENABLED = Path("/etc/systemd/system/multi-user.target.wants/failover-migration.service")  # until its end
+
+
+def node_of(path: Path) -> Node:
+    settings = config.load(path)
+    postgres = settings.postgres
+
+    def address(options: Options) -> str:
+        members = [member.address for member in settings.members if not member.replica]
+        port = postgres.replication_port if options.generation else postgres.port
+        return make_conninfo(host=",".join(members), port=port, sslmode="require")
+
+    def gates() -> tuple[Gate, Gate]:
+        from primacy.node.migrate import generations
+
+        return generations.gates(settings)
+
+    local = make_conninfo(host=str(postgres.socket_dir), port=postgres.port, user=SUPERUSER)
+    return Node(local, postgres.bin_dir, postgres.data_dir, postgres.socket_dir, RUN_DIR, address, gates)
+
+
+def refuse_pair(path: Path) -> None:
+    """Raise MigrationFailed in a pair: logical replication would not survive a change of region."""
+    settings = config.load(path)
+    if settings.partner:
+        message = f"{settings.cluster} has the partner {settings.partner.cluster}, and a pair cannot migrate"
+        hint = (
+            "Run `failoverctl region detach`, remove primacy_partner, and run site.yml. Nothing was changed."
+        )
+        raise MigrationFailed("HasPartner", message, hint)
+
+
+def _become_postgres() -> None:
+    """Only root can read the agent's settings. The service gets a copy of them from systemd."""
+    user = pwd.getpwnam(SUPERUSER)
+    os.initgroups(user.pw_name, user.pw_gid)
+    os.setgid(user.pw_gid)
+    os.setuid(user.pw_uid)
+    os.environ["HOME"] = user.pw_dir  # libpq looks for certificates there
+    os.chdir("/")
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(prog="python -m failover_agent.migration")
+    parser.add_argument("--config", type=Path, default=config.DEFAULT_PATH, help="the agent's settings")
+    verbs = parser.add_subparsers(dest="command", required=True)
+    verbs.add_parser("run", help="the service")
+    for command in (commands.check, commands.start, commands.status):
+        verbs.add_parser(command.__name__, help=command.__doc__)
+    request = verbs.add_parser("request", help=commands.request.__doc__)
+    request.add_argument("verb", choices=("verify", "switch", "back", "finish", "abort"))
+    request.add_argument("--timeout-s", type=float, default=commands.TIMEOUT_S, help="the longest pause")
+    request.add_argument("--source-is-gone", action="store_true", help="end without the source")
+    request.add_argument("--waive", action="store_true", help="--accept-definitions, or --no-verify")
+    verbs.add_parser("follow", help=commands.follow.__doc__).add_argument("id")
+    return parser
+
+
+def _answer(node: Node, asked: argparse.Namespace) -> commands.Json:
+    if asked.command in ("check", "start"):
+        options = json_values.decode_text(Options, sys.stdin.read())
+        return commands.check(node, options) if asked.command == "check" else commands.start(node, options)
+    if asked.command == "request":
+        return commands.request(node, asked.verb, asked.timeout_s, asked.source_is_gone, asked.waive)
+    return commands.status(node) if asked.command == "status" else commands.follow(node, asked.id)
+
+
+def main() -> None:
+    asked = _parser().parse_args()
+    try:
+        node = node_of(asked.config)
+        if asked.command in ("check", "start") or (asked.command == "status" and not ENABLED.is_symlink()):
+            refuse_pair(asked.config)
+        if os.geteuid() == 0:
+            _become_postgres()
+        if asked.command == "run":
+            signal.signal(signal.SIGINT, signal.SIG_DFL)  # any step may be cut short
+            Service(node).run(threading.Event())
+            return
+        answer: commands.Json = {"ok": True} | _answer(node, asked)
+    except MigrationFailed as error:
+        answer = {"ok": False, **error.fields()}
+    except (AgentError, json_values.NotUnderstood) as error:
+        hint = "Run playbooks/site.yml, so that the nodes have this command's release."
+        answer = {"ok": False, "code": type(error).__name__, "message": str(error.args[0]), "hint": hint}
+    print(dumps(answer))
+    sys.exit(0 if answer["ok"] else 1)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,122 @@
+"""The commands of a migration. They read, or leave a request for the service; none does lasting work."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import time
+from collections.abc import Iterator
+from typing import Any
+
+from failover_agent.adapters.linux.systemd import looks
+from primacy.node.migrate import check as checks
+from primacy.node.migrate import progress
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.replication import NAME
+from primacy.node.migrate.server import Server, standbys_have_all
+from primacy.node.migrate.service import RESULT_FILE, STATUS_FILE, WATCH_S
+from primacy.node.migrate.state import Database, Migration, Options, Store
+from primacy.node.migrate.work import Node, Work
+
+Json = dict[str, Any]
+TIMEOUT_S = 10.0
+FOLLOW_S = 2.0
+AGAIN_S = 20.0
+NOT_RUNNING = "waiting for the service; if this lasts, read `journalctl -u failover-migration` on the primary"
+
+
+@contextlib.contextmanager
+def _primary(node: Node) -> Iterator[Server]:
+    target = node.target()
+    try:
+        if not Store(target).is_primary():
+            raise MigrationFailed("NotPrimary", "this node is not the primary", "Run the command again.")
+        yield target
+    finally:
+        target.close()
+
+
+def check(node: Node, options: Options) -> Json:
+    """Check the source that standard input describes. Changes nothing."""
+    names, findings = checks.check(node, options)
+    answer: Json = {"ok": True, "databases": names, "findings": [finding.fields() for finding in findings]}
+    if errors := sum(finding.severity == "error" for finding in findings):
+        message = f"the check found {errors} error{'s' if errors > 1 else ''}"
+        answer |= {"ok": False, **MigrationFailed("CheckFailed", message, "Follow their hints.").fields()}
+    return answer
+
+
+def start(node: Node, options: Options) -> Json:
+    """Check, and begin a migration. If one is under way, copy again what it needs."""
+    with _primary(node) as target:
+        if (running := Store(target).load()) is not None:
+            return _again(node, target, running, options)
+        if not options.source:
+            raise MigrationFailed("NoMigration", "no migration is under way", "Name a source.")
+        answer = check(node, options)
+        if answer["ok"]:
+            system = target.identity("postgres").partition("/")[0]
+            databases = [Database(one, f"{NAME}_{system}_{n}") for n, one in enumerate(answer["databases"])]
+            Store(target).create(Migration(options, databases, time.time(), is_undoable=True))
+            standbys_have_all(target.session(), TIMEOUT_S)  # or a failover could orphan the source's slots
+        return answer
+
+
+def _again(node: Node, target: Server, running: Migration, options: Options) -> Json:
+    if options.source and options != running.options:
+        hint = "Run `primacy migrate start` without options to go on with it, or `abort` it first."
+        raise MigrationFailed("Busy", "a migration with other options is under way", hint)
+    request_id = Store(target).ask({"verb": "again"})
+    for _ in looks(AGAIN_S):
+        if (answer := follow(node, request_id))["done"]:
+            return {"findings": [], **answer["result"]}
+    return {"findings": [], "id": request_id, "notes": ["The request waits for the current step to end."]}
+
+
+def status(node: Node) -> Json:
+    """Show the progress."""
+    with _primary(node) as target:
+        if (state := Store(target).load()) is None:
+            return {"phase": "none"}
+        work = Work(node, target, state)
+        with contextlib.closing(work):
+            return progress.status(work)
+
+
+def request(
+    node: Node, verb: str, timeout_s: float = TIMEOUT_S, source_is_gone: bool = False, waive: bool = False
+) -> Json:
+    """Leave a request for the service."""
+    how = {"timeout_s": timeout_s, "source_is_gone": source_is_gone, "waive": waive}
+    with _primary(node) as target:
+        if Store(target).load() is None:
+            raise MigrationFailed("NoMigration", "no migration is under way", "Run `primacy migrate start`.")
+        return {"id": Store(target).ask({"verb": verb, **how})}
+
+
+def follow(node: Node, request_id: str) -> Json:
+    """Wait briefly for the result of a request."""
+    with _primary(node) as target:
+        store = Store(target)
+        for _ in looks(FOLLOW_S, 0.05):
+            waiting, result = store.request_and_result()
+            if (result or {}).get("id") == request_id or (waiting or {}).get("id") != request_id:
+                break
+        else:
+            state = store.load()
+            return {"done": False, "step": NOT_RUNNING if _is_down(node) else state.step if state else ""}
+        if store.load() is None:  # the row is gone with the migration
+            path = node.run_dir / RESULT_FILE
+            result = json.loads(path.read_text()) if path.exists() else {"ok": True, "id": request_id}
+    if not result or result["id"] != request_id:
+        hint = "See `primacy migrate status`, and run the command again if necessary."
+        lost = MigrationFailed("RequestLost", "a failover or another command has ended the request", hint)
+        result = {"ok": False, **lost.fields()}
+    return {"done": True, "step": "", "result": result}
+
+
+def _is_down(node: Node) -> bool:
+    try:
+        return time.time() - (node.run_dir / STATUS_FILE).stat().st_mtime > 5 * WATCH_S
+    except OSError:
+        return True

@@ -1,0 +1,282 @@
+"""The first copy, and copying again. An interruption costs only the tables that were being copied."""
+
+from __future__ import annotations
+
+import os
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from psycopg.conninfo import make_conninfo
+
+from failover_agent.adapters.postgres.access.session import unprivileged
+from failover_agent.killpoints import crash_point
+from primacy.common.scram import scram_verifier
+from primacy.node.migrate import (
+    catalog,
+    check_objects,
+    clients,
+    databases,
+    omitted,
+    owners_code,
+    replication,
+    role_copy,
+    schema,
+    settings,
+    views,
+)
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.replication import MARKER, NAME, Subscription
+from primacy.node.migrate.server import Session, literal, name
+from primacy.node.migrate.state import Database
+from primacy.node.migrate.work import Work
+
+_DEFERRED = f"{NAME}.deferred_index"
+# Indexes that nothing depends on, and that their definition describes completely. They are faster to build
+# afterwards. Dropping them and noting that is one transaction. Parsing a constant that contains a domain
+# would run the domain's functions as the superuser, and the text of an amount of money depends on the locale.
+_DEFER = f"""
+    CREATE TABLE {_DEFERRED} AS
+    SELECT indexrelid::regclass::text AS name, pg_get_indexdef(indexrelid) AS definition
+      FROM pg_index JOIN pg_class i ON i.oid = indexrelid
+     WHERE indrelid IN (SELECT prrelid FROM pg_publication_rel) AND indisvalid AND NOT i.relispartition
+       AND i.relkind = 'i' AND NOT (indisunique OR indisexclusion OR indisclustered)
+       AND NOT EXISTS (SELECT FROM regexp_matches(concat(indexprs, indpred), ':consttype (\\d+)', 'g') m
+                        WHERE m[1]::oid IN {catalog.holding("typtype = 'd' OR oid = 'money'::regtype")})
+       AND obj_description(indexrelid, 'pg_class') IS NULL
+       AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = indexrelid AND attstattarget >= 0);
+    DO $$ DECLARE one text; BEGIN
+      FOR one IN SELECT name FROM {_DEFERRED} LOOP EXECUTE 'DROP INDEX ' || one; END LOOP;
+    END $$"""
+
+_BUILD = f"""
+    DECLARE statement text; BEGIN
+      DELETE FROM {_DEFERRED} WHERE name = {{index}} RETURNING definition INTO statement;
+      IF FOUND THEN EXECUTE {{path}}; SET transform_null_equals = off; EXECUTE statement; END IF;
+    END"""
+
+
+def advance(work: Work) -> None:
+    """Do what can be done now. The phase ends when PostgreSQL has copied every table."""
+    state = work.state
+    if any(database.stage == "new" for database in state.databases):
+        work.save("copying roles")
+        role_copy.copy(work, ())
+    for database in state.databases:
+        if database.stage == "new":
+            _subscribe(work, database)
+        elif database.again:
+            _resubscribe_tables(work, database)
+        elif database.stage == "subscribed" and (stuck := _without_slot(work, database)):
+            database.again = stuck
+            work.save("copying tables")
+    for database in state.databases:
+        if database.stage == "subscribed" and not database.again and _is_copied(work, database):
+            _complete(work, database)
+    if all(database.stage == "ready" for database in state.databases):
+        role_copy.copy(work, state.names)
+        if state.options.reverse:
+            _prepare_reverse(work)
+        state.phase = "replicating"
+        work.save()
+    elif state.step != "copying tables":
+        work.save("copying tables")
+
+
+def again(work: Work) -> list[str]:
+    """Schedule what a lost slot or the last comparison calls for, and return a description of it."""
+    state = work.state
+    if state.clients_on != "source":
+        hint = "Repair the difference by hand, or stay with `primacy migrate finish --no-verify`."
+        raise MigrationFailed("Refused", "the clients are on the target, so nothing is copied again", hint)
+    found = state.comparison.differences if state.comparison else ()
+    notes = ["The roles are copied again."] if any(one.repair == "roles" for one in found) else []
+    for database in (database for database in state.databases if database.stage != "new"):
+        own = [one for one in found if one.database == database.name]
+        is_lost = replication.slot(work.source.session(), database.slot).is_lost
+        if is_lost or any(one.repair == "database" for one in own) or _is_failing(work, database):
+            database.stage, database.again = "new", []
+            notes.append(f'Database "{database.name}" is copied again.')
+        elif tables := [one for one in own if one.repair == "table"]:
+            database.stage, database.again = "subscribed", [one.table for one in tables]
+            notes += [f'In database "{database.name}", {one.object} is copied again.' for one in tables]
+    for late in sorted({one.database for one in found} - {"", *state.names}):
+        slot = f"{state.databases[0].slot.rpartition('_')[0]}_{len(state.databases)}"
+        state.databases.append(Database(late, slot))
+        notes.append(f'Database "{late}" is copied too.')
+    if notes:
+        state.phase, state.comparison, state.copy_began_at = "copying", None, time.time()
+        state.problem = None
+        work.save()
+    return notes
+
+
+def _is_failing(work: Work, database: Database) -> bool:
+    """True if PostgreSQL keeps failing to copy or apply, for example on a row that a failover lost."""
+    problem = work.state.problem or {}
+    return problem.get("code") == "ReplicationFailing" and problem.get("database") == database.name
+
+
+def _subscribe(work: Work, database: Database) -> None:
+    """Begin a database's copy from nothing, whatever an earlier attempt has left."""
+    options = work.state.options
+    work.source.end_leftovers([database.name])
+    _make_way(work, database)
+    source = work.source.session(database.name)
+    Subscription(source).drop()
+    replication.drop_slots(source, database.slot)
+    replication.uninstall(source)
+    database.oid = database.oid if database.is_copy else 0
+    database.is_copy, database.grantees = True, clients.grantees(source, database.name)
+    tables = catalog.replicated(source)
+    _give_identities(work, database, source, tables)
+    work.save(f'copying the schema of "{database.name}"')
+    schema.copy(work, database, lambda: clients.lock_out(work, [database.name]))
+    role_copy.copy(work, [database.name])  # the settings with which the rows are read
+    target = work.target.session(database.name)
+    settings.shield_workers(target)
+    for session in (source, target):
+        replication.install(session, [table.quoted for table in tables], options.freeze_schema)
+    source.run(clients.CREATE_TURN)
+    target.run(_DEFER)
+    work.save(f'waiting for the source\'s open transactions, to create the slot of "{database.name}"')
+    source.run("SELECT pg_create_logical_replication_slot($1, 'pgoutput')", database.slot)
+    crash_point("slot-before-subscription")
+    replication.survive_failover(work.source, database.name, database.slot)
+    subscription = Subscription(target)
+    sender = settings.for_sender(work.source, work.target, database.name)
+    subscription.create(work.source.conninfo(database.name, source.version, sender), database.slot, True)
+    subscription.enable()
+    database.stage = "subscribed"
+    work.save("copying tables")
+
+
+def _make_way(work: Work, database: Database) -> None:
+    """Stop an earlier copy from replicating, or set the cluster's own empty database aside."""
+    if (database.is_copy or not database.is_set_aside) and catalog.exists(work.target, database.name):
+        target = work.target.session(database.name)
+        if not database.is_copy and catalog.has_objects(target):
+            raise databases.not_empty(database)
+        Subscription(target).drop()
+        replication.drop_slots(target, database.slot)
+        replication.uninstall(target)
+        if not database.is_copy and not work.state.options.generation:
+            database.aws_s3_grants = omitted.aws_s3_grants(target)
+            database.is_set_aside = database.name != "postgres"
+            work.save(work.state.step)
+    if database.is_set_aside and not database.is_copy:
+        databases.set_aside(work.target, database)
+        crash_point("aside-before-copy")
+
+
+def _give_identities(work: Work, database: Database, session: Session, tables: list[catalog.Table]) -> None:
+    """Identify the rows of tables without a key by all their columns, after noting how to undo that."""
+    keyless = [table for table in tables if table.needs_identity]
+    for table in keyless:  # it may be newer than the check
+        for found in check_objects.identity(session, table, work.target.session().version):
+            if found.severity == "error":
+                raise MigrationFailed("CheckFailed", f"{found.object} {found.value}", found.hint)
+        database.identities.setdefault(table.quoted, "NOTHING" if table.identity == "n" else "DEFAULT")
+    for table in keyless:
+        work.save(f"setting the replica identity of {table}")
+        session.run_gently(f"ALTER TABLE {table.quoted} REPLICA IDENTITY FULL")
+
+
+def _without_slot(work: Work, database: Database) -> list[str]:
+    """Return the tables that can never catch up. PostgreSQL retries them forever, and counts no error.
+
+    A worker drops its slot before it commits, so a crash of the target can undo only the commit. A failover
+    of the source loses these slots too.
+    """
+    subscription = Subscription(work.target.session(database.name))
+    return [
+        table
+        for table, slot_name in subscription.awaited_slots().items()
+        if replication.slot(work.source.session(), slot_name).is_lost
+        and subscription.tables().get(table) == "f"  # or its worker has just finished
+    ]
+
+
+def _resubscribe_tables(work: Work, database: Database) -> None:
+    source, target = (server.session(database.name) for server in (work.source, work.target))
+    labels = {table.quoted: str(table) for table in catalog.replicated(source)}
+    copies = {table.quoted: table for table in catalog.replicated(target)}
+    labels[name(*MARKER.split("."))] = MARKER
+    for session in (source, target):
+        own = [table for table in catalog.replicated(session) if table.quoted in database.again]
+        _give_identities(work, database, session, own)
+        for table in replication.published(session) & set(database.again):
+            session.run(f"ALTER PUBLICATION {NAME} DROP TABLE ONLY {table}")
+    Subscription(target).refresh()
+    for table in sorted(labels.keys() & database.again):
+        work.save(f"emptying the copy of {labels[table]}")
+        if table in copies:
+            owners_code.empty(target, copies[table])
+        else:
+            target.run(f"DELETE FROM ONLY {table}")
+        for session in (source, target):
+            session.run(f"ALTER PUBLICATION {NAME} ADD TABLE ONLY {table}")
+    Subscription(target).refresh()
+    database.again = []
+    work.save("copying tables")
+
+
+def _is_copied(work: Work, database: Database) -> bool:
+    return set(Subscription(work.target.session(database.name)).tables().values()) == {"r"}
+
+
+def _complete(work: Work, database: Database) -> None:
+    target = work.target.session(database.name)
+    work.save(f'building the indexes of "{database.name}"')
+
+    search_path = catalog.operator_path(target)
+
+    def build(index: str) -> None:
+        """PostgreSQL evaluates its expressions as the table's owner."""
+        with work.target.plain_session(database.name) as session, session.transaction():
+            session.run(f"""DO {literal(_BUILD.format(index=literal(index), path=literal(search_path)))}""")
+
+    with ThreadPoolExecutor(min(os.cpu_count() or 1, 8)) as pool:
+        list(pool.map(build, target.column(f"SELECT name FROM {_DEFERRED}")))
+    work.save(f'analyzing "{database.name}"')
+    target.run("ANALYZE")
+    early = [view for view in views.populated(work.source.session(database.name)) if not view.is_late]
+    views.refresh(work.target, database.name, early)
+    database.stage = "ready"
+    work.save()
+
+
+def _prepare_reverse(work: Work) -> None:
+    """Create the source's subscriptions, disabled. That proves that the source can log in here."""
+    work.save("preparing the reverse replication")
+    target, state = work.target.session(), work.state
+    verb = "ALTER" if target.value("SELECT to_regrole($1)", NAME) else "CREATE"
+    verifier = scram_verifier(state.password, os.urandom(16))
+    target.run(f"{verb} ROLE {NAME} LOGIN REPLICATION PASSWORD {literal(verifier)}")
+    for database in state.databases:
+        source = work.source.session(database.name)
+        target.run(f"GRANT CONNECT ON DATABASE {name(database.name)} TO {NAME}")
+        settings.shield_workers(source)
+        sender = settings.for_sender(work.target, work.source, database.name)
+        address = make_conninfo(
+            work.node.address(state.options),
+            dbname=database.name,
+            user=NAME,
+            password=state.password,
+            target_session_attrs="read-write",
+            connect_timeout=2,
+            options=unprivileged(
+                target.version, {"extra_float_digits": 3, "client_encoding": None, **sender}
+            ),
+        )
+        if source.version >= 13 and "sslmode=require" in address:
+            address += " channel_binding=require"  # authenticates the node, without a file on the source
+        Subscription(source).drop()
+        try:
+            Subscription(source).create(address, database.slot, copy_data=False)
+        except MigrationFailed as error:
+            if error.code == "ConnectionFailure":
+                error.hint = (
+                    "To replicate back, the source connects to the nodes' own addresses. Add its address to"
+                    " primacy_client_cidrs, and run site.yml. The migration then continues."
+                )
+            raise

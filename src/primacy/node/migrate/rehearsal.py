@@ -1,0 +1,213 @@
+"""Rehearses the copy on a scratch server: roles, settings, schemas, a few rows, views and logins."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+
+import psycopg
+
+from primacy.node.migrate import (
+    catalog,
+    databases,
+    replication,
+    role_copy,
+    roles,
+    schema,
+    scratch,
+    settings,
+    unreplicated,
+    views,
+)
+from primacy.node.migrate.definitions import differences
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.server import Server, Session, name
+from primacy.node.migrate.state import Database
+from primacy.node.migrate.work import Work
+from primacy.node.upgrade.findings import Finding, refusal, warning
+
+SAMPLE_ROWS = 20
+RELATION_BYTES = 32 * 1024  # its first pages, and its rows in the catalogs
+STATEMENT_S = 30
+SHOWN = 20  # findings of one step
+# SQLSTATE classes: a name, a privilege or a library is missing. A sample of the rows cannot be the reason.
+_LACKING = ("42", "3F", "58", "0A")
+_OF_DATA = ("21", "22", "23", "P0", "57")
+_HAS_FUNCTIONS = f"""
+    SELECT true FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace WHERE {catalog.USER_SCHEMA}
+       AND p.oid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_proc'::regclass AND deptype = 'e')"""
+_QUALIFY = "If a function names something without its schema, run ALTER FUNCTION … SET search_path = public."
+_HINTS = {
+    "uncertain": "If you have changed it, repeat that on the target. Otherwise the versions explain it.",
+    "built_in": "pg_dump omits changes to built-in objects and to those of extensions. Undo the change, or"
+    " add --ignore built_in and repeat it on the target.",
+    "column_order": "pg_dump puts inherited columns first. Create the table again in that order. If every"
+    " client names its columns, add --ignore column_order.",
+    "superusers": "Give it an ordinary owner with the privileges that it needs, or create its owner as a"
+    " superuser on the cluster. Or add --ignore superusers.",
+    "definitions": "pg_dump does not restore it as it is. Change or drop it, or add --ignore definitions.",
+}
+
+
+class DryWork(Work):
+    """Work whose state is not stored."""
+
+    def save(self, step: str = "") -> None:
+        pass
+
+
+@contextlib.contextmanager
+def on_scratch(work: Work, like: Server) -> Iterator[Work]:
+    """Yield the same work with a scratch server as its target, which has the roles of the server `like`."""
+    with scratch.server(work.node.bin_dir, like) as address:
+        node = replace(work.node, local=address)
+        record = work.state.roles and replace(work.state.roles, undo={})
+        dry = DryWork(node, node.target(), replace(work.state, clients_on="source", roles=record))
+        dry.source = work.node.source(work.state.options)  # which may be this node's own server
+        with contextlib.closing(dry):
+            query = "SELECT rolname FROM pg_roles WHERE rolname ~ $1 AND rolname <> 'postgres'"
+            for role in like.session().column(query, roles.OWN):
+                dry.target.session().run(f"CREATE ROLE {name(role)}")
+            facts = roles.read(like.session())
+            roles.change(dry.target.session(), {one: facts[one] for one in facts if one.kind != "password"})
+            role_copy.copy(dry, (), {"role", "attribute", "membership", "privilege", "setting", "label"})
+            yield dry
+
+
+def findings(work: Work, like: Server) -> Iterator[Finding]:
+    place = "the roles"
+    try:
+        with on_scratch(work, like) as dry:
+            for database in work.state.databases:
+                place = f'database "{database.name}"'
+                yield from _database(dry, database)
+                if database.name != "postgres":
+                    databases.drop(dry.target, database.name)
+    except MigrationFailed as error:
+        if error.code == "RehearsalFailed":
+            raise
+        hint = "Change or remove that on the source, or install what it needs on the nodes."
+        yield refusal("rehearsal", place, f"cannot be copied: {error.message}", hint)
+
+
+def _database(work: Work, database: Database) -> Iterator[Finding]:
+    place = f'in "{database.name}"'
+    relations = work.source.session(database.name).value("SELECT count(*) FROM pg_class")
+    scratch.require_room(relations * RELATION_BYTES)
+    try:
+        unequal = schema.copy(work, database, lambda: None)
+    except schema.SchemaFailed as error:
+        for said in error.errors[:SHOWN]:
+            yield refusal("schema", f"the schema {place}", f"cannot be restored: {said}", error.hint)
+        return
+    for first, value in differences.summaries(one for one in unequal if one.kind != "expected"):
+        check, report = ("built_in", warning) if first.kind == "uncertain" else (first.kind, refusal)
+        yield report(check, f"{first.object} {place}", f"after the copy, {value}", _HINTS[first.kind])
+    for one in databases.differences(work, database.name):
+        yield refusal("definitions", f'database "{database.name}"', one.value, _HINTS["definitions"])
+    yield from settings.findings(work, database.name)
+    role_copy.copy(work, [database.name], {"setting"})
+    source, target = work.source.session(database.name), work.target.session(database.name)
+    for session in (source, target):
+        session.run(f"SET statement_timeout = '{STATEMENT_S}s'")
+    yield from _rows(source, target)
+    for view in views.populated(source):
+        try:
+            views.refresh(work.target, database.name, [view], STATEMENT_S)
+        except MigrationFailed as error:
+            if _class_of(error) not in _OF_DATA and error.code != "ObjectNotInPrerequisiteState":
+                yield refusal("refresh", f"materialized view {view.quoted} {place}", _said(error), _QUALIFY)
+    yield from _logins(work.target, database.name)
+    if not source.is_replica:
+        yield from _event_triggers(source, target, work.state.options.reverse)
+
+
+def _class_of(error: MigrationFailed) -> str:
+    return (getattr(error.__cause__, "sqlstate", "") or "")[:2]
+
+
+def _said(error: MigrationFailed) -> str:
+    cause = error.__cause__
+    context = cause.diag.context if isinstance(cause, psycopg.Error) else ""
+    function = re.search(r"function \S+", context or "")
+    said = error.message.rpartition("on the target: ")[2]
+    return f"fails on the target{f' in {function[0]}' if function else ''}: {said}"
+
+
+def _rows(source: Session, target: Session) -> Iterator[Finding]:
+    """Copy a sample, so that the functions of constraints, indexes and views run."""
+    for table in catalog.tables(source) if source.value(_HAS_FUNCTIONS) else ():
+        if table.columns and not table.condition:
+            scratch.require_room(0)
+            try:
+                with target.transaction():
+                    unreplicated.copy_rows(source, target, table, f"LIMIT {SAMPLE_ROWS}")
+            except MigrationFailed as error:
+                if _class_of(error) in _LACKING:
+                    yield refusal("rows", f'a row of {table} in "{source.database}"', _said(error), _QUALIFY)
+
+
+def _logins(target: Server, database: str) -> Iterator[Finding]:
+    """Log in as each role with settings of its own, and as one without."""
+    query = """
+        SELECT min(rolname::text) FROM pg_roles r LEFT JOIN pg_db_role_setting ON setrole = r.oid
+         WHERE rolcanlogin AND rolconnlimit <> 0 AND rolname !~ $2
+           AND has_database_privilege(r.oid, $1, 'CONNECT') GROUP BY setconfig ORDER BY 1"""
+    for role in dict.fromkeys(target.session().column(query, database, roles.OWN)):
+        try:
+            Session(target, database, user=role, options="").connection.close()
+        except MigrationFailed as error:
+            if "too many connections" not in error.message:
+                said = error.message.rpartition("FATAL: ")[2]
+                hint = "Reset that setting on the source, or install what it needs on the nodes."
+                yield refusal("logins", f'role {role} in "{database}"', f"could not log in: {said}", hint)
+
+
+def _event_triggers(source: Session, target: Session, reverse: bool) -> Iterator[Finding]:
+    """Yield those that our commands would make fail, or write to the source while it subscribes."""
+    grant = f"GRANT SET ON PARAMETER session_replication_role TO {name(source.user)}"
+    helps = f"From PostgreSQL 15 on, this helps: {grant}"
+    refreshes = bool(views.populated(source))
+    for trigger in target.column("SELECT evtname FROM pg_event_trigger WHERE evtenabled = 'O'"):
+        what = f'event trigger {trigger} in "{source.database}"'
+        try:
+            with _firing(target, trigger):
+                replication.install(target, [], False)
+                replication.uninstall(target)
+        except MigrationFailed as error:
+            # Here it has its owner's privileges instead of our role's, and only a sample of the rows.
+            if error.code != "InsufficientPrivilege" and _class_of(error) in (*_LACKING, "P0"):
+                value = f"would keep the migration from creating its publication: it {_said(error)}"
+                yield refusal("triggers", what, value, f"{_QUALIFY} Or disable it until `finish`. {helps}")
+                continue
+        if reverse and (effect := _effect_while_subscribing(target, trigger, refreshes)):
+            value = f"{effect} after the switch, when the migration's own commands fire it"
+            yield refusal("reverse", what, value, f"Disable it until `finish`, or add --no-reverse. {helps}")
+
+
+@contextlib.contextmanager
+def _firing(target: Session, trigger: str, preparation: str = "") -> Iterator[None]:
+    """A transaction that is rolled back, in which the event trigger fires with the rights of its owner."""
+    with target.errors(), target.connection.transaction(force_rollback=True):
+        target.run(f"""{preparation};
+            UPDATE pg_proc SET prosecdef = true WHERE oid IN (SELECT evtfoid FROM pg_event_trigger);
+            ALTER EVENT TRIGGER {name(trigger)} ENABLE ALWAYS""")
+        yield
+
+
+def _effect_while_subscribing(target: Session, trigger: str, refreshes: bool) -> str:
+    written = "SELECT sum(n_tup_ins + n_tup_upd + n_tup_del) FROM pg_stat_xact_user_tables"
+    preparation = """
+        CREATE SCHEMA primacy_migration; CREATE MATERIALIZED VIEW primacy_migration.trial AS SELECT 1;
+        CREATE SUBSCRIPTION primacy_trial CONNECTION '' PUBLICATION none
+          WITH (connect = false, slot_name = NONE)"""
+    refresh = "REFRESH MATERIALIZED VIEW primacy_migration.trial" if refreshes else ""
+    try:
+        with _firing(target, trigger, preparation):
+            before = target.value(written)
+            target.run(f"ALTER SUBSCRIPTION primacy_trial DISABLE; {refresh}")
+            return "would write to the source" if target.value(written) != before else ""
+    except MigrationFailed as error:
+        return f"would fail on the source ({_said(error)})"

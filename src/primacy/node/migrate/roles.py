@@ -1,0 +1,153 @@
+"""Reads and changes a server's roles, as single facts: attributes, memberships, settings and privileges."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Collection, Iterator, Mapping
+from typing import Literal, NamedTuple
+
+from primacy.node.migrate.server import Session, literal, name
+
+# Patterns of role names: the cluster's own, and those that RDS manages.
+OWN = "^(postgres|replicator|rewinder|primacy_.*)$"
+OF_RDS = "^rds(admin|repladmin|topmgr|proxyadmin|_.*)$"
+_ATTRIBUTES = ("LOGIN", "SUPERUSER", "INHERIT", "CREATEROLE", "CREATEDB", "REPLICATION", "BYPASSRLS")
+_ROLES = f"""
+    SELECT rolname, rolconnlimit, coalesce(rolvaliduntil, 'infinity')::text, rolpassword,
+           textsend(shobj_description(oid, 'pg_authid')),
+           ARRAY[rolcanlogin, rolsuper, rolinherit, rolcreaterole, rolcreatedb, rolreplication, rolbypassrls]
+      FROM {{}} WHERE rolname !~ '^pg_' AND rolname !~ '{OWN}' ORDER BY 1"""
+# Before PostgreSQL 16, a member's INHERIT attribute applied to all its memberships.
+_MEMBERSHIPS = f"""
+    SELECT m.rolname, pg_get_userbyid(roleid), '', format('ADMIN %s, INHERIT %s, SET %s',
+           bool_or(admin_option)::text,
+           bool_or(coalesce((to_jsonb(a) -> 'inherit_option')::bool, m.rolinherit))::text,
+           bool_or(coalesce((to_jsonb(a) -> 'set_option')::bool, true))::text)
+      FROM pg_auth_members a JOIN pg_roles m ON m.oid = member
+     WHERE m.rolname !~ '^pg_|{OWN}' AND pg_get_userbyid(roleid) !~ '{OWN}'
+       AND (m.rolname !~ '{OF_RDS}' OR pg_get_userbyid(roleid) ~ '^pg_((read|write)_all_data|monitor)$')
+     GROUP BY 1, 2"""
+_SETTINGS = f"""
+    SELECT coalesce(rolname, ''), split_part(entry, '=', 1), coalesce(datname, ''),
+           substr(entry, strpos(entry, '=') + 1)
+      FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole
+      LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) entry
+     WHERE coalesce(rolname, '') !~ '{OWN}|{OF_RDS}'"""
+_PARAMETERS = f"""
+    SELECT coalesce(rolname, ''), privilege_type || ' ON PARAMETER ' || parname, '',
+           CASE WHEN bool_or(is_grantable) THEN 'WITH GRANT OPTION' ELSE '' END
+      FROM pg_parameter_acl, aclexplode(paracl) LEFT JOIN pg_roles r ON r.oid = grantee
+     WHERE coalesce(rolname, '') !~ '{OWN}|{OF_RDS}' GROUP BY 1, 2"""
+_LABELS = f"""
+    SELECT rolname, provider, '', label FROM pg_shseclabel JOIN pg_roles r ON r.oid = objoid
+     WHERE classoid = 'pg_authid'::regclass AND rolname !~ '{OWN}|{OF_RDS}'"""
+# Stored as lists of quoted names, which one literal would turn into one name.
+_LISTS = ("search_path", "temp_tablespaces", "session_preload_libraries", "local_preload_libraries")
+
+Kind = Literal["role", "attribute", "password", "comment", "label", "membership", "privilege", "setting"]
+
+
+class Fact(NamedTuple):
+    role: str  # empty: all roles
+    kind: Kind
+    name: str = ""
+    database: str = ""  # of a setting; empty: all
+
+    @property
+    def key(self) -> str:
+        """The fact in the migration's state."""
+        return json.dumps(self)
+
+    def __str__(self) -> str:
+        place = f" in database {self.database}" if self.database else ""
+        words = {"membership": "its membership of ", "label": "its security label for "}
+        return f"{words.get(self.kind, '')}{self.name or f'its {self.kind}'}{place}"
+
+
+Facts = dict[Fact, str]
+
+
+def read(session: Session, databases: Collection[str] = ()) -> Facts:
+    """Return all facts, with the settings of these databases. Only a superuser can read passwords."""
+    found: Facts = {}
+    roles = _ROLES.format("pg_authid" if session.is_superuser else "pg_roles")  # RDS refuses all others
+    for role, limit, until, password, comment, flags in session.rows(roles):
+        found[Fact(role, "role")] = ""
+        if re.match(OF_RDS, role):  # it arrives as a mere group
+            continue
+        for word, has in zip(_ATTRIBUTES, flags, strict=True):
+            found[Fact(role, "attribute", word)] = word if has else f"NO{word}"
+        found[Fact(role, "attribute", "CONNECTION LIMIT")] = f"CONNECTION LIMIT {limit}"
+        found[Fact(role, "attribute", "VALID UNTIL")] = f"VALID UNTIL {literal(until)}"
+        if (password or "").startswith("SCRAM-SHA-256$"):  # the cluster does not accept MD5
+            found[Fact(role, "password")] = password
+        if comment:
+            found[Fact(role, "comment")] = comment.decode(errors="replace")
+    queries: dict[Kind, str] = {"membership": _MEMBERSHIPS, "setting": _SETTINGS, "label": _LABELS}
+    if session.version >= 15:
+        queries["privilege"] = _PARAMETERS
+    for kind, query in queries.items():
+        for role, subject, database, value in session.rows(query):
+            if database in ("", *databases):
+                found[Fact(role, kind, subject, database)] = value
+    return found
+
+
+def names(facts: Mapping[Fact, object]) -> set[str]:
+    return {fact.role for fact in facts if fact.kind == "role"}
+
+
+def change(session: Session, changes: Mapping[Fact, str | None]) -> None:
+    """Make facts true in one transaction, or with None remove them. No role is dropped."""
+    with session.secret_transaction():
+        for fact in sorted(changes, key=lambda fact: (fact.kind != "role", changes[fact] is not None)):
+            for statement in _statements(fact, changes[fact], session.version):
+                session.run(statement)
+
+
+def _statements(fact: Fact, value: str | None, version: int) -> Iterator[str]:
+    role = name(fact.role) if fact.role else "ALL" if fact.kind == "setting" else "PUBLIC"
+    text = "NULL" if value is None else literal(value)
+    match fact.kind:
+        case "role" if value is not None:
+            yield f"CREATE ROLE {role}"
+        case "attribute" if value is not None:
+            yield f"ALTER ROLE {role} {value}"
+        case "password":
+            yield f"ALTER ROLE {role} PASSWORD {text}"
+        case "comment":
+            yield f"COMMENT ON ROLE {role} IS {text}"
+        case "label":
+            yield f"SECURITY LABEL FOR {name(fact.name)} ON ROLE {role} IS {text}"
+        case "membership":
+            if value is None or version < 16:
+                yield f"REVOKE {name(fact.name)} FROM {role}"
+            if value is not None:
+                admin = "WITH ADMIN OPTION" if "ADMIN true" in value else ""
+                yield f"GRANT {name(fact.name)} TO {role} {f'WITH {value}' if version >= 16 else admin}"
+        case "privilege":
+            privilege, on, parameter = fact.name.partition(" ON PARAMETER ")
+            what = f"{privilege}{on}{name(*parameter.split('.'))}"
+            yield f"REVOKE {what} FROM {role} CASCADE"
+            if value is not None:
+                yield f"GRANT {what} TO {role} {value}"
+        case "setting":
+            scope = f"ALTER ROLE {role}" + (f" IN DATABASE {name(fact.database)}" if fact.database else "")
+            setting = name(*fact.name.split("."))
+            if value and fact.name in _LISTS:
+                text = ", ".join(map(literal, elements(value)))
+            yield f"{scope} RESET {setting}" if value is None else f"{scope} SET {setting} = {text}"
+
+
+def elements(value: str) -> list[str]:
+    """Return the names in a setting such as search_path."""
+    found = re.findall(r'(?:"[^"]*")+|[^,\s]+', value)
+    return [one[1:-1].replace('""', '"') if one.startswith('"') else one for one in found]
+
+
+def unknown_settings(source: Session, target: Session, databases: list[str]) -> list[Fact]:
+    """Return the settings that the target's version does not have."""
+    known = "SELECT current_setting($1, true) IS NOT NULL"
+    settings = (fact for fact in read(source, databases) if fact.kind == "setting" and "." not in fact.name)
+    return [fact for fact in settings if not target.value(known, fact.name)]

@@ -1,0 +1,154 @@
+"""Copies the definitions of a database's objects, with the target's pg_dump."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import tempfile
+from collections.abc import Callable
+
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
+
+from primacy.node.migrate import catalog, databases, omitted, owners_code
+from primacy.node.migrate.definitions import differences, reading
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.server import Server, Session, name
+from primacy.node.migrate.state import Database
+from primacy.node.migrate.work import Work
+
+_OF_DATABASE = re.compile(rb"\d+; \d+ \d+ (DATABASE|[A-Z ]+ - DATABASE) ")
+# A newer version of an extension may lack a function on which the source has grants. An event trigger or a
+# foreign-data wrapper needs a superuser as its owner, and so stays with the cluster's. The event triggers of
+# --freeze-schema are dumped without their function.
+_HARMLESS = re.compile(
+    rb"ERROR:  function .* does not exist.*\n.*STATEMENT:  (GRANT|REVOKE) "
+    rb"|ERROR:  permission denied to change owner of (event trigger|foreign-data wrapper) "
+    rb'|ERROR: .*\n.*STATEMENT:  (CREATE|ALTER) EVENT TRIGGER "?primacy_migration_(ddl|drop)\b'
+)
+_EMPTY_PATH = b"SELECT pg_catalog.set_config('search_path', '', false);"
+_NAME = rb'(?:"[^"]*")+'
+# Quoted text and comments match too, so that a statement inside them does not. pg_dump quotes every
+# identifier here, and doubles a quotation mark instead of escaping it.
+_COLUMN_OPTIONS = re.compile(
+    rb"^(?P<set>ALTER (?:FOREIGN )?TABLE ONLY %b\.%b ALTER COLUMN %b SET )" % (_NAME, _NAME, _NAME)
+    + rb"\((?P<options>[^\n]*)\);\n"
+    + rb"""|"[^"]*"|'[^']*'|--[^\n]*|(?P<tag>\$\w*\$).*?(?P=tag)""",
+    re.MULTILINE | re.DOTALL,
+)
+
+
+class SchemaFailed(MigrationFailed):
+    def __init__(self, *errors: bytes) -> None:
+        self.errors = [" ".join(one.decode(errors="replace").split())[:600] for one in errors]
+        hint = "Change or drop the object on the source, or install what it needs on the target."
+        super().__init__("SchemaFailed", " ".join(self.errors)[:2000], hint)
+
+
+def copy(work: Work, database: Database, close: Callable[[], None]) -> list[differences.Unequal]:
+    """Replace the target's database by an empty one with the source's schema, and return what differs.
+
+    `close` is called before any table exists: clients that already try the cluster would write to it.
+    """
+    source = work.source.session(database.name)
+    # Before the dump, so that a change in between is a difference, and not taken for a version's own.
+    there = reading.read(source, min(source.version, work.target.session().version))
+    archive = _dump(work, source)
+    if database.name == "postgres":  # the agent needs it, so it is emptied instead
+        how = ["--clean", "--if-exists"]
+        query = "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = 'postgres'"
+        work.target.close()
+        work.target.session().run(f"ALTER DATABASE postgres OWNER TO {name(source.value(query))}")
+    else:
+        how = []
+        if databases.is_foreign(work.target, database):
+            raise databases.not_empty(database)
+        databases.drop(work.target, database.name)
+        entries = _run(work, "pg_restore", ["--create", "--list"], stdin=archive).stdout.splitlines(True)
+        with tempfile.NamedTemporaryFile() as listed:
+            listed.writelines(filter(_OF_DATABASE.match, entries))
+            listed.flush()
+            words = ["--no-tablespaces", "--create", f"--use-list={listed.name}"]
+            _run(work, "pg_restore", words, work.target, "postgres", archive)
+        database.oid = catalog.oid_of(work.target, database.name)
+        work.save(work.state.step)
+    close()
+    script = _script(work, archive, *how).replace(_EMPTY_PATH, catalog.operator_path(source).encode(), 1)
+    script = omitted.with_column_order(source, script)
+    _restore(work, database.name, owners_code.BEFORE_RESTORE + script + owners_code.AFTER_RESTORE)
+    target = work.target.session(database.name)
+    omitted.extension_owners(source, target)
+    omitted.public_schema(source, target)
+    omitted.search_mappings(source, target)
+    for grants in (omitted.aws_s3_grants(source), database.aws_s3_grants):
+        omitted.grant_aws_s3(target, grants)
+    found = differences.between(source, target, there)
+    tolerated = ("expected", "uncertain", *work.state.options.ignore)
+    for one in found:  # a function on the operators' path has replaced a built-in one, and must not run
+        if one.aspect == reading.CALLS and one.kind == "definitions" and one.kind not in tolerated:
+            raise SchemaFailed(f"{one.object} {one}".encode())
+    database.accepted = {one.key: one.digest for one in found if one.kind in tolerated}
+    if database.name == "postgres":  # the cluster may have extensions of its own there
+        own = (one for one in found if one.aspect == differences.EXISTENCE and one.here)
+        database.accepted |= {one.key: one.digest for one in own}
+    return found
+
+
+def _restore(work: Work, database: str, script: bytes) -> None:
+    words = ["--no-psqlrc", "--quiet", "--echo-errors", "--set=VERBOSITY=terse", "--file=-"]
+    said = _run(work, "psql", words, work.target, database, script).stderr
+    messages = re.split(rb"(?m)^(?:psql:\S* )?(?=(?:ERROR|error|FATAL|WARNING|NOTICE): )", said)
+    errors = [one for one in messages if re.match(rb"ERROR|error|FATAL", one) and not _HARMLESS.match(one)]
+    if errors:
+        raise SchemaFailed(*(re.sub(rb"psql:\S* STATEMENT:", b"in:", one) for one in errors))
+
+
+def _dump(work: Work, source: Session) -> bytes:
+    words = ["--format=custom", "--schema-only", "--no-subscriptions", "--quote-all-identifiers"]
+    words += [f"--exclude-schema={schema}" for schema in catalog.OWN_SCHEMAS]
+    words += ["--encoding=SQL_ASCII"] if source.encoding == "SQL_ASCII" else []  # its bytes may be anything
+    return _run(work, "pg_dump", words, work.source, source.database).stdout
+
+
+def _script(work: Work, archive: bytes, *how: str) -> bytes:
+    done = _run(work, "pg_restore", ["--no-tablespaces", "--file=-", *how], stdin=archive)
+    return without_internal_options(done.stdout)
+
+
+def without_internal_options(script: bytes) -> bytes:
+    """Remove the column options whose names begin with pg_, which PostgreSQL reserves for itself.
+
+    Since 15.20 and the minor releases of that date, every new column has pg_attver, a version that is valid
+    only on its server. A pg_dump of that date omits it. An older one prints it, and its server rejects it.
+    """
+
+    def cleaned(found: re.Match[bytes]) -> bytes:
+        if not found["set"]:
+            return found[0]
+        own = [option for option in found["options"].split(b", ") if not option.startswith(b"pg_")]
+        return b"%b(%b);\n" % (found["set"], b", ".join(own)) if own else b""
+
+    return _COLUMN_OPTIONS.sub(cleaned, script) if re.search(rb" SET \(.*pg_", script) else script
+
+
+def _run(
+    work: Work,
+    program: str,
+    words: list[str],
+    server: Server | None = None,
+    database: str = "",
+    stdin: bytes = b"",
+) -> subprocess.CompletedProcess[bytes]:
+    environment = dict(os.environ, LC_ALL="C")
+    if server is not None:
+        address = conninfo_to_dict(server.conninfo(database))
+        environment["PGPASSWORD"] = str(address.pop("password", ""))  # any user can read a command line
+        if program == "psql":  # `_restore` reads the server's messages
+            address["options"] = f"{address['options']} -c lc_messages=C"
+        words = [*words, "--no-password", f"--dbname={make_conninfo('', **address)}"]
+    done = subprocess.run(
+        [work.node.bin_dir / program, *words], input=stdin, capture_output=True, env=environment
+    )
+    if done.returncode:
+        raise SchemaFailed(done.stderr)
+    return done

@@ -1,0 +1,109 @@
+"""An empty server like the cluster's, which only this process can reach. It ends with this process."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import pwd
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from psycopg.conninfo import make_conninfo
+
+from failover_agent.adapters.postgres.plan import SUPERUSER
+from failover_agent.adapters.postgres.upgrade.tools import PORT
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.server import MEANING, Server
+from primacy.node.upgrade.scratch import ASIDE, DidNotStart, serving, spawn
+
+PREFIX = "primacy-migration-check-"
+RESERVE_BYTES = 256 * 2**20  # for an empty server and its WAL, and for the node itself
+# Settings that decide whether a schema can be restored. Those of extensions have a dot in their names.
+_INHERITED = """
+    SELECT name, setting FROM pg_settings WHERE source <> 'default' AND (name ~ '[.]' OR name IN (
+           'shared_preload_libraries', 'session_preload_libraries', 'dynamic_library_path',
+           'extension_control_path', 'max_locks_per_transaction', 'max_connections'))"""
+_OWN = {"autovacuum": "off", "max_wal_size": "64MB", "min_wal_size": "32MB", "full_page_writes": "off"}
+# Its standard input closes when this process ends, however that happens.
+_REMOVE = 'read _; for _ in $(seq 100); do rm -rf -- "$0"; sleep 0.2; [ -e "$0" ] || exit; done'
+
+
+@contextlib.contextmanager
+def server(bin_dir: Path, like: Server) -> Iterator[str]:
+    """Yield the superuser's connection string."""
+    query = """SELECT datcollate, datctype, pg_encoding_to_char(encoding) FROM pg_database
+                WHERE datname = 'postgres'"""
+    collate, ctype, encoding = like.session().rows(query)[0]
+    require_room(0)
+    with like.plain_session("postgres") as plain:
+        inherited = {key: plain.inherited[key][0] for key in MEANING} | dict(plain.rows(_INHERITED))
+    with _directory() as root:
+        data, log = root / "data", root / "log"
+        locale = (f"--lc-collate={collate}", f"--lc-ctype={ctype}", f"--encoding={encoding}")
+        initdb = (bin_dir / "initdb", "--no-sync", "--auth=trust", f"-U{SUPERUSER}", *locale, data)
+        if spawn(SUPERUSER, log, *initdb).wait():
+            raise _failed(log.read_text(errors="replace").splitlines()[-3:])
+        own = {**inherited, **ASIDE, **_OWN, "unix_socket_directories": str(root), "port": str(PORT)}
+        with (data / "postgresql.conf").open("a") as file:
+            for key, value in own.items():
+                print(key, "= '{}'".format(value.replace("\\", "\\\\").replace("'", "''")), file=file)
+        try:
+            with serving(SUPERUSER, log, data, bin_dir / "postgres"):
+                yield make_conninfo(host=str(root), port=PORT, user=SUPERUSER)
+        except DidNotStart as error:
+            raise _failed([error.args[0]]) from error
+
+
+def _failed(said: list[str]) -> MigrationFailed:
+    hint = "It has the cluster's locale and preloaded libraries. Remove the cause, and run this again."
+    return MigrationFailed("RehearsalFailed", f"a scratch server does not start: {'; '.join(said)}", hint)
+
+
+def require_room(needed_bytes: int) -> None:
+    """Raise MigrationFailed if the rehearsal could fill the node's root volume."""
+    if (free := shutil.disk_usage(_parent()).free) < needed_bytes + RESERVE_BYTES:
+        needed_mb = (needed_bytes + RESERVE_BYTES) >> 20
+        message = f"the rehearsal needs {needed_mb} MB in {_parent()}, which has {free >> 20} MB free"
+        raise MigrationFailed(
+            "RehearsalFailed", message, "Make room there on the primary, and run this again."
+        )
+
+
+def _parent() -> Path:
+    given = os.environ.get("TMPDIR", "")
+    return Path(given if os.access(given, os.W_OK) else "/var/tmp")  # noqa: S108 (/tmp may be in memory)
+
+
+@contextlib.contextmanager
+def _directory() -> Iterator[Path]:
+    """Yield a private directory. Those that a power failure has left are removed first."""
+    user = pwd.getpwnam(SUPERUSER)
+    for old in _parent().glob(f"{PREFIX}*/in-use"):
+        with contextlib.suppress(OSError), old.open() as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            if old.parent.lstat().st_uid == user.pw_uid:
+                shutil.rmtree(old.parent)
+    root = Path(tempfile.mkdtemp(prefix=PREFIX, dir=_parent()))
+    nothing = subprocess.DEVNULL
+    remover = subprocess.Popen(
+        ("sh", "-c", _REMOVE, root),
+        stdin=subprocess.PIPE,
+        stdout=nothing,
+        stderr=nothing,
+        start_new_session=True,
+    )
+    try:
+        with (root / "new").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            (root / "new").rename(root / "in-use")
+            os.chown(root, user.pw_uid, user.pw_gid)
+            yield root
+    finally:
+        shutil.rmtree(root, ignore_errors=True)
+        if not root.exists():  # or an interrupted initdb still writes there, and the remover tries again
+            remover.kill()
+        remover.communicate()

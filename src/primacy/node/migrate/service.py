@@ -1,0 +1,234 @@
+"""The loop of failover-migration.service: on the primary, it advances the migration and serves requests."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import threading
+import time
+from dataclasses import asdict
+from typing import Any
+
+from primacy.node.migrate import clients, comparison, copying, ending, progress, replication, switch
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.replication import Subscription
+from primacy.node.migrate.state import Database, Store
+from primacy.node.migrate.work import Node, Work
+
+ROUND_S = 0.2
+WATCH_S = 2.0
+RETRY_S = 2.0
+LONGEST_RETRY_S = 60.0
+FAILING_S = 12.0
+STATUS_FILE, RESULT_FILE = "status.json", "result.json"
+Json = dict[str, Any]
+
+
+class Service:
+    def __init__(self, node: Node) -> None:
+        self._node, self._target = node, node.target()
+        self._work: Work | None = None
+        self._due_at, self._retry_s, self._watched_at = 0.0, RETRY_S, 0.0
+        self._figures: Json = {}
+        self._faults: dict[str, tuple[int, float, float]] = {}  # errors; the first and last recent fault
+
+    def run(self, stop: threading.Event) -> None:
+        threading.Thread(target=self._report, args=(stop,), daemon=True).start()
+        while not stop.is_set():
+            try:
+                self._round()
+            except MigrationFailed as error:  # of this node's own server, which may be restarting
+                _log("unavailable", why=error.message)
+                self._forget()
+            stop.wait(ROUND_S if self._work else 1.0)
+        self._forget()
+
+    def _forget(self) -> None:
+        (self._work or self._target).close()
+        self._work, self._due_at = None, 0.0
+
+    def _round(self) -> None:
+        store = Store(self._target)
+        if self._work is None:
+            state = store.load() if store.is_primary() else None
+            if state is None:
+                return self._forget()
+            self._work = Work(self._node, self._target, state)
+        work = self._work
+        request, _ = store.request_and_result()
+        is_due = time.monotonic() >= self._due_at and not (request and request["verb"] == "abort")
+        if is_due or (request and work.state.phase == "switching"):
+            self._advance(work)
+        if request is None:
+            return None
+        _log("request", verb=request["verb"])
+        try:
+            result = {"ok": True, "id": request["id"]} | self._serve(work, request)
+        except MigrationFailed as error:
+            result = {"ok": False, "id": request["id"]} | error.fields()
+        _log("result", **{key: value for key, value in result.items() if key != "differences"})
+        work.close()  # ends whatever a failed step still holds
+        self._due_at, self._retry_s = 0.0, RETRY_S
+        if result["ok"] and work.state.phase == "ending":
+            self._write(RESULT_FILE, result)
+            store.drop()
+            return self._forget()
+        work.save()
+        return store.answer(result)
+
+    def _advance(self, work: Work) -> None:
+        """Do the phase's own work. A failure is recorded as the problem, and retried."""
+        state, problem = work.state, None
+        try:
+            if state.phase == "switching":
+                switch.settle(work)
+                self._watched_at = 0.0
+            if state.phase != "ending" and (state.problem or time.monotonic() > self._watched_at + WATCH_S):
+                self._watched_at = time.monotonic()
+                problem = self._watch(work)
+            if state.phase == "copying":
+                copying.advance(work)
+            self._retry_s = RETRY_S
+            self._due_at = time.monotonic() + RETRY_S if problem else 0.0
+        except MigrationFailed as error:
+            problem = error.fields()
+            work.close()
+            self._due_at = time.monotonic() + self._retry_s
+            if any(database.stage == "new" for database in state.databases):  # each try dumps the schema
+                self._retry_s = min(self._retry_s * 2, LONGEST_RETRY_S)
+        if problem != state.problem:
+            _log("problem" if problem else "problem-solved", **problem or {})
+            state.problem = problem
+            work.save(state.step)
+
+    def _watch(self, work: Work) -> dict[str, str] | None:
+        """Keep the subscriber closed, write a marker, and return what keeps changes from arriving."""
+        state = work.state
+        begun = [database for database in state.databases if database.stage != "new"]
+        if begun and not state.options.generation:
+            gate, names = clients.ConnectGate(work, work.subscriber.side), [one.name for one in begun]
+            if admitted := gate.admitted(names):  # by a GRANT, or a failover that lost the REVOKE
+                _log("reopened", side=work.subscriber.side, roles=admitted)
+                state.comparison = None
+                work.save(state.step)
+                clients.lock_out(work, names)
+        if not work.is_replicating or not begun:
+            self._figures = {}
+            return None
+        slots = [comparison.require_slot(work, database) for database in begun]
+        lags = [progress.lag_s(work, database) or 0.0 for database in begun]
+        for database in begun:  # it also moves the slot on in an idle database
+            replication.mark(publisher := work.publisher.session(database.name))
+            for table in replication.unpublish_keyless(publisher):
+                _log("unpublished", database=database.name, table=table)
+        replication.hasten_synchronization(work.publisher.session())
+        safe = [slot.safe_wal_bytes for slot in slots if slot.safe_wal_bytes is not None]
+        self._figures = {
+            "lag_bytes": max(slot.lag_bytes or 0 for slot in slots),
+            "lag_s": max(lags),
+            "safe_wal_bytes": min(safe, default=None),
+        }
+        failing = [one for one, lag_s in zip(begun, lags, strict=True) if self._is_failing(work, one, lag_s)]
+        return _failing(work, failing[0]) if failing else None
+
+    def _is_failing(self, work: Work, database: Database, lag_s: float) -> bool:
+        """True if faults have kept coming for FAILING_S. PostgreSQL retries every few seconds."""
+        subscription, now = Subscription(work.subscriber.session(database.name)), time.monotonic()
+        errors = subscription.errors()
+        seen, first_at, last_at = self._faults.get(database.name, (errors, 0.0, 0.0))
+        if errors > seen or (lag_s and not subscription.worker()):
+            first_at, last_at = first_at if now - last_at < FAILING_S else now, now
+        self._faults[database.name] = (errors, first_at, last_at)
+        return last_at - first_at >= FAILING_S > now - last_at
+
+    def _serve(self, work: Work, request: Json) -> Json:
+        verb, state = request["verb"], work.state
+        if verb in ("finish", "abort"):
+            _require_ending(work, verb, request["source_is_gone"])
+            compares = not (request["waive"] or request["source_is_gone"])
+            notes = ending.require_equal(work) if verb == "finish" and compares else []
+            return {"notes": notes + ending.end(work, request["source_is_gone"], compares)}
+        if verb == "again" and state.phase in ("copying", "replicating"):
+            self._faults.clear()
+            return {"notes": copying.again(work) or ["Nothing needs to be copied again."]}
+        if state.phase != "replicating":
+            why = f": {state.problem['message']}" if state.problem else ""
+            hint = "`primacy migrate status` shows the progress."
+            raise MigrationFailed("NotReady", f"the migration is still {state.phase}{why}", hint)
+        if not work.is_replicating and verb != "switch":
+            hint = "Run `primacy migrate finish`."
+            raise MigrationFailed("NotReversed", "changes do not flow back, as `start` was asked", hint)
+        if verb == "verify":
+            found = comparison.compare(work, request["waive"]).differences
+            if not found:
+                return {"differences": []}
+            error = MigrationFailed("Differs", "the two sides differ", switch.hint_for_differences(work))
+            return {"ok": False, "differences": [asdict(one) for one in found]} | error.fields()
+        return self._switch(work, "target" if verb == "switch" else "source", request["timeout_s"])
+
+    def _switch(self, work: Work, to: str, timeout_s: float) -> Json:
+        if work.state.clients_on == to:  # also the answer after a crash
+            return {"notes": [f"The clients are on the {to}."]}
+        pause_s, failure = None, None
+        try:
+            pause_s = round(switch.switch(work, timeout_s), 3)
+        except MigrationFailed as error:
+            failure = error
+        work.close()
+        if work.state.phase == "switching":
+            self._advance(work)
+        if failure and work.state.phase == "switching":
+            failure.message += "; the clients may be stopped until both sides answer"
+        if failure and (work.state.clients_on != to or work.state.phase == "switching"):
+            raise failure
+        problem = work.state.problem
+        return {"pause_s": pause_s, "notes": [f"{problem['message']}. {problem['hint']}"] if problem else []}
+
+    def _report(self, stop: threading.Event) -> None:
+        """Keep the monitor's file fresh, also during a step that takes hours."""
+        while not stop.wait(WATCH_S):
+            if work := self._work:
+                empty = dict.fromkeys(("lag_bytes", "lag_s", "safe_wal_bytes"))
+                told = {"at": time.time(), "phase": work.state.phase, "problem": work.state.problem}
+                self._write(STATUS_FILE, empty | self._figures | told)
+            else:
+                (self._node.run_dir / STATUS_FILE).unlink(missing_ok=True)
+
+    def _write(self, file: str, content: Json) -> None:
+        with contextlib.suppress(OSError):  # the monitor reports a file that has grown old
+            new = self._node.run_dir / f".{file}"
+            new.write_text(json.dumps(content))
+            new.replace(self._node.run_dir / file)
+
+
+def _failing(work: Work, database: Database) -> dict[str, str]:
+    side = work.subscriber.side
+    hint = "The source's log has the error. Remove the cause there; PostgreSQL retries by itself."
+    if side == "target":
+        hint = (
+            "`primacy logs` has the error. Remove its cause on the target; or on the source, and then run"
+            " `primacy migrate start` to copy the database again."
+        )
+    states = Subscription(work.subscriber.session(database.name)).tables()
+    begun = sorted(table for table, state in states.items() if state == "d")
+    what = f"copy {' or '.join(begun[:3])}" if begun else "apply changes"
+    message = f'database "{database.name}" on the {side} fails to {what}'
+    return {"code": "ReplicationFailing", "message": message, "hint": hint, "database": database.name}
+
+
+def _require_ending(work: Work, verb: str, source_is_gone: bool) -> None:
+    state = work.state
+    if state.phase == "switching" and not source_is_gone:
+        hint = "Wait until both sides answer. If the source is lost for good, add --source-is-gone."
+        raise MigrationFailed("NotReady", "a switch was interrupted", hint)
+    if verb == "finish" and state.clients_on == "source":
+        hint = "Run `primacy migrate switch` first, or `primacy migrate abort` to give up."
+        raise MigrationFailed("Refused", "the clients are still on the source", hint)
+    if verb == "abort" and state.clients_on == "target":
+        hint = "Run `primacy migrate back` first, or `primacy migrate finish` to stay."
+        raise MigrationFailed("Refused", "the clients are on the target", hint)
+
+
+def _log(event: str, **fields: object) -> None:
+    pairs = (f"{name}={json.dumps(value, ensure_ascii=False)}" for name, value in fields.items())
+    print(f"event={event}", *pairs, flush=True)

@@ -1,0 +1,90 @@
+"""The context of every step of a migration: this node, the two servers and the state."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
+
+from primacy.common.files import write_if_other
+from primacy.node.migrate import catalog
+from primacy.node.migrate.errors import MigrationFailed
+from primacy.node.migrate.gate import Gate
+from primacy.node.migrate.server import Server, Side
+from primacy.node.migrate.state import Migration, Options, Store
+
+
+@dataclass(frozen=True, slots=True)
+class Node:
+    """The target's node on which this program runs."""
+
+    local: str  # a superuser's connection string
+    bin_dir: Path
+    data_dir: Path
+    socket_dir: Path
+    run_dir: Path
+    address: Callable[[Options], str]  # at which the source reaches whichever node is the primary
+    generation_gates: Callable[[], tuple[Gate, Gate]]  # the other generation's, and this one's
+
+    def target(self) -> Server:
+        return Server("target", self.local)
+
+    def source(self, options: Options) -> Server:
+        """Return the source. Its certificate authority goes to a file, which subscriptions read too."""
+        try:
+            given = conninfo_to_dict(options.source or self.local)
+        except psycopg.Error:  # its message may quote the password
+            hint = "Write it as postgresql://USER@HOST:PORT/DATABASE, or as host=HOST user=USER."
+            raise MigrationFailed("BadSource", "the source is not a connection string", hint) from None
+        if options.source_ca:
+            digest = hashlib.sha256(options.source_ca.encode()).hexdigest()[:12]
+            path = self.socket_dir / f".migration-{digest}.crt"
+            write_if_other(path, options.source_ca)
+            given["sslrootcert"] = str(path)
+        return Server("source", make_conninfo("", **given))
+
+
+def other(side: Side) -> Side:
+    return "target" if side == "source" else "source"
+
+
+class Work:
+    def __init__(self, node: Node, target: Server, state: Migration) -> None:
+        self.node, self.target, self.state = node, target, state
+        self.source = node.source(state.options)
+        self.store = Store(target)
+
+    def server(self, side: Side) -> Server:
+        return self.source if side == "source" else self.target
+
+    @property
+    def publisher(self) -> Server:
+        """The side that has the clients."""
+        return self.server(self.state.clients_on)
+
+    @property
+    def subscriber(self) -> Server:
+        return self.server(other(self.state.clients_on))
+
+    @property
+    def is_replicating(self) -> bool:
+        return self.state.clients_on == "source" or self.state.options.reverse
+
+    def identities(self) -> dict[str, str]:
+        return {server.side: server.identity(self.state.names[0]) for server in (self.source, self.target)}
+
+    def shapes(self) -> dict[str, str]:
+        sessions = (server.session(one) for server in (self.source, self.target) for one in self.state.names)
+        return {str(session): catalog.shape(session) for session in sessions}
+
+    def save(self, step: str = "") -> None:
+        self.state.step = step
+        self.store.save(self.state)
+
+    def close(self) -> None:
+        self.source.close()
+        self.target.close()

@@ -1,0 +1,104 @@
+"""`failover-monitor`: the daemon, under systemd with Type=notify."""
+
+from __future__ import annotations
+
+import importlib
+import signal
+import sys
+import threading
+import time
+from pathlib import Path
+
+import click
+
+from failover_agent.adapters.http.server import HttpServers
+from failover_agent.adapters.linux.systemd import NotifySupervisor
+from failover_agent.errors import AgentError
+from primacy.node.monitor import config as configuration
+from primacy.node.monitor.api import Api
+from primacy.node.monitor.client import SOCKET
+from primacy.node.monitor.context import Monitor
+
+# Modules of this package that have `start(monitor)`.
+PARTS: tuple[str, ...] = (
+    "load",
+    "scheduled",
+    "history",
+    "replicas",
+    "alerts",
+    "events",
+    "cloudwatch",
+    "writer_dns",
+)
+RESTART_JOURNALCTL_S = 5.0
+LOOK_EVERY_S = 5.0
+IDLE_S = 20  # longer than peers and Prometheus pause, because a TLS handshake costs more than an answer
+ROLLED_BACK = 3  # an exit status after which systemd does not restart the monitor
+
+
+@click.command(context_settings={"help_option_names": ["-h", "--help"]})
+@click.option(
+    "--config",
+    "path",
+    type=click.Path(path_type=Path),
+    default=configuration.DEFAULT_PATH,
+    show_default=True,
+    help="The configuration file.",
+)
+@click.option("--check", is_flag=True, help="Only validate the configuration file.")
+def main(path: Path, check: bool) -> None:
+    """Run this node's monitor, which records database load, changes of the primary, and alerts."""
+    try:
+        monitor = Monitor(configuration.load(path))
+        if check:
+            return
+        listeners = start(monitor)
+    except AgentError as error:
+        click.echo(str(error), err=True)
+        sys.exit(1)
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, lambda *_: monitor.stopping.set())
+    NotifySupervisor().ready("running")
+    status = run_until_stopped(monitor.stopping, Path(sys.argv[0]))
+    listeners.close()
+    sys.exit(status)
+
+
+def run_until_stopped(stopping: threading.Event, program: Path) -> int:
+    """Wait for a signal, or for a rollback to a release without a monitor. Returns the exit status.
+
+    The agent of such a release never answers the monitor, which would report that there is no primary.
+    """
+    missed = 0
+    while not stopping.wait(LOOK_EVERY_S):
+        missed = 0 if program.exists() else missed + 1
+        if missed > 1:
+            click.echo(f"{program} is no longer installed; stopping", err=True)
+            return ROLLED_BACK
+    return 0
+
+
+def start(monitor: Monitor) -> HttpServers:
+    """Start the parts and the listeners. Raises CannotListen."""
+    config = monitor.config
+    monitor.route("/status", lambda _: {"node": config.node, "at": time.time(), "status": _status(monitor)})
+    for part in PARTS:
+        importlib.import_module(f"{__package__}.{part}").start(monitor)
+    monitor.every("journal", RESTART_JOURNALCTL_S, monitor.follower.follow)
+    listeners, tls = HttpServers(Api(monitor)), config.tls
+    listeners.open_unix(config.run_dir / SOCKET.name)
+    address = config.address_of(config.node)
+    listeners.open_https(address, config.port, ca=tls.ca, cert=tls.cert, key=tls.key, idle_s=IDLE_S)
+    return listeners
+
+
+def _status(monitor: Monitor) -> dict[str, object] | None:
+    """Return the agent's status, with the partner's lag in seconds."""
+    status = monitor.status()
+    if status and status.get("partner"):
+        return status | {"partner": monitor.get("/partner") or status["partner"]}
+    return status
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,60 @@
+"""The state of the backups, from the record that `failover-backup` keeps on the primary."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import asdict
+from pathlib import Path
+
+from primacy.node.backup import checks
+from primacy.node.backup.record import STATE_FILE, BackupState
+from primacy.node.monitor.alerts.conditions import Json
+
+TERM_FILE = "writer-term"  # failover-backup.path watches it
+
+
+def request(file: Path, term: int) -> None:
+    """Start failover-backup once in each term, so that a new writer need not wait for the timer."""
+    if not file.exists() or file.read_text() != str(term):
+        file.write_text(str(term))
+
+
+def read(directory: Path) -> Json | None:
+    """Return this node's record with the time it was written: empty if it has none, None if unreadable."""
+    path = directory / STATE_FILE
+    try:
+        return asdict(BackupState(**json.loads(path.read_text()))) | {"at": path.stat().st_mtime}
+    except FileNotFoundError:
+        return {}
+    except (OSError, ValueError, TypeError):
+        return None
+
+
+def summary(records: Mapping[str, Json | None], status: Json | None, now: float) -> dict[str, object]:
+    """Describe the backups from the newest record: a former primary keeps its own for some minutes. Pure."""
+    kept = {node: record for node, record in records.items() if record}
+    node = max(kept, key=lambda node: kept[node]["at"], default=None)
+    record = kept[node] if node else asdict(BackupState())
+    checked = {kind: {"ended": ended, "failed": wrong} for kind, (ended, wrong) in record["checked"].items()}
+    return {
+        "node": node,
+        "at": record["looked_at"] or None,
+        "last": record["recent"][0] if record["recent"] else None,
+        "recent": list(record["recent"]),
+        "restorable": _restorable(record, status, now),
+        "gap": record["gap"],
+        "failures": record["failures"],
+        "why": record["why"] if record["failures"] else "",
+        "verified": checked.get(checks.READ),
+        "restore_test": checked.get(checks.RESTORED),
+    }
+
+
+def _restorable(record: Json, status: Json | None, now: float) -> Json | None:
+    """Estimate the range from the archiver's progress. `failoverctl backup status` reads the WAL itself."""
+    if not record["earliest"]:
+        return None
+    age_s = ((status or {}).get("archive") or {}).get("last_wal_age_s")
+    archived = 0 if age_s is None or record["gap"] else now - age_s
+    return {"earliest": record["earliest"], "latest": max(record["last"], archived)}

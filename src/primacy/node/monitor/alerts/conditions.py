@@ -1,0 +1,398 @@
+"""The condition of each alert, as a function of what one monitor has observed. Pure.
+
+A condition returns its findings, which are empty if all is well, or None if it cannot be checked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import wraps
+from typing import Any
+
+from failover_agent.core.replication.slots import PREFIX
+from primacy.node import schedule
+from primacy.node.monitor import pair
+
+Json = Mapping[str, Any]
+HOUR_S, DAY_S = 3600.0, 86400.0
+LOGINS_WINDOW_S = 300.0
+NEAR_MISSES_WINDOW_S = 600.0
+BACKUP_TIMER_SILENT_S = 1200.0  # four runs of failover-backup.timer
+
+
+@dataclass(frozen=True, slots=True)
+class Seen:
+    """Everything that a condition may look at. None is unknown, and never means that all is well."""
+
+    now: float
+    me: str
+    status: Json | None = None  # from this node's agent
+    cluster: Json | None = None  # the same, or from another node's agent while this one is silent
+    # Whether each node's agent answers its own monitor; None if that monitor is silent.
+    agents: Mapping[str, bool | None] = field(default_factory=dict)
+    replicas: frozenset[str] = frozenset()
+    agent: Mapping[str, float] | None = None  # its metrics without labels
+    near_misses: float | None = None  # in the last NEAR_MISSES_WINDOW_S
+    pool: Mapping[str, float] | None = None  # the pooler's metrics; empty without a pooler
+    postgres: Json | None = None
+    volumes: Json | None = None
+    backups: Json | None = None  # empty on a standby, and if backups are off
+    backups_unseen_s: float = 0.0  # for how long this node has served without a record of backups
+    locks: Json | None = None
+    logins: Json | None = None  # of the last LOGINS_WINDOW_S
+    failing_targets: Sequence[str] | None = None  # of events: the last delivery failed
+    scheduled: Json | None = None  # the answer of `/scheduled`
+    drills: Json | None = None  # empty unless drills are scheduled
+    updates: Json | None = None  # empty until the host's first check for updates
+    rotations: Json | None = None  # empty on a standby, and if no password is rotated
+    autoscaling: Json | None = None  # the answer of `/replicas`; empty without replicas
+    ldap_sync: str | None = None  # the problems of its last run; empty if none
+    storage: Json | None = None  # empty without storage autoscaling
+    migration: Json | None = None  # empty on a standby, and without a migration
+    partner: Json | None = None  # of `cluster`, with `lag_s`; empty without a partner
+    writer_dns: str | None = None  # why this node could not set the writer's DNS name; empty if it need not
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    node: str  # empty for the whole cluster
+    detail: str | None  # None: this one subject cannot be checked
+    subject: str = ""  # tells apart several findings on one node, such as two slots
+
+
+Findings = Sequence[Finding] | None
+Condition = Callable[[Seen, float], Findings]
+
+
+def needs(source: str) -> Callable[[Callable[[Seen, Any, float], Findings]], Condition]:
+    """Pass this field of Seen to a condition, which is unknown whenever the field is."""
+
+    def decorate(check: Callable[[Seen, Any, float], Findings]) -> Condition:
+        @wraps(check)
+        def condition(seen: Seen, threshold: float) -> Findings:
+            value = getattr(seen, source)
+            return None if value is None else check(seen, value, threshold)
+
+        return condition
+
+    return decorate
+
+
+def no_primary(seen: Seen, _: float) -> Findings:
+    if seen.cluster is None:
+        all_down = all(up is False or (not up and name in seen.replicas) for name, up in seen.agents.items())
+        return [Finding("", "no node's agent is running")] if all_down else None
+    states = ", ".join(f"{m['name']}: {m['state']}" for m in seen.cluster["members"])
+    lacks = "the standby cluster has no standby leader; " if pair.is_standby_cluster(seen.cluster) else ""
+    return [] if pair.head(seen.cluster) else [Finding("", lacks + states)]
+
+
+@needs("cluster")
+def split_brain(_seen: Seen, cluster: Json, _: float) -> Findings:
+    serving = [member["name"] for member in cluster["members"] if member["state"] == "running"]
+    return [Finding("", f"{' and '.join(serving)} are serving")] if len(serving) > 1 else []
+
+
+@needs("cluster")
+def commits_hang(_seen: Seen, cluster: Json, limit_s: float) -> Findings:
+    sync = cluster["sync"]
+    if sync is None:
+        return []
+    if sync["longest_wait_s"] is None:
+        return None
+    if sync["commits_hang_for"]:
+        return [Finding("", f"commits wait for {', '.join(sync['commits_hang_for'])}")]
+    waited = f"a commit has waited for standbys for {duration(sync['longest_wait_s'])}"
+    return [Finding("", waited)] if sync["longest_wait_s"] > limit_s else []
+
+
+@needs("cluster")
+def node_down(seen: Seen, cluster: Json, _: float) -> Findings:
+    """A node whose own monitor reports its agent as down raises `agent-down`. A replica may be off."""
+    return [
+        Finding(m["name"], m.get("why") or f"{m['name']} does not answer")
+        for m in cluster["members"]
+        if m["state"] == "silent" and seen.agents.get(m["name"]) is not False
+        if m["name"] not in seen.replicas or seen.agents.get(m["name"])
+    ]
+
+
+def agent_down(seen: Seen, _: float) -> Findings:
+    return _here(seen, seen.status is None, "the agent does not answer the monitor")
+
+
+@needs("cluster")
+def monitor_down(seen: Seen, cluster: Json, _: float) -> Findings:
+    return [
+        Finding(m["name"], f"the agent of {m['name']} answers, but its monitor does not")
+        for m in cluster["members"]
+        if m["state"] != "silent" and seen.agents.get(m["name"], True) is None
+    ]
+
+
+@needs("agent")
+def monitor_cannot_query(seen: Seen, agent: Json, _: float) -> Findings:
+    if not agent.get("primacy_postgres_primary") and not agent.get("primacy_postgres_standby"):
+        return [] if seen.postgres else None
+    return _here(seen, seen.postgres is None, "PostgreSQL answers the agent, but not the monitor")
+
+
+@needs("status")
+def standby_not_streaming(seen: Seen, status: Json, _: float) -> Findings:
+    state = _mine(seen, status)["state"]
+    if state in ("running", "streaming", "delayed") or seen.me in seen.replicas:  # the autoscaler reports it
+        return []
+    if pair.standby_leader(status) == seen.me:  # `partner-not-streaming` reports it
+        return []
+    return [Finding(seen.me, f"its state is `{state}`")] if pair.head(status) else None
+
+
+@needs("postgres")
+def replay_lag(seen: Seen, postgres: Json, limit_s: float) -> Findings:
+    lag_s, delay_s = postgres["replay_lag_s"] or 0, postgres["replay_delay_s"]
+    delay = f", with a configured delay of {duration(delay_s)}" if delay_s else ""
+    return _here(seen, lag_s - delay_s > limit_s, f"replay is {duration(lag_s)} behind{delay}")
+
+
+@needs("status")
+def receive_lag(seen: Seen, status: Json, limit_bytes: float) -> Findings:
+    mine = _mine(seen, status)
+    if mine.get("replay_delay_min"):  # after a restart, it receives nothing for the length of its delay
+        return []
+    if mine["lag_bytes"] is None:
+        return None
+    return _here(seen, mine["lag_bytes"] > limit_bytes, f"{size(mine['lag_bytes'])} of WAL not received yet")
+
+
+@needs("status")
+def disk_full(seen: Seen, status: Json, _: float) -> Findings:
+    return _here(seen, "disk-full" in _mine(seen, status)["alarms"], "the agent raised the alarm `disk-full`")
+
+
+@needs("status")
+def node_alarm(seen: Seen, status: Json, _: float) -> Findings:
+    alarms = (name for name in _mine(seen, status)["alarms"] if name != "disk-full")
+    return [Finding(seen.me, f"the agent raised the alarm `{name}`", name) for name in alarms]
+
+
+@needs("agent")
+def disk_slow(seen: Seen, agent: Json, limit_s: float) -> Findings:
+    waits_s = agent["primacy_fsync_waits_seconds"]
+    return _here(seen, waits_s > limit_s, f"a small write has waited for {waits_s:.1f} s")
+
+
+@needs("volumes")
+def disk_space_low(seen: Seen, volumes: Json, percent: float) -> Findings:
+    found = [
+        Finding(
+            seen.me, f"the {name} volume has {size(v['free_bytes'])} of {size(v['size_bytes'])} free", name
+        )
+        for name, v in volumes.items()
+        if 100 * v["free_bytes"] < percent * v["size_bytes"]
+    ]
+    return found + [Finding(seen.me, None, name) for name in ("data", "root") if name not in volumes]
+
+
+@needs("cluster")
+def nat_instance_dead(_seen: Seen, cluster: Json, _: float) -> Findings:
+    dead, egress = _problems(cluster, "NatInstanceDead"), cluster["way_out"]
+    if not dead and egress["kind"] == "nat-instances" and not egress["zones"]:
+        return None  # the agent has just started, and has not asked EC2 yet
+    return [Finding("", f"{p['object']} is {p['value']}", p["object"].split()[-1]) for p in dead]
+
+
+@needs("agent")
+def no_egress(seen: Seen, agent: Json, _: float) -> Findings:
+    state = agent["primacy_way_out_open"]
+    return None if state < 0 else _here(seen, not state, "connections out of the VPC fail")
+
+
+@needs("agent")
+def ec2_unreachable(seen: Seen, agent: Json, _: float) -> Findings:
+    return _here(seen, not agent["primacy_reaches_ec2"], "the agent's calls to the EC2 API fail")
+
+
+@needs("status")
+def dynamodb_unreachable(seen: Seen, status: Json, _: float) -> Findings:
+    found = _problems(status, "StoreUnreachable", "CarriedByPromises", "RenewedThroughPeer")
+    return [Finding(seen.me, f"{p['object']}: {p['value']}") for p in found[:1]]
+
+
+@needs("cluster")
+def failover_paused(_seen: Seen, cluster: Json, _: float) -> Findings:
+    return [Finding("", f"paused since {cluster['paused_since']}")] if cluster["paused"] else []
+
+
+@needs("near_misses")
+def renewals_late(seen: Seen, count: float, limit: float) -> Findings:
+    return _here(seen, count > limit, f"{count:.0f} near misses in {duration(NEAR_MISSES_WINDOW_S)}")
+
+
+@needs("agent")
+def wal_not_archived(seen: Seen, agent: Json, limit_s: float) -> Findings:
+    if not agent["primacy_postgres_answers"]:
+        return None
+    waits_s = agent.get("primacy_archive_waits_seconds", 0)
+    return _here(seen, waits_s > limit_s, f"a WAL segment has waited for {duration(waits_s)}")
+
+
+@needs("pool")
+def pool_clients_waiting(seen: Seen, pool: Json, limit: float) -> Findings:
+    waiting = pool.get("primacy_pool_clients_waiting", 0)
+    return _here(seen, waiting > limit, f"{waiting:.0f} clients are waiting")
+
+
+@needs("status")
+def certificate_expiring(seen: Seen, status: Json, days: float) -> Findings:
+    ends = dict(_mine(seen, status)["certificates_expire_at"])
+    if at := (seen.pool or {}).get("primacy_pool_certificate_expiry_timestamp_seconds"):
+        ends["pooler"] = at
+    found = [
+        Finding(seen.me, f"the {name} certificate {_expiry(at - seen.now)}", name)
+        for name, at in ends.items()
+        if at - seen.now < days * DAY_S
+    ]
+    return [*found, Finding(seen.me, None, "pooler")] if seen.pool is None else found
+
+
+@needs("backups")
+def backup_failed(seen: Seen, backups: Json, _: float) -> Findings:
+    failures = backups.get("failures", 0)
+    return _here(seen, failures > 0, f"{backups.get('why')} (consecutive failures: {failures})")
+
+
+def backup_overdue(seen: Seen, hours: float) -> Findings:
+    if seen.backups_unseen_s > BACKUP_TIMER_SILENT_S:
+        return [Finding(seen.me, f"failover-backup has not run for {duration(seen.backups_unseen_s)}")]
+    if not seen.backups:
+        return None if seen.backups is None else []
+    if not seen.backups["last"]:
+        return [Finding(seen.me, "there is no backup yet")] if seen.backups["looked_at"] else None
+    age_s = seen.now - seen.backups["last"]
+    return _here(seen, age_s > hours * HOUR_S, f"the last backup ended {duration(age_s)} ago")
+
+
+@needs("backups")
+def wal_gap(seen: Seen, backups: Json, _: float) -> Findings:
+    return _here(seen, bool(backups.get("gap")), "WAL is missing from the archive since the last backup")
+
+
+@needs("backups")
+def backup_check_failed(seen: Seen, backups: Json, _: float) -> Findings:
+    failed = (kind for kind, (_ended, wrong) in backups.get("checked", {}).items() if wrong)
+    what = {"verify": "the last verification found damaged files", "proof": "the last restore test failed"}
+    return [Finding(seen.me, what[kind], kind) for kind in failed]
+
+
+@needs("backups")
+def verification_overdue(seen: Seen, backups: Json, days: float) -> Findings:
+    verified = backups.get("checked", {}).get("verify")
+    age_s = seen.now - (verified[0] if verified else backups.get("earliest") or seen.now)
+    return _here(seen, age_s > days * DAY_S, f"no verification has finished for {duration(age_s)}")
+
+
+@needs("backups")
+def restore_test_overdue(seen: Seen, backups: Json, days: float) -> Findings:
+    """Restore tests are optional, so they are only expected once one has run."""
+    age_s = seen.now - backups.get("checked", {}).get("proof", (seen.now,))[0]
+    return _here(seen, age_s > days * DAY_S, f"the last restore test ended {duration(age_s)} ago")
+
+
+@needs("postgres")
+def slot_stale(seen: Seen, postgres: Json, limit_bytes: float) -> Findings:
+    """The agents' own slots and synchronized slots are inactive on standbys by design."""
+    found = []
+    for slot in postgres["slots"]:
+        name, retained = slot["name"], slot["retained_bytes"]
+        if name.startswith(PREFIX) or slot["active"] or (slot["synced"] and postgres["standby"]):
+            continue
+        if slot["lost"]:
+            found.append(Finding(seen.me, f"slot {name} has lost WAL that its consumer needs", name))
+        elif retained > limit_bytes:
+            found.append(Finding(seen.me, f"slot {name} is inactive and retains {size(retained)}", name))
+    return found
+
+
+@needs("postgres")
+def transaction_id_age(seen: Seen, postgres: Json, limit: float) -> Findings:
+    old = not postgres["standby"] and postgres["xid_age"] > limit
+    return _here(seen, old, f"database {postgres['oldest_database']} has an age of {postgres['xid_age']:,}")
+
+
+@needs("postgres")
+def multixact_age(seen: Seen, postgres: Json, limit: float) -> Findings:
+    old = not postgres["standby"] and postgres["multixact_age"] > limit
+    return _here(seen, old, f"the oldest multixact ID has an age of {postgres['multixact_age']:,}")
+
+
+@needs("postgres")
+def connections_high(seen: Seen, postgres: Json, percent: float) -> Findings:
+    used, usable = postgres["connections"], postgres["max_connections"] - postgres["reserved_connections"]
+    return _here(seen, 100 * used > percent * usable, f"{used} of {usable} connections are in use")
+
+
+@needs("locks")
+def long_lock(seen: Seen, locks: Json, limit_s: float) -> Findings:
+    if locks["at"] is None:
+        return None
+    waits_s = locks["longest_wait_s"] or 0
+    roots = ", ".join(f"pid {s['pid']} ({s['state']})" for s in locks["sessions"] if s["depth"] == 0)
+    detail = f"longest wait {duration(waits_s)}, sessions waiting: {locks['waiting']}"
+    return _here(seen, waits_s > limit_s, detail + (f", blocked by {roots}" if roots else ""))
+
+
+@needs("logins")
+def failed_logins(seen: Seen, logins: Json, limit: float) -> Findings:
+    most = "".join(f", most often as {f['user']} from {f['host']}" for f in logins["failures"][:1])
+    detail = f"{logins['total']} failed logins in {duration(LOGINS_WINDOW_S)}{most}"
+    return _here(seen, logins["total"] > limit, detail)
+
+
+@needs("failing_targets")
+def events_not_delivered(seen: Seen, targets: Sequence[str], _: float) -> Findings:
+    return [Finding(seen.me, f"deliveries to {target} keep failing", target) for target in targets]
+
+
+@needs("scheduled")
+def scheduled_switchover_failed(seen: Seen, scheduled: Json, _: float) -> Findings:
+    if scheduled["stale"]:
+        return None
+    last = scheduled["switchover"]
+    went_wrong = last and not schedule.is_open(last) and schedule.needs_attention(last, seen.now)
+    return [Finding("", schedule.describe(last))] if went_wrong else []
+
+
+@needs("drills")
+def drill_overdue(seen: Seen, drills: Json, days: float) -> Findings:
+    is_due = drills and not pair.is_standby_cluster(seen.cluster)
+    age_s = seen.now - max(drills["scheduled_at"], drills["passed_at"]) if is_due else 0
+    return [Finding("", f"no drill has passed for {duration(age_s)}")] if age_s > days * DAY_S else []
+
+
+def duration(seconds: float) -> str:
+    for unit, unit_s in (("days", DAY_S), ("h", HOUR_S), ("min", 60)):
+        if seconds >= 2 * unit_s:
+            return f"{seconds / unit_s:.0f} {unit}"
+    return f"{seconds:.0f} s"
+
+
+def size(count: float) -> str:
+    return f"{count / 2**30:.1f} GiB" if count >= 2**30 else f"{count / 2**20:.0f} MiB"
+
+
+def _expiry(left_s: float) -> str:
+    return f"expires in {duration(left_s)}" if left_s > 0 else f"expired {duration(-left_s)} ago"
+
+
+def _here(seen: Seen, holds: bool, detail: str) -> Findings:
+    return [Finding(seen.me, detail)] if holds else []
+
+
+def _mine(seen: Seen, status: Json) -> Json:
+    members: list[Json] = status["members"]
+    return next(member for member in members if member["name"] == seen.me)
+
+
+def _problems(status: Json, *errors: str) -> list[Json]:
+    return [problem for problem in status["problems"] if problem["error"] in errors]

@@ -1,0 +1,161 @@
+"""Slowly changing facts about the local PostgreSQL and the node's volumes."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import time
+from collections import deque
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+import psycopg
+
+from primacy.node.monitor.alerts.conditions import Json
+
+EVERY_S = 15.0
+OUTDATED_S = 60.0
+CONFIRM_S = 1.0  # in a single sample, WAL that is under way after an idle period looks as old as that period
+
+# It reads only shared memory and pg_database, so no user's lock blocks it. `synced` is new in PostgreSQL 17.
+# A database whose DROP was interrupted (-2) is never vacuumed, and PostgreSQL ignores its age.
+# `upstream` is the sender's end of WAL, so it includes what is still under way. Only a partner's node
+# has a dot in its name (X5); a clone reports no replay, and a lost standby leader may linger beside the new.
+_FACTS = """
+WITH databases AS (SELECT * FROM pg_database WHERE datconnlimit <> -2), wal AS (
+  SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END AS lsn
+)
+SELECT json_build_object(
+  'standby', pg_is_in_recovery(),
+  'replayed', lsn - '0/0',
+  'received', greatest(lsn, pg_last_wal_receive_lsn()) - '0/0',
+  'upstream', (SELECT latest_end_lsn - '0/0' FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+  'partner_lag_s', (
+    SELECT min(CASE WHEN replay_lsn >= pg_current_wal_flush_lsn() THEN 0
+                    ELSE extract(epoch FROM replay_lag) END)
+    FROM pg_stat_replication
+    WHERE usename = 'replicator' AND application_name ~ '[.]' AND NOT pg_is_in_recovery()),
+  'commit_age_s', extract(epoch FROM now() - pg_last_xact_replay_timestamp()),
+  'replay_delay_s', extract(epoch FROM current_setting('recovery_min_apply_delay')::interval),
+  'connections', (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'),
+  'max_connections', current_setting('max_connections')::int,
+  'reserved_connections', current_setting('superuser_reserved_connections')::int
+                          + coalesce(current_setting('reserved_connections', true)::int, 0),
+  'xid_age', (SELECT max(age(datfrozenxid)) FROM databases),
+  'multixact_age', (SELECT max(mxid_age(datminmxid)) FROM databases),
+  'oldest_database', (SELECT datname FROM databases ORDER BY age(datfrozenxid) DESC, datname LIMIT 1),
+  'pending_restart', array(  -- the recovery target of a finished restore has no effect
+    SELECT name FROM pg_settings WHERE pending_restart AND name !~ '^recovery_target' ORDER BY name),
+  'slots', array(
+    SELECT json_build_object(
+      'name', slot_name,
+      'active', active,
+      'retained_bytes', greatest(lsn - restart_lsn, 0),
+      'lost', wal_status IS NOT DISTINCT FROM 'lost',
+      'synced', coalesce((to_json(s) ->> 'synced')::bool, false))
+    FROM pg_replication_slots s ORDER BY slot_name))::text
+FROM wal
+"""
+
+
+class ReplayLag:
+    """Estimates how long the oldest WAL that a standby has not replayed has been waiting. Pure.
+
+    The age of the last replayed commit alone would count the time in which the primary was idle. So it is
+    limited by the time of the last sample whose WAL has all been replayed by now.
+    """
+
+    def __init__(self) -> None:
+        self._received: deque[tuple[float, int]] = deque()  # time and position
+
+    def seconds(
+        self, now: float, received: int, replayed: int, commit_age_s: float | None, delayed: bool
+    ) -> float:
+        samples = self._received
+        samples.append((now, received))
+        while len(samples) > 1 and samples[1][1] <= replayed:
+            samples.popleft()
+        if received <= replayed:
+            return 0.0
+        at, position = samples[0]
+        if commit_age_s is None:
+            return now - at
+        # Without such a sample, the commit's age is all there is. It is no measure of a delayed standby.
+        return max(0.0, min(commit_age_s, now - at) if position <= replayed or delayed else commit_age_s)
+
+
+class Database:
+    """Reads the facts over one lasting session, which also works while max_connections is exhausted."""
+
+    def __init__(self, connect: Callable[[], psycopg.Connection[Any]], volumes: Mapping[str, Path]) -> None:
+        self._connect, self._volumes = connect, volumes
+        self._session: psycopg.Connection[Any] | None = None
+        self._lag, self._upstream_lag = ReplayLag(), ReplayLag()
+        self._latest: Json = {"at": 0.0, "postgres": None, "volumes": {}}
+
+    def facts(self) -> Json:
+        """Return the last facts; none if they are outdated, because a hung server can block `read`."""
+        latest = self._latest
+        if time.time() - latest["at"] > OUTDATED_S:
+            return {"at": latest["at"], "postgres": None, "volumes": {}}
+        return latest
+
+    def read(self, *, is_paired: bool = False) -> None:
+        """Refresh the facts. Raises psycopg.Error, and then those of PostgreSQL are unknown."""
+        postgres = None
+        try:
+            postgres = self._postgres()
+            if is_paired and (postgres["upstream_lag_s"] or 0) > CONFIRM_S and not postgres["replay_delay_s"]:
+                time.sleep(CONFIRM_S)
+                postgres = self._postgres()
+        finally:
+            self._latest = {"at": time.time(), "postgres": postgres, "volumes": self._free_space()}
+
+    def close(self) -> None:
+        if self._session is not None:
+            self._session.close()
+        self._session = None
+
+    def _postgres(self) -> Json:
+        facts = None
+        if self._session is not None:
+            with contextlib.suppress(psycopg.OperationalError):  # the server may have restarted since
+                facts = self._query()
+        facts = facts or self._query()
+        received, replayed, commit_age_s = (facts.pop(k) for k in ("received", "replayed", "commit_age_s"))
+        upstream, facts["upstream_lag_s"] = facts.pop("upstream"), None
+        if not facts["standby"]:
+            self._lag, self._upstream_lag = ReplayLag(), ReplayLag()
+            return facts | {"replay_lag_s": None, "replay_lag_bytes": None, "replay_delay_s": 0}
+        now, delayed = time.monotonic(), facts["replay_delay_s"] > 0
+        if upstream is not None:
+            behind_s = self._upstream_lag.seconds(
+                now, max(upstream, received), replayed, commit_age_s, delayed
+            )
+            facts["upstream_lag_s"] = round(behind_s, 3)
+        lag_s = self._lag.seconds(now, received, replayed, commit_age_s, delayed)
+        return facts | {"replay_lag_s": round(lag_s, 1), "replay_lag_bytes": received - replayed}
+
+    def _query(self) -> dict[str, Any]:
+        session = self._session = self._session or self._connect()
+        try:
+            # A database's name has the encoding of the session that created it. This has it sent as bytes.
+            session.execute("SET LOCAL client_encoding = SQL_ASCII")
+            return dict(json.loads(session.execute(_FACTS).fetchall()[0][0].decode(errors="replace")))
+        finally:
+            try:
+                session.rollback()  # a session that still works is kept: there may be no slot for a new one
+            except psycopg.Error:
+                self.close()
+
+    def _free_space(self) -> Json:
+        """Measure as df does: blocks that are reserved for root count neither as free nor for the size."""
+        found = {}
+        for name, path in self._volumes.items():
+            with contextlib.suppress(OSError):
+                fs = os.statvfs(path)
+                blocks = fs.f_blocks - fs.f_bfree + fs.f_bavail
+                found[name] = {"free_bytes": fs.f_bavail * fs.f_frsize, "size_bytes": blocks * fs.f_frsize}
+        return found

@@ -1,0 +1,126 @@
+"""Joins the metrics of all of a node's sources into one valid exposition, and exports the monitor's own."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+
+from prometheus_client import CollectorRegistry, generate_latest
+from prometheus_client.core import GaugeMetricFamily, Metric
+from prometheus_client.parser import text_string_to_metric_families
+
+from primacy.hosts.update import pending as updates
+from primacy.node.monitor.alerts.conditions import Json
+from primacy.node.monitor.alerts.table import ALERTS
+
+Families = Sequence[Metric] | None  # None: the source is silent or damaged
+
+_POSTGRES = (
+    ("connections", "connections", "Client connections"),
+    ("max_connections", "max_connections", "The setting max_connections"),
+    ("xid_age", "xid_age", "Age of the oldest unfrozen transaction ID in any database"),
+    ("multixact_age", "multixact_age", "Age of the oldest multixact ID in any database"),
+    ("replay_lag_s", "replay_lag_seconds", "How far a standby's replay is behind, including its delay"),
+    ("replay_lag_bytes", "replay_lag_bytes", "WAL that a standby has received but not replayed"),
+)
+_SLOT = (
+    ("active", "1 while the replication slot is in use"),
+    ("retained_bytes", "WAL that the replication slot retains"),
+    ("lost", "1 if WAL that the replication slot needs has been removed"),
+)
+_VOLUME = (("free_bytes", "Free space on the data or root volume"), ("size_bytes", "Size of the volume"))
+
+
+def parse(text: bytes | None) -> Families:
+    """Parse an exposition of our own metrics. Anything that Prometheus might reject makes it None."""
+    if text is None or (text and not text.endswith(b"\n")):
+        return None
+    try:
+        families = list(text_string_to_metric_families(text.decode()))
+    except (ValueError, IndexError):
+        return None
+    series = [(s.name, *sorted(s.labels.items())) for family in families for s in family.samples]
+    ours = all(family.name.startswith("primacy_") for family in families)
+    return families if ours and len(series) == len(set(series)) else None
+
+
+def read(path: Path) -> Families:
+    """Parse a file. A missing one has no metrics: the node may have no pooler or backups."""
+    try:
+        return parse(path.read_bytes())
+    except FileNotFoundError:
+        return []
+    except OSError:
+        return None
+
+
+def values(families: Families) -> dict[str, float] | None:
+    """Return the samples that have no labels, by name."""
+    if families is None:
+        return None
+    return {s.name: s.value for family in families for s in family.samples if not s.labels}
+
+
+def exposition(sources: Mapping[str, Families]) -> bytes:
+    """Render all sources, one of which is `agent`. Of two families with one name, the first is kept."""
+    up = GaugeMetricFamily("primacy_agent_up", "1 if the agent answers the monitor")
+    up.add_metric([], sources["agent"] is not None)
+    failing = GaugeMetricFamily(
+        "primacy_monitor_source_failing", "1 if a source of these metrics is unreadable", labels=["source"]
+    )
+    joined: dict[str, Metric] = {up.name: up, failing.name: failing}
+    for source, families in sources.items():
+        failing.add_metric([source], families is None)
+        for family in families or ():
+            joined.setdefault(family.name, family)
+    registry = CollectorRegistry()
+    registry.register(_Collector(joined.values()))
+    return generate_latest(registry)
+
+
+def of_alerts(raised: Iterable[Json]) -> Iterator[Metric]:
+    names = {alert["name"] for alert in raised}
+    family = GaugeMetricFamily(
+        "primacy_alert", "1 for each alert that this node's monitor has raised, by name", labels=["name"]
+    )
+    for name in ALERTS:
+        family.add_metric([name], name in names)
+    yield family
+
+
+def of_database(facts: Json) -> Iterator[Metric]:
+    """Yield the facts that are known. An unknown one is absent, never 0."""
+    for key, meaning in _VOLUME:
+        yield _labelled(f"primacy_volume_{key}", meaning, "volume", facts["volumes"], key)
+    if (postgres := facts["postgres"]) is None:
+        return
+    for key, name, meaning in _POSTGRES:
+        if postgres[key] is not None:
+            yield GaugeMetricFamily(f"primacy_postgres_{name}", meaning, value=postgres[key])
+    pending = len(postgres["pending_restart"])
+    yield GaugeMetricFamily(
+        "primacy_postgres_pending_restart", "Settings that await a restart", value=pending
+    )
+    slots = {slot["name"]: slot for slot in postgres["slots"]}
+    for key, meaning in _SLOT:
+        yield _labelled(f"primacy_slot_{key}", meaning, "slot", slots, key)
+
+
+def of_updates(due: Json | None) -> Families:
+    """Return the metrics of pending updates; there are none before the host's first check."""
+    return None if due is None else parse(updates.exposition(due).encode() if due else b"")
+
+
+def _labelled(name: str, meaning: str, label: str, rows: Mapping[str, Json], key: str) -> Metric:
+    family = GaugeMetricFamily(name, meaning, labels=[label])
+    for value, row in rows.items():
+        family.add_metric([value], float(row[key]))
+    return family
+
+
+class _Collector:
+    def __init__(self, families: Iterable[Metric]) -> None:
+        self._families = families
+
+    def collect(self) -> Iterable[Metric]:
+        return self._families

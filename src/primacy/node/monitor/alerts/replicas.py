@@ -1,0 +1,48 @@
+"""The alerts on replica autoscaling, from the plan that the primary's monitor saves."""
+
+from __future__ import annotations
+
+from primacy.node.monitor.alerts.alert import Alert
+from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs
+from primacy.node.monitor.replicas.note import SILENT_S
+
+
+@needs("autoscaling")
+def autoscaling_failing(seen: Seen, found: Json, _: float) -> Findings:
+    if found and seen.now - (found["decided_at"] or 0) > SILENT_S:
+        return [Finding("", "the primary's monitor is not deciding")]
+    failing = (one for one in found.get("replicas", ()) if one["failing"])
+    return [Finding("", f"{one['name']} is {one['state']}: {one['why']}", one["name"]) for one in failing]
+
+
+@needs("autoscaling")
+def at_maximum(_seen: Seen, found: Json, _: float) -> Findings:
+    if not found or found["count"] is not None or not 0 < found["max"] == found["wanted"] < found["needed"]:
+        return []
+    return [Finding("", f"{found['load']} needs {found['needed']} replicas; the maximum is {found['max']}")]
+
+
+ALERTS = (
+    Alert(
+        "replica-autoscaling-failing",
+        "warning",
+        "A read replica cannot be started or does not serve, or the autoscaler is not running",
+        "Run `failoverctl replicas`, and read `journalctl -u failover-monitor` on the primary.",
+        "other-symptoms",
+        autoscaling_failing,
+        for_s=60,
+        keep_s=120,  # a failed start is tried again
+        shared=True,
+    ),
+    Alert(
+        "replicas-at-maximum",
+        "warning",
+        "The load needs more read replicas than the maximum",
+        "Raise `max` of `primacy_replicas` and run site.yml, or choose a larger instance type.",
+        "other-symptoms",
+        at_maximum,
+        for_s=60,
+        keep_s=300,
+        shared=True,
+    ),
+)

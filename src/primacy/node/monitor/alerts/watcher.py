@@ -1,0 +1,269 @@
+"""Observes the node, evaluates the alerts, and exchanges the results with the other monitors.
+
+The routes answer from memory, so a dead node never delays them.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import asdict, replace
+from functools import partial
+from pathlib import Path
+from typing import TypeVar
+
+from primacy.common.files import write_durably
+from primacy.hosts.update import pending as updates
+from primacy.node.backup import settings as backup_settings
+from primacy.node.monitor import pair
+from primacy.node.monitor.alerts import (
+    backups,
+    database,
+    drills,
+    ldap_sync,
+    metrics,
+    migration,
+    partner,
+    rotations,
+    storage,
+    tracking,
+)
+from primacy.node.monitor.alerts.conditions import LOGINS_WINDOW_S, NEAR_MISSES_WINDOW_S, Json, Seen
+from primacy.node.monitor.alerts.table import ALERTS
+from primacy.node.monitor.alerts.tracking import Active
+from primacy.node.monitor.context import Monitor
+
+T = TypeVar("T")
+
+EVERY_S = 10.0
+OUTDATED_S = 60.0  # a monitor whose evaluation is stuck counts as silent
+REPORT = "/alerts/report"  # one node's alerts and facts, for the other monitors
+BACKUP_DIR = Path("/run/primacy-backup")
+POOL_FILE = Path("/run/primacy-pool-watch/pool.prom")
+
+
+class Watcher:
+    def __init__(
+        self,
+        monitor: Monitor,
+        backup_dir: Path = BACKUP_DIR,
+        pool_file: Path = POOL_FILE,
+        updates_dir: Path = updates.DIRECTORY,
+    ) -> None:
+        config = monitor.config
+        self._monitor, self._me = monitor, config.node
+        self._backup_dir, self._pool_file, self._updates_dir = backup_dir, pool_file, updates_dir
+        self._file = config.state_dir / "alerts.json"
+        volumes = {"data": config.postgres.data_mount, "root": config.state_dir}
+        self._database = database.Database(partial(monitor.connect, "failover-monitor alerts"), volumes)
+        self._drills = drills.Drills(monitor.notes)
+        self._rotations = rotations.Rotations()
+        self._active = self._load()
+        self._saved = _keys(self._active)
+        self._agent_up, self._is_paired = True, False
+        self._checked_at = self._backups_seen_at = time.monotonic()
+        self._near_misses: deque[tuple[float, float]] = deque()  # time and count
+        self._peers: dict[str, Json | None] = {m.name: None for m in config.members if m.name != self._me}
+        self._last_alerts: dict[str, list[Json]] = {name: [] for name in self._peers}
+
+    def start(self) -> None:
+        monitor = self._monitor
+        monitor.route(REPORT, lambda _: self.report())
+        monitor.route("/alerts", self.alerts)
+        monitor.route("/database", self.database)
+        monitor.route("/backups", self.backups)
+        monitor.route("/updates", self.updates)
+        monitor.route("/partner", lambda _: self.partner(monitor.status()))
+        monitor.route("/metrics", lambda _: self.metrics())
+        monitor.collectors.append(lambda: metrics.of_alerts(self._raised()))
+        monitor.collectors.append(lambda: metrics.of_database(self._database.facts()))
+        monitor.collectors.append(
+            lambda: partner.metrics(self.partner(monitor.status()) if self._is_paired else None)
+        )
+        monitor.every(
+            "database facts", database.EVERY_S, lambda: self._database.read(is_paired=self._is_paired)
+        )
+        monitor.every("drill reports", drills.EVERY_S, self._drills.read)
+        for name in self._peers:
+            monitor.every(f"alerts of {name}", EVERY_S, partial(self.ask, name))
+        monitor.every("alerts", EVERY_S, self.evaluate)
+
+    def ask(self, name: str) -> None:
+        report = None
+        try:
+            report = self._monitor.ask(name, REPORT)
+        finally:
+            if report is not None:
+                self._last_alerts[name] = report["alerts"]
+            self._peers[name] = report if report and report["age_s"] < OUTDATED_S else None
+
+    def evaluate(self) -> None:
+        """Check every condition once. Raises OSError if the result cannot be saved; it still applies."""
+        seen, thresholds = self._observe(), self._monitor.config.thresholds
+        findings = {
+            name: self._guarded(f"alert {name}", partial(alert.check, seen, thresholds))
+            for name, alert in ALERTS.items()
+        }
+        before, now = _keys(self._active), time.monotonic()
+        self._active = tracking.advance(self._active, findings, seen.now, now - self._checked_at)
+        self._checked_at, self._agent_up = now, seen.status is not None
+        self._is_paired = bool(seen.partner)
+        after = _keys(self._active)
+        for event, keys in (("alert-raised", after - before), ("alert-cleared", before - after)):
+            for name, node, subject in sorted(keys):
+                self._monitor.journal.event(event, name=name, node=node, subject=subject)
+        if seen.partner and seen.partner["state"] == "writer" and pair.head(seen.status) == self._me:
+            request = partial(backups.request, self._file.with_name(backups.TERM_FILE), seen.partner["term"])
+            self._guarded("requesting the term's backup", request)
+        if after != self._saved:
+            raised = [asdict(active) for active in self._active if active.raised]
+            write_durably(self._file, json.dumps(raised))
+            self._saved = after
+
+    def report(self) -> Json:
+        return {
+            "age_s": time.monotonic() - self._checked_at,
+            "agent_up": self._agent_up,
+            "alerts": self._raised(),
+            "pending": sorted({active.name for active in self._active if not active.raised}),
+            "database": self._database.facts(),
+            "backups": backups.read(self._backup_dir),
+            "updates": updates.read(self._updates_dir),
+        }
+
+    def alerts(self, query: Mapping[str, str]) -> Json:
+        reports = self._reports(query)
+        silent = sorted(name for name, report in reports.items() if report is None)
+        merged = tracking.merge(
+            (alert for report in reports.values() if report for alert in report["alerts"]),
+            (alert for name in silent for alert in self._last_alerts[name]),
+        )
+        return {"at": time.time(), "silent": silent, "alerts": merged}
+
+    def database(self, query: Mapping[str, str]) -> Json:
+        return {"nodes": {name: r and r["database"] for name, r in self._reports(query).items()}}
+
+    def partner(self, status: Json | None) -> Json | None:
+        """Return the status's partner with its lag: empty without one, None without a status."""
+        if status is None:
+            return None
+        facts = {name: report and report["database"] for name, report in self._peers.items()}
+        return pair.with_lag(status, facts | {self._me: self._database.facts()}) or {}
+
+    def backups(self, query: Mapping[str, str]) -> Json:
+        records = {name: report and report["backups"] for name, report in self._reports(query).items()}
+        found = backups.summary(records, self._monitor.status(), time.time())
+        return {"enabled": backup_settings.PATH.exists()} | found
+
+    def updates(self, query: Mapping[str, str]) -> Json:
+        """Return what is due on each node: None before its first check, or if its monitor is older."""
+        return {"nodes": {name: (r and r.get("updates")) or None for name, r in self._reports(query).items()}}
+
+    def metrics(self) -> bytes:
+        collected = [
+            self._guarded(f"collecting metrics ({number})", partial(_listed, collector))
+            for number, collector in enumerate(self._monitor.collectors)
+        ]
+        sources: dict[str, metrics.Families] = {
+            "agent": metrics.parse(self._monitor.agent_metrics()),
+            "monitor": [family for families in collected for family in families or ()],
+            "backup": metrics.read(self._backup_dir / "backup.prom"),
+            "pool": metrics.read(self._pool_file),
+            "updates": metrics.of_updates(updates.read(self._updates_dir)),
+            "collectors": None if None in collected else [],
+        }
+        return metrics.exposition(sources)
+
+    def _reports(self, query: Mapping[str, str]) -> dict[str, Json | None]:
+        """Return all reports except silent replicas', or that of the query's `node`. Raises ValueError."""
+        reports = {self._me: self.report(), **self._peers}
+        if node := query.get("node"):
+            self._monitor.config.address_of(node)
+            return {node: reports[node]}
+        replicas = self._monitor.config.replicas  # one that is off has no alerts, and is not missed
+        return {name: report for name, report in sorted(reports.items()) if report or name not in replicas}
+
+    def _raised(self) -> list[Json]:
+        return [tracking.described(active) for active in self._active if active.raised]
+
+    def _observe(self) -> Seen:
+        monitor, facts, now = self._monitor, self._database.facts(), time.time()
+        status, agent = monitor.status(), metrics.values(metrics.parse(monitor.agent_metrics()))
+        agents = {name: None if r is None else bool(r["agent_up"]) for name, r in self._peers.items()}
+        borrowed = (monitor.ask(name, "/status") for name, answers in agents.items() if answers)
+        cluster = status or next((a["status"] for a in borrowed if a and a["status"]), None)
+        return Seen(
+            now=now,
+            me=self._me,
+            status=status,
+            cluster=cluster,
+            agents=agents | {self._me: status is not None},
+            replicas=monitor.config.replicas,
+            agent=agent,
+            near_misses=self._recent_near_misses(agent),
+            pool=metrics.values(metrics.read(self._pool_file)),
+            postgres=facts["postgres"],
+            volumes=facts["volumes"],
+            backups=self._own_backups(agent),
+            backups_unseen_s=time.monotonic() - self._backups_seen_at,
+            locks=self._guarded("reading locks", lambda: monitor.get("/locks/now")),
+            logins=self._guarded(
+                "reading logins", lambda: monitor.get("/logins", since=now - LOGINS_WINDOW_S)
+            ),
+            failing_targets=monitor.get("/events/failing") or [],
+            scheduled=self._guarded("reading the schedule", lambda: monitor.get("/scheduled", cached=1)),
+            drills=self._drills.facts,
+            updates=updates.read(self._updates_dir),
+            rotations=self._guarded("reading rotations", lambda: self._rotations.read(agent, now)),
+            autoscaling=monitor.get("/replicas"),
+            ldap_sync=ldap_sync.read(),
+            storage=self._guarded("reading storage autoscaling", storage.read),
+            migration=self._guarded("reading the migration", migration.read),
+            partner=self.partner(cluster),
+            writer_dns=(monitor.get("/writer-dns") or {}).get("problem", ""),
+        )
+
+    def _own_backups(self, agent: Mapping[str, float] | None) -> Json | None:
+        """Return the record. On a new primary it is unknown until the backup timer has run."""
+        enabled = backup_settings.PATH.exists() and not pair.is_standby_cluster(self._monitor.status())
+        record = backups.read(self._backup_dir) if enabled else {}
+        if not record and enabled and agent and agent["primacy_serving"]:
+            return None
+        self._backups_seen_at = time.monotonic()
+        return None if enabled and not record and agent is None else record
+
+    def _recent_near_misses(self, agent: Mapping[str, float] | None) -> float | None:
+        if agent is None:
+            return None
+        now, count, counts = time.monotonic(), agent["primacy_renewal_near_misses_total"], self._near_misses
+        counts.append((now, count))
+        while counts[0][0] < now - NEAR_MISSES_WINDOW_S or counts[0][1] > count:  # or the agent has restarted
+            counts.popleft()
+        return count - counts[0][1]
+
+    def _guarded(self, what: str, work: Callable[[], T]) -> T | None:
+        try:
+            result = work()
+        except Exception as error:  # one broken source is unknown, and must not hide the others
+            self._monitor.journal.problem(what, f"{type(error).__name__}: {error}")
+            return None
+        self._monitor.journal.resolved(what)
+        return result
+
+    def _load(self) -> list[Active]:
+        """Return the alerts that the last process had raised, so that a restart does not clear them."""
+        try:
+            saved = [Active(**fields) for fields in json.loads(self._file.read_text())]
+        except (OSError, ValueError, TypeError):
+            return []
+        return [replace(active, stale=True) for active in saved if active.name in ALERTS]
+
+
+def _keys(active: list[Active]) -> set[tuple[str, str, str]]:
+    return {(one.name, one.node, one.subject) for one in active if one.raised}
+
+
+def _listed(collector: Callable[[], Iterable[T]]) -> list[T]:
+    return list(collector())

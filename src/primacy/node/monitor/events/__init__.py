@@ -1,0 +1,85 @@
+"""Sends alerts and changes of the primary to SNS, a webhook and Slack, at least once.
+
+Every monitor queues every event. They take turns in the order of their names, and each first asks the others
+what they have delivered, so a duplicate needs a failure. Replicas take no turn: the others send their alerts.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from functools import partial
+
+from prometheus_client.core import GaugeMetricFamily, Metric
+
+from primacy.node.monitor.context import Monitor
+from primacy.node.monitor.events.outbox import Outbox
+from primacy.node.monitor.events.targets import Events, Rejected, Target, configured
+
+EVERY_S = 5.0
+TURN_S = 15.0  # longer than one monitor may learn of an alert before another
+DELIVERED = "/events/delivered"
+
+
+def start(monitor: Monitor) -> None:
+    config = monitor.config
+    if not config.events_file.exists() or config.node in config.replicas:
+        return
+    targets = configured(Events.model_validate_json(config.events_file.read_text()), monitor.credentials)
+    if not targets:
+        return
+    ids = [target.id for target in targets]
+    outbox = Outbox(config.state_dir / "events.json", config.cluster, ids, time.time())
+    monitor.route(DELIVERED, lambda query: outbox.delivered(query.get("target", "")))
+    monitor.route("/events/failing", lambda _: [t.name for t in targets if monitor.is_failing(_task(t))])
+    monitor.collectors.append(partial(_metrics, outbox, targets))
+    monitor.every("events", EVERY_S, lambda: outbox.notice(monitor.get("/alerts"), None, time.time()))
+    monitor.every("events of the history", EVERY_S, partial(notice_changes, monitor, outbox))
+    for target in targets:
+        monitor.every(_task(target), EVERY_S, partial(deliver, monitor, outbox, target))
+
+
+def _task(target: Target) -> str:
+    return f"events to {target.name}"
+
+
+def notice_changes(monitor: Monitor, outbox: Outbox) -> None:
+    """Queue changes of writer and primary. The history shares the lease's partition, so it is read seldom."""
+    status = monitor.status()
+    outbox.notice_writer(status and status.get("partner"), time.time())
+    if status is None or status["epoch"] > outbox.epoch:
+        outbox.notice(None, monitor.get("/history"), time.time())
+
+
+def deliver(monitor: Monitor, outbox: Outbox, target: Target, turn_s: float = TURN_S) -> None:
+    """Send the events whose turn has come, in order. Raises NotDelivered, and then keeps the event.
+
+    An event whose content the target rejects holds back only later ones on its subject.
+    """
+    nodes = sorted(member.name for member in monitor.config.members if not member.replica)
+    me = monitor.config.node
+    rejected: dict[str, Rejected] = {}
+    for event in outbox.waiting(target.id):
+        if 0 <= time.time() - event["at"] < nodes.index(me) * turn_s:
+            break
+        if event["key"] in rejected:
+            continue
+        others = [monitor.ask(node, DELIVERED, target=target.id) or {} for node in nodes if node != me]
+        at, state = outbox.last_delivered(target.id, event["key"], others, time.time())
+        if state != event["state"] and at <= event["at"]:
+            try:
+                target.send(event)
+            except Rejected as error:
+                rejected[event["key"]] = error
+                continue
+            at, state = event["at"], event["state"]
+        outbox.done(target.id, event, (at, state))
+    if rejected:
+        raise next(iter(rejected.values()))
+
+
+def _metrics(outbox: Outbox, targets: list[Target]) -> Iterator[Metric]:
+    waiting = GaugeMetricFamily("primacy_events_waiting", "Events that await delivery", labels=["target"])
+    for target in targets:
+        waiting.add_metric([target.name], len(outbox.waiting(target.id)))
+    yield waiting

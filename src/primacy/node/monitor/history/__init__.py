@@ -1,0 +1,29 @@
+"""The changes of primary: recorded from the agent's journal, kept in DynamoDB, served at /history."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING
+
+from primacy.node.monitor.history.store import CachedHistory, Recorder
+
+if TYPE_CHECKING:
+    from primacy.node.monitor.context import Monitor
+
+STORE_EVERY_S = 2.0  # without a new record, a turn does nothing
+
+
+def start(monitor: Monitor) -> None:
+    config = monitor.config
+    recorder = Recorder(config.node, config.state_dir / "history.json", monitor.notes)
+    cached = CachedHistory(monitor.notes, time.monotonic)
+
+    def store() -> None:
+        recorder.learn_holder(monitor.status, time.time())
+        if recorder.store():
+            cached.expire()
+
+    if config.node not in config.replicas:  # a replica has no part in a change of primary
+        monitor.follow("failover-agent", lambda entry: recorder.read(entry.at, entry.message))
+        monitor.every("history", STORE_EVERY_S, store)
+    monitor.route("/history", cached.answer)

@@ -1,0 +1,271 @@
+"""Combines the nodes' records in DynamoDB into the list of changes of primary.
+
+Durations are differences on one node's clock. What no record proves is reported as unknown.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Protocol
+
+from failover_agent.core.model import Unknown
+from failover_agent.errors import StoreUnreachable
+from primacy.node.monitor.history.records import KEPT_CHANGES, PREFIX
+
+PROMOTIONS = "history#"  # the agents' own list: it names each epoch's primary even without a monitor
+DEFAULT_LIMIT = 20
+
+PHASES = {
+    "last-seen": "last sign of life of the old primary",
+    "closed": "gate closed to clients",
+    "lease-lost": "lease lost",
+    "released": "lease released",
+    "suspected": "old primary suspected",
+    "sealed": "standbys stopped replicating from it",
+    "claimed": "lease claimed",
+    "fenced": "old primary fenced",
+    "promoted": "PostgreSQL promoted",
+    "routed": "routes changed",
+    "opened": "gate opened to clients",
+    "successor-seen": "new primary seen serving",
+}
+RELEASES = {  # by the old primary's rule
+    "switchover": ("switchover", "an operator requested a switchover"),
+    "leader-switchover": ("switchover", "an operator requested a switchover"),
+    "leader-gives-way": ("switchover", "{old} had less WAL than another standby, or unusable data"),
+    "step-down": ("switchover", "Pacemaker demoted {old}"),
+    "disk-full": ("switchover", "the data volume of {old} was full"),
+    "recover": ("failover", "PostgreSQL on {old} crashed or was stopped"),
+    "stuck": ("failover", "PostgreSQL on {old} completed no commits and accepted no sessions"),
+    "leave-hung-storage": ("failover", "the storage of {old} hung"),
+    "give-up": ("failover", "PostgreSQL on {old} repeatedly failed to start or to be promoted"),
+    "lost-data": ("failover", "the data directory of {old} was missing"),
+    "restore-given-up": ("failover", "the point-in-time recovery on {old} failed or was canceled"),
+}
+CLAIMS = {  # by the new primary's rule
+    "bootstrap": ("created", "the cluster was created"),
+    "bootstrap-again": ("created", "the cluster was created"),
+    "adopt": ("created", "the cluster was created from existing data"),
+    "join-partner": ("created", "the standby cluster was created"),
+    "rejoin-partner": ("created", "the standby cluster was created from existing data"),
+    "restore-claims": ("restore", "an operator requested a point-in-time recovery"),
+    "claim-with-loss": ("forced-failover", "an operator forced a failover and accepted the data loss"),
+}
+DIVERGED = "commits that only this cluster had are kept in diverged/ on its nodes"
+
+Note = Mapping[str, str]
+Change = dict[str, Any]
+
+
+class Notes(Protocol):
+    def notes(self, prefix: str) -> Mapping[str, Note] | Unknown: ...
+
+
+def read_changes(store: Notes) -> list[Change]:
+    """Return the changes of primary, newest first. Raises AgentError."""
+    records: dict[int, dict[str, Note]] = {}
+    for key, note in _notes(store, PREFIX).items():
+        if note.get("epoch", "").isdecimal():
+            records.setdefault(int(note["epoch"]), {})[key.rpartition("#")[2]] = note
+    primaries = {
+        int(number): note.get("node", "")
+        for key, note in _notes(store, PROMOTIONS).items()
+        if (number := key.removeprefix(PROMOTIONS)).isdecimal()
+    }
+    for epoch, by_node in records.items():
+        for node, note in by_node.items():
+            if "at_claimed" in note:
+                primaries[epoch] = node
+    return [
+        _change(epoch, primaries[epoch], primaries.get(epoch - 1, ""), records.get(epoch, {}))
+        for epoch in sorted(primaries, reverse=True)[:KEPT_CHANGES]
+    ]
+
+
+def _notes(store: Notes, prefix: str) -> Mapping[str, Note]:
+    found = store.notes(prefix)
+    if isinstance(found, Unknown):
+        raise found.cause or StoreUnreachable.about(
+            "the history in DynamoDB",
+            value=found.why,
+            expected="a response",
+            hint="Run `failoverctl doctor`.",
+        )
+    return found
+
+
+def _change(epoch: int, new: str, previous: str, records: Mapping[str, Note]) -> Change:
+    old = records.get(new, {}).get("old") or previous
+    held_to_the_end = records.get(new, {}).get("released") == "false"
+    claim, left = (_current(records.get(node, {}), held_to_the_end) for node in (new, old))
+    kind, cause = _cause(epoch, old, new, claim, left)
+    order, ordered = ("failover", claim) if kind == "forced-failover" else ("switchover", left)
+    is_ordered = kind == "switchover" and left.get("give_up_rule") in ("switchover", "leader-switchover")
+    if kind != "forced-failover" and not is_ordered:
+        ordered = {}
+    involved = {node: note for node, note in ((old, left), (new, claim)) if note}
+    phases = sorted(
+        (p for node, note in involved.items() for p in _phases(node, note)),
+        key=lambda p: (round(p["at"], 3), list(PHASES).index(p["name"])),  # the times differ in precision
+    )
+    return {
+        "epoch": epoch,
+        "at": _number(claim, "at_opened") or _number(claim, "at_claimed") or _number(left, "at_released"),
+        "old": old or None,
+        "new": new,
+        "kind": kind,
+        "cause": cause,
+        "by": ordered.get(f"{order}_by") or None,
+        "reason": ordered.get(f"{order}_reason") or None,
+        "mode": claim.get("mode") or None,
+        **_without_primary(phases, old, new),
+        "lost": _lost(kind, old, new, claim, left),
+        "phases": phases,
+        "snapshots": [
+            {"node": node, "rule": name.removeprefix("snapshot_"), "file": file}
+            for node, note in involved.items()
+            for name, file in sorted(note.items())
+            if name.startswith("snapshot_")
+        ],
+    } | _in_pair(old, claim, left)
+
+
+def _in_pair(old: str, claim: Note, left: Note) -> Change:
+    """Return the fields that differ in a pair. A cluster changes its role by a release to the same node."""
+    if "term" not in claim:  # also before the first lease
+        return (
+            {"standby_leader": True} if claim.get("claim_rule") in ("join-partner", "rejoin-partner") else {}
+        )
+    follows = claim.get("follows") == "true"
+    if not follows and claim.get("claim_rule") == "claim-to-rebuild":  # it logs the lease that it replaces
+        cause = f"the partner took over while no node held the lease of term {claim['term']}"
+        lost_term = {
+            "standby_leader": True,
+            "kind": "region-change",
+            "cause": cause,
+            "lost": _loss(None, DIVERGED),
+        }
+        return lost_term | _without_primary([], "", "")
+    found: Change = {"term": int(claim["term"]), "standby_leader": follows}
+    if follows:
+        found |= _without_primary([], "", "") | {
+            "lost": _loss(0, "a standby cluster has no commits of its own")
+        }
+    if "term_state" not in left or claim.get("offered_to") != old:
+        return found
+    because = left["term_because"]
+    found |= {name: left.get(f"region_{name}") or None for name in ("by", "reason")}
+    if because == "a switchover":
+        lost = _loss(0, f"{left['term_writer']} had all WAL")
+    elif follows:
+        lost = _loss(None, DIVERGED)
+    else:
+        lost = _loss(None, "whatever had not arrived from the partner")
+    role = (
+        "" if left["term_state"] == "detaching" else f"{left['term_writer']} writes in term {claim['term']}: "
+    )
+    return found | {"kind": "region-change", "cause": role + because, "lost": lost}
+
+
+def _current(note: Note, held_to_the_end: bool) -> Note:
+    """Drop what earlier incidents of the epoch left: a refused switchover, a restart, a passing suspicion."""
+    stale = {"give_up_rule", "at_closed", "at_successor-seen"} if held_to_the_end else {"at_suspected"}
+    for name, after in (("closed", "decided"), ("suspected", "last-seen"), ("sealed", "last-seen")):
+        if (_number(note, f"at_{name}") or 0.0) < (_number(note, f"at_{after}") or 0.0):
+            stale.add(f"at_{name}")
+    rules = ("fence", note.get("claim_rule"), None if held_to_the_end else note.get("give_up_rule"))
+    stale |= {name for name in note if name.startswith("snapshot_")} - {f"snapshot_{rule}" for rule in rules}
+    return {name: value for name, value in note.items() if name not in stale}
+
+
+def _cause(epoch: int, old: str, new: str, claim: Note, left: Note) -> tuple[str, str]:
+    if claim.get("claim_rule") in CLAIMS:
+        return CLAIMS[claim["claim_rule"]]
+    if epoch == 1:
+        return CLAIMS["bootstrap"]
+    released = claim.get("released") == "true" or "at_released" in left
+    if released and left.get("give_up_rule") in RELEASES:
+        kind, cause = RELEASES[left["give_up_rule"]]
+        return "restart" if old == new else kind, cause.format(old=old)
+    if released:
+        return "unknown", f"{old} released the lease; its monitor has not recorded why"
+    if claim.get("released") != "false":
+        return "unknown", f"not recorded: {new} had no running monitor, or an agent of an earlier release"
+    if old == new:
+        return "restart", f"the lease of {old} expired, and no other node took over"
+    chosen = f"; Pacemaker promoted {new}" if claim.get("stack") == "pacemaker" else ""
+    if "at_lease-lost" in left:
+        return "failover", f"{old} was running but did not renew its lease: it was cut off or stalled{chosen}"
+    return "failover", f"{old} stopped renewing its lease: its host, network or agent failed{chosen}"
+
+
+def _number(note: Note, name: str) -> float | None:
+    try:
+        return float(note[name])
+    except (KeyError, ValueError):
+        return None
+
+
+def _phases(node: str, note: Note) -> list[dict[str, Any]]:
+    times = {name: at for name in PHASES if (at := _number(note, f"at_{name}")) is not None}
+    if "claimed" not in times:  # it lost the election, or is the old primary looking on
+        times = {name: at for name, at in times.items() if name not in ("last-seen", "suspected", "sealed")}
+    elif "sealed" in times:  # its time is journald's, which may read the line late
+        times["sealed"] = min(times["sealed"], times["claimed"])
+    first = min(times.values(), default=0.0)
+    return [
+        {"name": name, "text": PHASES[name], "node": node, "at": at, "after_s": round(at - first, 3)}
+        for name, at in times.items()
+    ]
+
+
+def _without_primary(phases: list[dict[str, Any]], old: str, new: str) -> dict[str, object]:
+    """Return the time without a primary, from the first node that saw both its beginning and its end."""
+    spans = [(new, begin, "opened") for begin in ("last-seen", "closed", "lease-lost")]
+    for node, begin, end in (*spans, (old, "closed", "successor-seen")):
+        times = {phase["name"]: phase["at"] for phase in phases if phase["node"] == node}
+        if begin in times and end in times and times[begin] <= times[end]:
+            last = "routed" if end == "opened" and times.get("routed", 0.0) > times[end] else end
+            took_s = round(times[last] - times[begin], 3)
+            return {"without_primary_s": took_s, "measured_on": node, "measured_between": [begin, last]}
+    return {"without_primary_s": None, "measured_on": None, "measured_between": None}
+
+
+def _lost(kind: str, old: str, new: str, claim: Note, left: Note) -> dict[str, object]:
+    diverged = _number(left, "diverged_bytes")
+    kept = f"kept in {left.get('diverged_path')} on {old}"
+    if kind == "restore":
+        return _loss(None, "the recovery discarded everything after its target, as requested")
+    if proof := _proof_of_no_loss(kind, old, new, claim):
+        more = f"; a rewind removed {diverged:.0f} bytes of unacknowledged WAL, {kept}" if diverged else ""
+        return _loss(0, proof + more)
+    if diverged is not None:
+        commits = left.get("diverged_transactions")
+        counted = f" (committed transactions: {commits})" if commits else ""
+        return _loss(int(diverged), f"WAL that only {old} had{counted}, {kept}")
+    if left.get("rejoin") == "follow":
+        return _loss(0, f"{old} followed the new primary without a rewind")
+    behind = _number(claim, "behind_bytes")
+    known = f"{new} was {behind:.0f} bytes behind the last position in the lease; " if behind else ""
+    if "rejoin" in left:
+        return _loss(None, f"{known}{old} rejoined without measuring the WAL that only it had")
+    if "claim_rule" not in claim:
+        return _loss(None, "not recorded")
+    return _loss(None, f"{known}only {old} can tell, when it rejoins")
+
+
+def _proof_of_no_loss(kind: str, old: str, new: str, claim: Note) -> str:
+    if kind == "created":
+        return "there was no earlier primary"
+    if claim.get("claim_rule") != "claim":
+        return ""
+    if claim.get("released") == "true" and claim.get("offered_to") == new:
+        return f"{old} verified that {new} had every acknowledged commit"
+    if claim.get("mode") in ("quorum", "strict"):
+        return f"{new} had every acknowledged commit ({claim['mode']} mode)"
+    return f"{new} continued with its own WAL" if old == new and claim.get("behind_bytes") == "0" else ""
+
+
+def _loss(size: int | None, why: str) -> dict[str, object]:
+    state = "unknown" if size is None else "bytes" if size else "nothing"
+    return {"state": state, "bytes": size, "text": f"{f'{size} bytes' if size else state}: {why}"}

@@ -1,0 +1,50 @@
+"""Records database load, blocking chains and failed logins, and keeps them for seven days."""
+
+from __future__ import annotations
+
+import time
+
+from primacy.node.monitor import pair
+from primacy.node.monitor.context import Monitor
+from primacy.node.monitor.load.activity import Activity
+from primacy.node.monitor.load.copies import Copier
+from primacy.node.monitor.load.files import HourFiles
+from primacy.node.monitor.load.logins import FailedLogins
+from primacy.node.monitor.load.recorder import Recorder
+from primacy.node.monitor.load.routes import Routes
+
+SAMPLE_EVERY_S = 1.0
+WRITE_EVERY_S = 10.0
+COPY_EVERY_S = 5.0
+
+
+def start(monitor: Monitor) -> None:
+    config = monitor.config
+    files = HourFiles(config.state_dir / "load", config.max_bytes)
+    logins = FailedLogins(files)
+    recorder = Recorder(config.node, Activity(lambda: monitor.connect("failover-monitor")), files, logins)
+    copier = Copier(files, monitor.ask)
+    routes = Routes(monitor, files, recorder, logins)
+
+    def copy() -> None:
+        if (latest := recorder.latest()) and latest.primary and not recorder.is_standby_leader:
+            return
+        status = monitor.status()
+        recorder.is_standby_leader = pair.standby_leader(status) == config.node
+        if (primary := (status or {}).get("holder")) and primary != config.node:
+            copier.copy(primary, time.time())
+
+    monitor.route("/load", routes.load)
+    monitor.route("/top", routes.top)
+    monitor.route("/locks", routes.locks)
+    monitor.route("/locks/now", lambda _: recorder.locks())
+    monitor.route("/logins", routes.logins)
+    monitor.route("/load/recent", routes.recent)
+    monitor.route("/load/stored", routes.stored)
+    monitor.route("/load/coverage", routes.coverage)
+    monitor.collectors.append(recorder.metrics)
+    monitor.follow("primacy-postgresql", logins.note)
+    monitor.every("load-sample", SAMPLE_EVERY_S, recorder.sample)
+    monitor.every("load-write", WRITE_EVERY_S, recorder.write)
+    if config.node not in config.replicas:
+        monitor.every("load-copy", COPY_EVERY_S, copy)

@@ -1,0 +1,161 @@
+"""Observes, decides and acts, every few seconds.
+
+Every node measures its load. The primary saves its decision before it calls EC2, and repeats a call until
+EC2 shows its effect, so the next primary completes whatever this one began. A replica drains itself.
+In a standby cluster, the standby leader does the primary's part.
+"""
+
+from __future__ import annotations
+
+import functools
+import time
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import asdict, replace
+from typing import Any
+
+from botocore.exceptions import ClientError
+
+from failover_agent.adapters.aws import client as aws
+from failover_agent.core.replication import lsn
+from primacy.node.monitor import pair
+from primacy.node.monitor.context import Monitor
+from primacy.node.monitor.replicas import note
+from primacy.node.monitor.replicas.decision import decide
+from primacy.node.monitor.replicas.meter import Meter
+from primacy.node.monitor.replicas.model import Load, Node, Plan, Seen
+
+Json = Mapping[str, Any]
+
+EVERY_S = 5.0
+MEAN_OVER_S = 60.0
+SAVE_EVERY_S = 30.0  # even if only the load has changed
+HOLD_AFTER_COPY_S = 3600.0  # a playbook waits for a clone, however long that takes
+EC2_TIMEOUT_S = 10.0
+# While this file exists, failover-replica-drain.path keeps the node drained. Only root may order the agent.
+DRAIN = "drain-replica"
+
+
+class Autoscaler:
+    def __init__(self, monitor: Monitor) -> None:
+        config = monitor.config
+        self._monitor, self._policy = monitor, config.autoscaling
+        self._instances = {member.name: member.instance_id for member in config.members if member.replica}
+        samples = max(1, int(min(MEAN_OVER_S, self._policy.scale_out_after_s) / EVERY_S))
+        self._meter = Meter(functools.partial(monitor.connect, "failover-monitor replicas"), samples)
+        self._ec2 = functools.cache(self._open_ec2)
+        self._load: tuple[float, Load | None] = (0.0, None)
+        self._note: note.Note | None = None
+        self._refusals: dict[str, str] = {}
+
+    def start(self) -> None:
+        monitor = self._monitor
+        monitor.route("/replicas", lambda _: note.describe(self._note, self._policy, time.time()))
+        monitor.route("/replicas/load", self._own_load)
+        monitor.every("replica-load", EVERY_S, self._measure)
+        monitor.every("replicas", EVERY_S, self.run_once)
+
+    def _measure(self) -> None:
+        self._load = (time.monotonic(), self._meter.measure(self._monitor.serves_readers()))
+
+    def _own_load(self, _query: Mapping[str, str]) -> Json | None:
+        at, load = self._load
+        return asdict(load) if load and time.monotonic() - at < 3 * EVERY_S else None
+
+    def run_once(self) -> None:
+        """Raises StoreUnreachable and botocore's errors."""
+        me, status = self._monitor.config.node, self._monitor.status()
+        self._note = note.read(self._monitor.notes())
+        if status is None:
+            return
+        members = {member["name"]: member for member in status["members"]}
+        if me in self._instances:
+            self._follow_drain(members[me].get("drained", False))
+        elif status["holder"] == me == pair.head(status):
+            self._lead(status, members)
+
+    def _follow_drain(self, is_drained: bool) -> None:
+        config = self._monitor.config
+        mine, file = note.plan(self._note).replicas.get(config.node), config.state_dir / DRAIN
+        if mine is None or mine.state not in ("draining", "stopping"):
+            file.unlink(missing_ok=True)
+        elif not is_drained:
+            file.write_text("")
+
+    def _lead(self, status: Json, members: Mapping[str, Json]) -> None:
+        before, nodes, lease = note.plan(self._note), tuple(self._nodes(members)), status["lease"]
+        seen = Seen(time.time(), nodes, note.orders(self._note), lsn.parse(lease["lsn"]), lease["timeline"])
+        plan = decide(before, seen, self._policy)
+        starts = _named(plan, nodes, "starting", "stopped")
+        stops = _named(plan, nodes, "stopping", "running")
+        is_news = replace(plan, at=before.at, load=before.load) != before
+        if is_news or stops or not 0 <= seen.now - before.at < SAVE_EVERY_S:
+            values = {"plan": note.as_text(plan)}
+            if seen.is_held and any(m["state"].startswith(("clone", "rewind")) for m in members.values()):
+                values["held_until"] = str(max(seen.orders.held_until, seen.now + HOLD_AFTER_COPY_S))
+            if not (saved := note.change(self._monitor.notes(), self._note, **values)):
+                return
+            self._note = saved
+            self._log(before, plan)
+        self._refusals = {}
+        for name in starts:
+            self._request(self._ec2().start_instances, name)
+        for name in stops:
+            self._request(self._ec2().stop_instances, name)
+
+    def _request(self, call: Callable[..., object], name: str) -> None:
+        """Ask for one instance, because EC2 acts on all of a request's instances or on none."""
+        try:
+            call(InstanceIds=[self._instances[name]])
+        except ClientError as error:
+            if aws.code_of(error) not in ("IncorrectInstanceState", "RequestLimitExceeded"):
+                self._refusals[name] = aws.why(error, about=self._instances[name])
+
+    def _nodes(self, members: Mapping[str, Json]) -> Iterator[Node]:
+        monitor, states = self._monitor, self._instance_states()
+        for member in monitor.config.members:
+            if member.name == monitor.config.node:
+                continue
+            reported = members.get(member.name, {"state": "silent"})
+            answers = reported["state"] != "silent"
+            load = monitor.ask(member.name, "/replicas/load") if answers else None
+            yield Node(
+                member.name,
+                member.az,
+                member.replica,
+                answers=answers,
+                streams=reported["state"] == "streaming" and not reported.get("replay_delay_min"),
+                drained=reported.get("drained", False),
+                load=Load(**load) if load else None,
+                instance=states.get(member.instance_id, ""),
+                refusal=self._refusals.get(member.name, ""),
+            )
+
+    def _instance_states(self) -> dict[str, str]:
+        # A filter, because one instance that no longer exists would fail a request by IDs.
+        by_id = [{"Name": "instance-id", "Values": list(self._instances.values())}]
+        reservations = self._ec2().describe_instances(Filters=by_id)["Reservations"]
+        return {one["InstanceId"]: one["State"]["Name"] for r in reservations for one in r["Instances"]}
+
+    def _log(self, before: Plan, plan: Plan) -> None:
+        journal = self._monitor.journal
+        if plan.wanted != before.wanted:
+            journal.event("replicas-wanted", count=plan.wanted, why=plan.why)
+        for name, one in plan.replicas.items():
+            if name not in before.replicas or before.replicas[name].state != one.state:
+                journal.event(f"replica-{one.state}", node=name, why=one.why)
+
+    def _open_ec2(self) -> Any:
+        config = self._monitor.config
+        return aws.client(
+            "ec2",
+            region=config.store.region,
+            endpoint_url=config.ec2_endpoint_url,
+            timeout_s=EC2_TIMEOUT_S,
+            credentials=self._monitor.credentials(),
+        )
+
+
+def _named(plan: Plan, nodes: tuple[Node, ...], state: str, instance: str) -> list[str]:
+    """Return the replicas in this state whose instance is still in that one."""
+    replicas = (node for node in nodes if node.is_replica and node.instance == instance)
+    return [node.name for node in replicas if plan.replicas[node.name].state == state]

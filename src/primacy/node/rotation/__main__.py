@@ -1,0 +1,92 @@
+"""Run by failover-rotation.timer on every node, and by `primacy rotate`. Only the lease holder acts."""
+
+from __future__ import annotations
+
+import argparse
+import fcntl
+import json
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+from failover_agent.adapters import archive
+from primacy.node.rotation import settings
+from primacy.node.rotation.settings import RotationFailed, Settings
+
+
+class NotPrimary(RotationFailed):
+    """The agent does not confirm that this node is the serving primary."""
+
+
+def serving_epoch(agent: str) -> object:
+    """Return the lease's epoch. Raises NotPrimary, also during a handover or an in-place restore."""
+    why, answer = archive.ask(agent, "/backup")
+    if answer.get("term") and answer.get("clients") is False:
+        raise NotPrimary("this is a standby cluster, which copies the passwords that its partner rotates")
+    if why or not answer.get("serves"):
+        raise NotPrimary(f"this node is not the serving primary: {why or 'it does not serve clients'}")
+    if answer.get("clients") is False:
+        raise NotPrimary("this node is not the serving primary: another generation has the clients")
+    return answer.get("epoch")
+
+
+def is_standby_leader(agent: str) -> bool:
+    answer = archive.ask(agent, "/backup")[1]
+    return bool(answer.get("term") and answer.get("epoch") and answer.get("clients") is False)
+
+
+def log(event: str, **fields: str) -> None:
+    pairs = (f"{name}={json.dumps(value, ensure_ascii=False)}" for name, value in fields.items())
+    print(f"event={event}", *pairs, flush=True)
+
+
+def main(report: Callable[..., None] = log) -> None:
+    """Repair the login roles and rotate the passwords that are due, if this node is the primary."""
+    parser = argparse.ArgumentParser(prog="failover-rotation", description=main.__doc__)
+    parser.add_argument("--settings", type=Path, default=settings.PATH, help="the rotation's settings file")
+    parser.add_argument("--role", action="append", default=[], help="limit --now or --plan to this role")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--timer", action="store_true", help="succeed on a node that is not the primary")
+    mode.add_argument("--now", action="store_true", help="also rotate the passwords that are not due")
+    mode.add_argument("--plan", action="store_true", help="only print what --now would do, as JSON")
+    asked = parser.parse_args()
+    try:
+        sys.exit(_act(settings.load(asked.settings), asked, report))
+    except (RotationFailed, OSError) as error:
+        sys.exit(f"failover-rotation: {error}")
+
+
+def _act(known: Settings, asked: argparse.Namespace, report: Callable[..., None]) -> int:
+    if unknown := set(asked.role) - {role.name for role in known.roles}:
+        raise RotationFailed(f"no role {', '.join(sorted(unknown))} has rotate_days")
+    results = Path(known.results)
+    with results.with_name("lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        try:
+            epoch = serving_epoch(known.agent)
+        except NotPrimary:
+            if asked.timer and known.partner_region and is_standby_leader(known.agent):
+                from primacy.node.rotation import partner
+
+                partner.follow(known, report)
+                return 0
+            results.unlink(missing_ok=True)
+            if asked.timer:
+                return 0
+            raise
+
+        def require_primary() -> None:
+            if serving_epoch(known.agent) != epoch:
+                raise NotPrimary(f"the lease of epoch {epoch} has ended")
+
+        from primacy.node.rotation import run  # standbys need not import botocore and psycopg every minute
+
+        chosen = [role for role in known.roles if role.name in asked.role or not asked.role]
+        if asked.plan:
+            print(json.dumps(list(run.plan(known, chosen))))
+            return 0
+        return 0 if run.run(known, chosen if asked.now else (), require_primary, report) else 1
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,94 @@
+"""A role's secret in Secrets Manager, with the staging labels of AWS's own rotation."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from typing import Any
+
+import botocore.session
+from botocore.config import Config
+from botocore.exceptions import BotoCoreError, ClientError
+
+from primacy.node.rotation.settings import RotationFailed, Settings
+
+CURRENT, PENDING, PREVIOUS = "AWSCURRENT", "AWSPENDING", "AWSPREVIOUS"
+_ROTATED = ("username", "password", "rotated_at")
+
+
+@dataclass(frozen=True, slots=True)
+class Version:
+    id: str
+    username: str
+    password: str = field(repr=False)
+    rotated_at: float  # when the password was generated
+    rest: Mapping[str, Any]  # host, port, dbname and so on
+
+
+def client(settings: Settings) -> Any:  # botocore creates its client classes at run time
+    config = Config(connect_timeout=5, read_timeout=10, retries={"mode": "standard", "total_max_attempts": 3})
+    return botocore.session.get_session().create_client(
+        "secretsmanager", settings.region, endpoint_url=settings.endpoint_url or None, config=config
+    )
+
+
+class Secret:
+    """One secret. Every method raises RotationFailed."""
+
+    def __init__(self, secrets_manager: Any, name: str) -> None:
+        self._client, self._name = secrets_manager, name
+
+    def labels(self) -> dict[str, str]:
+        """Return the version IDs by label. One call reads them all, so they belong together."""
+        stages = self._call("describe_secret").get("VersionIdsToStages", {})
+        return {label: version for version, labels in stages.items() for label in labels}
+
+    def read(self) -> dict[str, Version]:
+        """Return the versions by label. AWSCURRENT is always among them."""
+        labels = self.labels()
+        if CURRENT not in labels:
+            raise RotationFailed(f"the secret {self._name} has no current version. Run site.yml")
+        found = {label: self._get(labels[label]) for label in (CURRENT, PENDING, PREVIOUS) if label in labels}
+        if found[CURRENT] is None:
+            raise RotationFailed(
+                f"the secret {self._name} is not JSON with a username and an ASCII password."
+                " Move AWSCURRENT back to the version before"
+            )
+        return {label: version for label, version in found.items() if version}
+
+    def stage(self, current: Version, username: str, password: str, now: float) -> Version:
+        """Store a new login as AWSPENDING."""
+        rotated_at = datetime.fromtimestamp(now, UTC)
+        login = {"username": username, "password": password, "rotated_at": rotated_at.isoformat()}
+        text = json.dumps({**current.rest, **login})
+        stored = self._call("put_secret_value", SecretString=text, VersionStages=[PENDING])
+        return Version(stored["VersionId"], username, password, rotated_at.timestamp(), current.rest)
+
+    def publish(self, pending: Version, current: Version) -> None:
+        """Move AWSCURRENT. AWS refuses if another writer has moved it since `current` was read."""
+        move = {"MoveToVersionId": pending.id, "RemoveFromVersionId": current.id}
+        self._call("update_secret_version_stage", VersionStage=CURRENT, **move)
+
+    def unstage(self, version: Version) -> None:
+        self._call("update_secret_version_stage", VersionStage=PENDING, RemoveFromVersionId=version.id)
+
+    def _get(self, version: str) -> Version | None:
+        answer = self._call("get_secret_value", VersionId=version)
+        try:
+            value = json.loads(answer["SecretString"])
+            username, password, date = value["username"], value["password"], value.get("rotated_at")
+            rotated_at = datetime.fromisoformat(date) if date else answer["CreatedDate"]
+            if not (password and password.isascii()):
+                return None
+        except (ValueError, TypeError, KeyError, AttributeError):
+            return None
+        rest = {key: each for key, each in value.items() if key not in _ROTATED}
+        return Version(version, str(username), password, rotated_at.timestamp(), rest)
+
+    def _call(self, operation: str, **parameters: object) -> Any:
+        try:
+            return getattr(self._client, operation)(SecretId=self._name, **parameters)
+        except (BotoCoreError, ClientError) as error:
+            raise RotationFailed(f"Secrets Manager, secret {self._name}: {error}") from None

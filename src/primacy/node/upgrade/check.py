@@ -1,0 +1,209 @@
+"""Tries everything that can be tried while the old version serves, and reports all findings at once."""
+
+from __future__ import annotations
+
+import math
+import os
+import shutil
+import time
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.upgrade import tools
+from failover_agent.adapters.postgres.upgrade.workspace import Step, Workspace, locations
+from failover_agent.errors import AgentError, UpgradeFailed
+from primacy.node.backup import settings as backup_settings
+from primacy.node.upgrade import afterwards, catalogs, databases, indexes, libraries, settings, suspects
+from primacy.node.upgrade.findings import Finding, refusal, warning
+from primacy.node.upgrade.rehearsal import Rehearsal
+from primacy.node.upgrade.scratch import Scratch
+from primacy.node.upgrade.target import Target
+
+MB = 1 << 20
+PROGRAMS = ("postgres", "initdb", "pg_upgrade", "pg_dump", "pg_dumpall", "pg_restore", "psql", "vacuumdb")
+# The catalogs are written three times: as a dump, into the new directory, and into the standbys' bundle.
+CATALOG_COPIES = 3
+RESERVE_BYTES = 256 * MB  # initdb's files, and the WAL of the restore
+# The one part that cannot be rehearsed: the agents stop the servers, restart themselves and promote.
+AGENTS_S = 5.0
+# The new catalogs are then flushed twice on the primary, and twice on a standby, at gp3's lowest throughput.
+CATALOGS_MB_PER_S = 125 / 4
+# Large objects' data is linked like a table. The shared catalogs count once.
+_CATALOG_BYTES = """
+SELECT sum(pg_total_relation_size(oid)) FROM pg_class
+ WHERE relnamespace = 'pg_catalog'::regnamespace AND relkind = 'r' AND relname <> 'pg_largeobject'
+   AND (NOT relisshared OR current_database() = 'postgres')
+"""
+
+
+class Check:
+    def __init__(self, plan: PostgresPlan, target: Target) -> None:
+        self._plan, self._target = plan, target
+        self._findings: list[Finding] = []
+        self._measured: dict[str, float] = {}
+        self._dependents: dict[str, list[suspects.Dependent]] = {}
+
+    def run(self) -> dict[str, object]:
+        """Return the report. Raises AgentError if the server is not running, or another check is."""
+        plan = self._plan
+        primary = databases.is_primary(plan)
+        self._add(catalogs.database_states(plan), catalogs.logical_slots(plan), self._directories())
+        self._add(afterwards.physical_slots(plan), afterwards.room_for_wal(plan))
+        if primary:
+            self._add(afterwards.origins(plan), afterwards.unqualified_names(plan))
+            self._add(catalogs.prepared_transactions(plan), catalogs.subscriptions(plan))
+            self._add(catalogs.lost_relations(plan), catalogs.lock_table(plan), self._archive())
+        else:
+            self._add(catalogs.replay(plan), catalogs.room_for_clone(plan))
+        self._add(self._installation(), self._disk())
+        if not self._refused() & {"installation", "disk"}:  # the scratch server must not fill the volume
+            with Workspace(plan).locked("check the upgrade"):
+                self._add(self._old_behaviour(), self._on_scratch_server(primary))
+        return {
+            "ok": not self._refused(),
+            "node": plan.node,
+            "primary": primary,
+            "findings": [one.fields() for one in sorted(self._findings, key=lambda one: one.severity)],
+            "expected_downtime_s": expected_downtime_s(self._measured),
+            "measured": {name: round(value, 2) for name, value in self._measured.items()},
+        }
+
+    def _add(self, *checks: Iterable[Finding]) -> None:
+        """Run each check. One that cannot finish refuses the upgrade, and does not stop the others."""
+        for check in checks:
+            try:
+                for finding in check:
+                    self._findings.append(finding)
+            except AgentError as error:
+                object, value = error.object or self._plan.node, error.value or error.args[0]
+                failed = refusal("unchecked", object, f"could not be checked: {value}", error.hint)
+                if failed not in self._findings:
+                    self._findings.append(failed)
+
+    def _refused(self) -> set[str]:
+        return {one.check for one in self._findings if one.severity == "error"}
+
+    def _old_behaviour(self) -> Iterator[Finding]:
+        self._dependents = suspects.remember(self._plan)
+        if databases.is_primary(self._plan):
+            yield from indexes.outdated_already(self._plan)
+
+    def _on_scratch_server(self, primary: bool) -> Iterator[Finding]:
+        old, scratch = self._plan, Scratch(self._plan, self._target)
+        with scratch.directory():
+            began = time.monotonic()
+            initdb, _ = tools.initdb_command(old, self._target)
+            tools.run(old, (*initdb, f"--pgdata={scratch.plan.data_dir}"))
+            self._measured["initdb_s"] = time.monotonic() - began
+            self._add(self._backups(scratch))
+            files = settings.Files(old, scratch)
+            yield from files.check()
+            usable = files.usable | scratch.for_upgrade()
+            with scratch.running(usable):
+                self._add(libraries.extensions(old, scratch.plan), libraries.libraries(old, scratch.plan))
+                self._add(settings.of_sessions(old, scratch.plan, files))
+                self._add(afterwards.text_search_files(old, scratch.plan))
+                if primary:
+                    self._add(libraries.jit(old, scratch.plan))
+            if primary:
+                rehearsal = Rehearsal(old, scratch, self._measured)
+                self._add(rehearsal.pg_upgrade_check(usable, self._refused()))
+                if "locks" not in self._refused():
+                    with scratch.running(usable, "-b"):  # binary upgrade mode
+                        yield from rehearsal.schemas(tuple(self._findings))
+                if "restore_s" in self._measured:
+                    with scratch.running(usable):
+                        self._add(suspects.check(old, scratch.plan, self._target, self._dependents))
+                        if "schema" not in self._refused():
+                            pinned = self._target.pinned_extensions
+                            yield from afterwards.extension_updates(scratch.plan, pinned)
+
+    def _backups(self, scratch: Scratch) -> Iterator[Finding]:
+        """A pgBackRest that is older than the new version would fail only after the point of no return."""
+        if not backup_settings.PATH.exists():
+            return
+        paths = (f"--{name}-path={scratch.root}/pgbackrest" for name in ("repo1", "lock"))
+        words = ("--no-config", "--stanza=check", "--no-online", "--log-level-file=off", *paths)
+        try:
+            tools.run(
+                self._plan, ("pgbackrest", *words, f"--pg1-path={scratch.plan.data_dir}", "stanza-create")
+            )
+        except UpgradeFailed as error:
+            yield refusal(
+                "backups",
+                f"pgBackRest on {self._plan.node}",
+                f"cannot read the data of PostgreSQL {scratch.plan.version}: {error.args[0]}",
+                "Install a newer one: set primacy_pgdg: true, and run playbooks/update.yml with"
+                f" -e postgresql_version={self._plan.version}.",
+            )
+
+    def _installation(self) -> Iterator[Finding]:
+        plan, target = self._plan, self._target
+        if not plan.version == target.from_version < target.to_version:
+            value = f"runs version {plan.version}; the plan is {target.from_version} to {target.to_version}"
+            yield refusal("installation", plan.node, value, "Set postgresql_version to a newer version.")
+        if missing := [name for name in PROGRAMS if not os.access(target.bin_dir / name, os.X_OK)]:
+            hint = f"Install postgresql-{target.to_version} on {plan.node}."
+            yield refusal("installation", str(target.bin_dir), f"lacks {', '.join(missing)}", hint)
+
+    def _directories(self) -> Iterator[Finding]:
+        plan, new, work = self._plan, self._target.data_dir, Workspace(self._plan)
+        if self._target.hold_back:
+            return
+        if _existing(new).stat().st_dev != plan.data_dir.stat().st_dev:
+            value = f"on another file system than {plan.data_dir}, so files cannot be linked"
+            yield refusal("directories", str(new), value, "Keep postgresql_data_dir on the data volume.")
+        hint = "It may hold the data of an earlier upgrade. Move it aside."
+        is_ours = work.load().step in (Step.UNUSABLE, Step.INITIALIZED)  # `prepare` replaces it
+        if not is_ours and new.exists() and any(new.iterdir()):
+            yield refusal("directories", f"{new} on {plan.node}", "already contains files", hint)
+        for path in work.new_tablespaces(self._target.to_version):
+            value = "already contains files" if any(path.iterdir()) else "already exists"
+            yield refusal("directories", f"{path} on {plan.node}", value, hint)
+        move = "Move its contents to a tablespace outside the data directory, and drop it."
+        for path in plan.data_dir.glob("pg_tblspc/*"):
+            if path.resolve().is_relative_to(plan.data_dir.resolve()):
+                yield refusal(
+                    "directories", f"tablespace {path.resolve()}", "inside the data directory", move
+                )
+        if plan.wal_dir.is_symlink():
+            value = f"a link to {plan.wal_dir.readlink()}; the new version keeps its WAL on the data volume"
+            yield warning("directories", str(plan.wal_dir), value, "Leave room for max_wal_size there.")
+
+    def _disk(self) -> Iterator[Finding]:
+        plan = self._plan
+        catalog_bytes = sum(int(databases.rows(plan, _CATALOG_BYTES, n)[0][0]) for n in databases.names(plan))
+        logs = (*plan.data_dir.glob("pg_xact/*"), *plan.data_dir.glob("pg_multixact/*/*"))
+        needed = RESERVE_BYTES + CATALOG_COPIES * (catalog_bytes + sum(path.stat().st_size for path in logs))
+        for path, bytes_needed in (
+            (plan.data_dir, needed),
+            *((at, catalog_bytes) for at in locations(plan.data_dir)),
+        ):
+            if (free := shutil.disk_usage(path).free) < bytes_needed:
+                value = f"{free // MB} MB free; the new catalogs need {math.ceil(bytes_needed / MB)} MB"
+                yield refusal(
+                    "disk", f"the volume of {path} on {plan.node}", value, "Grow it, or free space."
+                )
+
+    def _archive(self) -> Iterator[Finding]:
+        if databases.setting(self._plan, "archive_mode") != "off" and not backup_settings.PATH.exists():
+            value = "the new version can reuse the names of archived WAL and history files"
+            yield warning("archive", "postgresql_archive_command", value, "Archive to a new location.")
+
+
+def _existing(path: Path) -> Path:
+    return next(one for one in (path, *path.parents) if one.exists())
+
+
+def expected_downtime_s(measured: dict[str, float]) -> int | None:
+    """Return how long writes will stop; None if the schema was not restored, as on a standby.
+
+    Besides the dump and the restore, pg_upgrade repeats its checks, starts and stops servers as often again,
+    and analyzes and freezes the catalogs, which costs about as much as initdb.
+    """
+    if "restore_s" not in measured:
+        return None
+    fixed_s = 2 * measured.get("check_s", 0) + measured["initdb_s"]
+    copies_s = measured["catalogs_mb"] / CATALOGS_MB_PER_S
+    return math.ceil(AGENTS_S + fixed_s + measured["dump_s"] + measured["restore_s"] + copies_s)

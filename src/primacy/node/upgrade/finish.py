@@ -1,0 +1,192 @@
+"""The work after an upgrade, which the primary does while it serves clients.
+
+Progress is kept as settings of the database template0. They are replicated, so a new primary continues where
+this one stopped. No session ever uses them, no dump contains them, and the next upgrade starts without them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+import threading
+import time
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from multiprocessing.pool import ThreadPool
+
+import psycopg
+from psycopg import sql
+
+from failover_agent.adapters.linux.systemd import looks
+from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.errors import AgentError, BackupElsewhere, PostgresFailed
+from primacy.node.upgrade import databases, extensions, indexes, suspects
+from primacy.node.upgrade.findings import listed
+from primacy.node.upgrade.target import KEEPS_STATISTICS, Target
+
+LOOK_S = 0.5
+PERMISSION_S = 300.0
+FOREIGN_TIMEOUT = "10min"  # for each table: its server may never answer
+BACKUP, DONE = "backup", "done"
+_SUSPICION = "suspicion"
+_PREFIX = "primacy.upgrade_"
+# Partitions are analyzed with their parent, which vacuumdb and autovacuum leave out.
+_TABLES = """
+SELECT oid::regclass::text FROM pg_class
+ WHERE relkind IN ('r', 'm', 'p') AND NOT relispartition AND relpersistence <> 't' ORDER BY relpages
+"""
+_FOREIGN_TABLES = "SELECT oid::regclass::text FROM pg_class WHERE relkind = 'f' AND NOT relispartition"
+_LOCAL_PARTITIONS = """
+SELECT relid::text FROM pg_partition_tree(%s::regclass) JOIN pg_class c ON c.oid = relid
+ WHERE level > 0 AND relkind = 'r'
+"""
+_PROGRESS = """
+SELECT unnest(setconfig) FROM pg_db_role_setting JOIN pg_database d ON d.oid = setdatabase
+ WHERE datname = 'template0' AND setrole = 0
+"""
+
+
+class Finish:
+    def __init__(self, plan: PostgresPlan, target: Target, back_up: Callable[[], object]) -> None:
+        self._plan, self._target, self._back_up = plan, target, back_up
+        self._recording = threading.Lock()  # all settings of a database are one row
+        # Coarse statistics come in seconds. They would replace the better ones that PostgreSQL 18 keeps.
+        coarse = () if target.to_version >= KEEPS_STATISTICS else (1, 10)
+        self._steps: dict[str, Callable[[], None]] = {
+            **{f"statistics_{size}": partial(self._analyze, size) for size in coarse},
+            "extensions": self._update_extensions,
+            "indexes": self._rebuild_indexes,
+            "statistics": self._analyze,
+            **({"foreign_statistics": self._analyze_foreign} if coarse else {}),
+        }
+
+    def report(self) -> dict[str, object]:
+        """Return which steps are done, and why others last failed. Raises PostgresFailed.
+
+        Once all are done, "findings" names the stored values that are left to their owners.
+        """
+        progress = self._progress()
+        steps = {step: progress.get(step, "") for step in (*self._steps, BACKUP)}
+        pending = [step for step, state in steps.items() if state != DONE]
+        return {
+            "ok": not pending,
+            "done": [step for step in steps if step not in pending],
+            "pending": pending,
+            "error": "; ".join(f"{step}: {steps[step]}" for step in pending if steps[step]),
+            "findings": [] if pending else self._stored_values(progress.get(_SUSPICION)),
+        }
+
+    def _stored_values(self, recorded: str | None) -> list[dict[str, str]]:
+        objects = indexes.Suspicion.parse(recorded).objects(self._plan) if recorded else ()
+        return [one.fields() for found in objects for one in suspects.stored_values(*found, self._target)]
+
+    def run(self) -> dict[str, object]:
+        """Wait until this node is the primary or all is done, then try each pending step once.
+
+        Raises PostgresFailed if the server stops meanwhile.
+        """
+        while True:
+            with contextlib.suppress(PostgresFailed):  # the agent has not started the server yet
+                if (report := self.report())["ok"]:
+                    return report
+                if databases.is_primary(self._plan):
+                    break
+            time.sleep(LOOK_S)
+        done = set()
+        for step, state in self._progress().items():
+            if state == DONE:
+                done.add(step)
+            elif step != _SUSPICION:
+                self._record(step, "")  # a failure that is being retried is no longer reported
+        # Nothing after the upgrade can be restored until the backup ends, so it waits for no other step.
+        # It runs in the main thread, the only one that can pass signals on to pgBackRest.
+        with ThreadPool(1) as pool:
+            others = pool.starmap_async(self._try, [one for one in self._steps.items() if one[0] not in done])
+            if BACKUP not in done:
+                self._try(BACKUP, self._back_up_when_permitted)
+            others.get()
+        return self.report()
+
+    def _try(self, step: str, work: Callable[[], object]) -> None:
+        state = DONE
+        try:
+            work()
+        except AgentError as error:
+            state = f"{error.args[0]}. {error.hint}"
+        print(f"event=upgrade-step step={step} result={state!r}", file=sys.stderr, flush=True)
+        self._record(step, state)
+
+    def _back_up_when_permitted(self) -> None:
+        """The agent permits a backup a moment after the promotion."""
+        for left in looks(PERMISSION_S, LOOK_S):
+            try:
+                self._back_up()
+            except BackupElsewhere:
+                if left <= 0 or not databases.is_primary(self._plan):
+                    raise
+            else:
+                return
+
+    def _progress(self) -> dict[str, str]:
+        pairs = (entry.partition("=") for (entry,) in databases.rows(self._plan, _PROGRESS))
+        return {name.removeprefix(_PREFIX): value for name, _, value in pairs if name.startswith(_PREFIX)}
+
+    def _record(self, name: str, value: str) -> None:
+        statement = sql.SQL("ALTER DATABASE template0 SET {} = {}")
+        with self._recording, databases.connect(self._plan) as connection:
+            plain = value.encode("ascii", "backslashreplace").decode()  # valid in every server encoding
+            connection.execute(statement.format(sql.SQL(_PREFIX + name), plain))
+
+    def _analyze(self, size: int = 0) -> None:
+        """Analyze every table, the smallest first. One that fails does not stop the others."""
+        settings = {"default_statistics_target": size, "vacuum_cost_delay": 0} if size else {}
+        statement = sql.SQL("ANALYZE (SKIP_LOCKED) {}" if size else "ANALYZE {}")
+        failed = []
+        for database in databases.names(self._plan):
+            with databases.connect(self._plan, database, **settings) as connection:
+                tables = deque(connection.execute(_TABLES))
+                while tables:
+                    (table,) = tables.popleft()
+                    try:
+                        connection.execute(statement.format(sql.SQL(table)))
+                    except (psycopg.errors.UndefinedTable, psycopg.errors.InvalidSchemaName):
+                        continue  # dropped meanwhile
+                    except psycopg.Error as error:
+                        if connection.broken:
+                            raise
+                        failed.append(f'{table} in "{database}": {databases.reason(error)}')
+                        # One partition, such as a foreign table whose server is down, fails them all.
+                        tables += connection.execute(_LOCAL_PARTITIONS, (table,))
+        if failed:
+            raise PostgresFailed(listed(failed), hint="Remove the cause; ANALYZE is tried again.")
+
+    def _analyze_foreign(self) -> None:
+        """Analyze the foreign tables, which autovacuum never does. A failure is only logged."""
+        for database in databases.names(self._plan):
+            with databases.connect(self._plan, database, statement_timeout=FOREIGN_TIMEOUT) as connection:
+                for (table,) in connection.execute(_FOREIGN_TABLES).fetchall():
+                    try:
+                        connection.execute(sql.SQL("ANALYZE {}").format(sql.SQL(table)))
+                    except psycopg.Error as error:
+                        if connection.broken:
+                            raise
+                        why = f'{table} in "{database}": {databases.reason(error)}'
+                        print(f"event=foreign-table-not-analyzed why={why!r}", file=sys.stderr, flush=True)
+
+    def _update_extensions(self) -> None:
+        failed = [one for one in extensions.update(self._plan, self._target.pinned_extensions) if one.error]
+        if failed:
+            raise PostgresFailed(
+                "; ".join(f'{one.name} in database "{one.database}": {one.error}' for one in failed),
+                hint="Remove the cause; ALTER EXTENSION UPDATE is tried again.",
+            )
+
+    def _rebuild_indexes(self) -> None:
+        if not (recorded := self._progress().get(_SUSPICION)):
+            recorded = indexes.suspect(self._plan, self._target).text()
+            self._record(_SUSPICION, recorded)
+        suspicion = indexes.Suspicion.parse(recorded)
+        indexes.rebuild(self._plan, suspicion)
+        indexes.verify(self._plan, suspicion)
+        indexes.refresh_versions(self._plan)

@@ -1,0 +1,173 @@
+"""Runs pg_upgrade's own checks, and then what they leave out: the dump and restore of every schema.
+
+Most upgrades that fail after `--check` has passed fail in that restore: on a view or a grant that names a
+changed system catalog, an aggregate over a changed function, or an extension that cannot be restored.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+import time
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from psycopg.conninfo import make_conninfo
+
+from failover_agent.adapters.postgres.plan import SUPERUSER, PostgresPlan
+from failover_agent.adapters.postgres.upgrade.tools import JOBS, PGOPTIONS
+from primacy.common.programs import Finished
+from primacy.common.session_options import as_options
+from primacy.node.upgrade import databases
+from primacy.node.upgrade.catalogs import quoted
+from primacy.node.upgrade.findings import Finding, listed, one_line, refusal, warning
+from primacy.node.upgrade.scratch import Scratch
+from primacy.node.upgrade.target import KEEPS_STATISTICS
+
+ERRORS_SHOWN = 10
+LOCK_WAIT = "--lock-wait-timeout=10s"
+# Without tablespaces, whose directories belong to the real upgrade.
+DUMP = ("--quote-all-identifiers", "--binary-upgrade", "--no-tablespaces", "--no-sync", LOCK_WAIT)
+WITH_STATISTICS = ("--no-data", "--sequence-data", "--statistics")
+# pg_upgrade starts the old server if it finds it stopped. Only the agent may do that (N1).
+NEVER_STARTS = "-c config_file=/nonexistent"
+# Complaints of pg_upgrade that another check reports with a better remedy.
+_TOLD_BY = {
+    "prepared transactions": "prepared_transactions",
+    "connection settings": "databases",
+    "required libraries": "libraries",
+    "logical replication slots": "slots",
+    "subscription state": "subscriptions",
+}
+
+
+class Rehearsal:
+    def __init__(self, old: PostgresPlan, scratch: Scratch, measured: dict[str, float]) -> None:
+        self._old, self._scratch = old, scratch
+        self._measured = measured
+
+    def pg_upgrade_check(self, settings: Mapping[str, object], refused: Collection[str]) -> Iterator[Finding]:
+        """Run `pg_upgrade --check`. `refused` names the checks that have already refused something."""
+        old, new, began = self._old, self._scratch.plan, time.monotonic()
+        done = self._run(
+            "pg_upgrade",
+            *("--check", "--link", f"--username={SUPERUSER}", f"--socketdir={new.socket_dir}"),
+            *(f"--old-bindir={old.bin_dir}", f"--old-datadir={old.data_dir}", f"--old-port={old.port}"),
+            *(f"--new-bindir={new.bin_dir}", f"--new-datadir={new.data_dir}", f"--new-port={new.port}"),
+            f"--new-options={shlex.join(self._scratch.options(settings))}",
+            f"--old-options={NEVER_STARTS}",
+            "--retain",  # or it removes the reports of its warnings
+        )
+        self._measured["check_s"] = time.monotonic() - began
+        parts = re.split(r"^(?=Checking )", done.out + done.err, flags=re.MULTILINE)
+        for part in parts:
+            if re.match(r".*\bwarning$", part, re.MULTILINE):
+                hint = "Affected indexes are rebuilt after the upgrade. Check the other objects yourself."
+                yield warning("pg_upgrade", "pg_upgrade --check", self._told(part), hint)
+        title = parts[-1].partition("\n")[0]
+        if not done.ok and not any(words in title and by in refused for words, by in _TOLD_BY.items()):
+            hint = "Correct that and check again: pg_upgrade stops at its first complaint."
+            yield refusal("pg_upgrade", "pg_upgrade --check", self._told(parts[-1]), hint)
+
+    def _told(self, text: str) -> str:
+        """Replace the paths of pg_upgrade's reports, which are about to be removed, with their contents."""
+        for report in self._scratch.root.rglob("*.txt"):
+            lines = report.read_text(errors="replace").splitlines()
+            text = re.sub(rf"\S*\b{re.escape(report.name)}", listed(lines).replace("\\", r"\\"), text)
+        return one_line(text.replace("Failure, exiting", ""))
+
+    def schemas(self, earlier: Sequence[Finding]) -> Iterator[Finding]:
+        """Dump and restore as pg_upgrade does, except that an error does not end the restore.
+
+        Errors about a setting or a library that was refused `earlier` are not repeated.
+        """
+        reported = [one.subject for one in earlier if one.subject]
+        names, began = databases.names(self._old), time.monotonic()
+        source = f"--dbname={_conninfo(self._old, 'postgres')}"
+        done = self._run("pg_dumpall", *DUMP, "--globals-only", f"--file={self._file(-1)}", source)
+        dumps = dict(zip(names, _each(self._dump, list(enumerate(names))), strict=True))
+        self._measured["dump_s"] = time.monotonic() - began
+        for object, dump in {"roles": done, **{f"database {quoted(n)}": d for n, d in dumps.items()}}.items():
+            if not dump.ok:
+                hint = "If a lock was in the way, check again. Otherwise correct the object named."
+                yield refusal("schema", object, f"cannot be dumped: {one_line(dump.err)}", hint)
+        if not done.ok:
+            return
+        began = time.monotonic()
+        into = f"--dbname={_conninfo(self._scratch.plan, 'template1')}"
+        roles = self._run("psql", "--no-psqlrc", "--quiet", f"--file={self._file(-1)}", into)
+        # The first two are dropped and created again, while no other restore may be connected to them.
+        dumped = [(number, name) for number, name in enumerate(names) if dumps[name].ok]
+        first = [one for one in dumped if one[1] in ("template1", "postgres")]
+        others = [one for one in dumped if one not in first]
+        restores = [*(self._restore(*one) for one in first), *_each(self._restore, others)]
+        self._measured["restore_s"] = time.monotonic() - began
+        restored = databases.rows(self._scratch.plan, "SELECT sum(pg_database_size(oid)) FROM pg_database")
+        self._measured["catalogs_mb"] = int(restored[0][0]) / 2**20
+        yield from self._failures("roles", roles, reported)
+        for (_, name), restore in zip((*first, *others), restores, strict=True):
+            yield from self._failures(f"database {quoted(name)}", restore, reported)
+
+    def _file(self, number: int) -> Path:
+        return self._scratch.root / f"dump{number}"
+
+    def _dump(self, number: int, name: str) -> Finished:
+        parts = WITH_STATISTICS if self._scratch.plan.version >= KEEPS_STATISTICS else ("--schema-only",)
+        files = (*parts, "--format=custom", f"--file={self._file(number)}")
+        return self._run("pg_dump", *DUMP, *files, f"--dbname={_conninfo(self._old, name)}")
+
+    def _restore(self, number: int, name: str) -> Finished:
+        clean = ("--clean",) if name in ("template1", "postgres") else ()
+        into = _conninfo(self._scratch.plan, "postgres" if name == "template1" else "template1")
+        words = ("--create", *clean, "--no-tablespaces", f"--dbname={into}", self._file(number))
+        return self._run("pg_restore", *words)
+
+    def _failures(self, where: str, done: Finished, reported: Collection[str]) -> Iterator[Finding]:
+        entries = re.split(r"^(?=pg_restore: |psql:)", done.err, flags=re.MULTILINE)
+        errors = [entry for entry in entries if re.search(r": error: |\b(ERROR|FATAL): ", entry)]
+        if not done.ok and not errors:
+            errors = [done.last_words()]
+        for statement, said in list(_causes(errors, reported))[:ERRORS_SHOWN]:
+            yield refusal(
+                "schema",
+                f"`{statement}` in {where}" if statement else where,
+                f"cannot be restored into PostgreSQL {self._scratch.plan.version}: {said}",
+                _remedy(said, self._scratch.plan.version),
+            )
+
+    def _run(self, program: str, *words: object) -> Finished:
+        # The real upgrade starts the old server without event triggers, such as one on login.
+        triggers = as_options(databases.without_event_triggers(self._old.version))
+        return self._scratch.run(program, *words, env={"PGOPTIONS": f"{PGOPTIONS} {triggers}"})
+
+
+def _remedy(said: str, version: int) -> str:
+    # A minor release can add an internal option, such as pg_attver, to every column. RESET leaves it there.
+    if 'unrecognized parameter "pg_' in said:
+        return f"Install the newest minor release of {version}: this one predates the old server's."
+    if "unrecognized parameter" in said:
+        return f"Install the newest minor release of {version}, or reset that parameter."
+    return "Change or drop that object or privilege, and create it again after the upgrade."
+
+
+def _causes(errors: Sequence[str], reported: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Yield the statement and message of each error, except those that follow from an earlier one."""
+    explained = set(reported)
+    for error in errors:
+        said, _, command = error.partition("Command was:")
+        said = one_line(re.sub(r"(?m)^LINE \d+:.*\n.*\^", "", said.rpartition("ERROR: ")[2]))
+        statement = re.search(r"(?m)^ ?((?:CREATE|ALTER|GRANT|REVOKE|COMMENT) .{,200})", command)
+        if not any(re.search(rf'["/.]{re.escape(name)}["(]', said) for name in explained):
+            yield statement[1].strip() if statement else "", said
+        explained.update(re.findall(r'(?m)^ ?CREATE [A-Z ]+"[^"]+"\."([^"]+)"', command))
+
+
+def _conninfo(plan: PostgresPlan, database: str) -> str:
+    where = {"host": str(plan.socket_dir), "port": str(plan.port), "user": SUPERUSER, "dbname": database}
+    return make_conninfo("", application_name=databases.APPLICATION, **where)
+
+
+def _each(work: Callable[[int, str], Finished], items: Sequence[tuple[int, str]]) -> list[Finished]:
+    with ThreadPoolExecutor(JOBS) as pool:
+        return list(pool.map(lambda item: work(*item), items))

@@ -1,0 +1,44 @@
+"""The version to upgrade to, as playbooks/upgrade_postgresql.yml describes it on each node."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, fields
+from pathlib import Path
+
+from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.errors import ConfigRefused
+from failover_agent.ports import Prepared
+from primacy.node.upgrade.extensions import Pinned
+
+KEEPS_STATISTICS = 18  # the oldest version whose pg_upgrade does
+
+
+@dataclass(frozen=True, slots=True)
+class Target(Prepared):
+    allow_reindex: bool = False  # the operator accepts that indexes are wrong until they are rebuilt
+    pinned_extensions: Pinned = ()
+
+
+def folder(plan: PostgresPlan) -> Path:
+    return plan.state_dir / "upgrade"
+
+
+def load(plan: PostgresPlan) -> Target:
+    """Read plan.json. Raises ConfigRefused."""
+    path = folder(plan) / "plan.json"
+    try:
+        plain = json.loads(path.read_text())
+        known = {field.name: plain[field.name] for field in fields(Target) if field.name in plain}
+        return Target(
+            **known
+            | {name: int(plain[name]) for name in ("from_version", "to_version")}
+            | {name: Path(plain[name]) for name in ("bin_dir", "data_dir")}
+        )
+    except (OSError, ValueError, TypeError, KeyError) as error:
+        raise ConfigRefused.about(
+            str(path),
+            value=str(error),
+            expected="the description of an upgrade",
+            hint="Run playbooks/upgrade_postgresql.yml: it writes the file.",
+        ) from error

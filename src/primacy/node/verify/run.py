@@ -1,0 +1,215 @@
+"""One run: chooses the nodes from the agent's status, compares them, and has their agents mark them."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any, Protocol
+
+from failover_agent import plans
+from failover_agent.adapters.postgres.plan import PostgresPlan
+from failover_agent.adapters.postgres.server import settings
+from failover_agent.config import Config
+from failover_agent.core.replication.lsn import show
+from failover_agent.errors import AgentError, VerifyRefused
+from primacy.node.verify import findings, indexes
+from primacy.node.verify.comparison import MOST_DIFFERENCES, Comparison, Progress
+from primacy.node.verify.nodes import Nodes, Standby
+from primacy.node.verify.report import Node, Report
+from primacy.node.verify.server import Server, Unreadable
+
+Status = Mapping[str, Any]
+FOLLOWING = ("streaming", "delayed")
+
+
+class Agent(Protocol):
+    """This node's agent; `ControlClient` implements it."""
+
+    def cluster(self) -> dict[str, Any]: ...
+
+    def order(self, kind: str, **words: object) -> dict[str, Any]: ...
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    nodes: tuple[str, ...] = ()  # empty: all standbys
+    quick: bool = False
+    indexes: bool = False
+    bytes_per_s: float = 50 << 20  # on each node; 0: no limit
+    timeout_s: float = 120.0  # for replay, a checkpoint or a lock
+    rewound: bool = False  # this node was, so it is the first suspect
+
+
+def plan_of(config: Config) -> PostgresPlan:
+    """Return a plan that also reaches the read replicas. Raises AgentError."""
+    plan = replace(plans.postgres_plan(config), members={m.name: m.address for m in config.members})
+    settings.write_passfile(plan)  # a first primary has not needed one yet
+    return plan
+
+
+def verify(plan: PostgresPlan, agent: Agent, request: Request, progress: Progress) -> Report:
+    """Raises AgentError if the run cannot begin."""
+    status = agent.cluster()
+    members = {member["name"]: member for member in status["members"]}
+    primary = _primary(status, plan)
+    _refuse(request, plan, members, primary)
+    names = [name for name in members if name != primary and name in (request.nodes or members)]
+    report = Report(Node(primary), [Node(name) for name in names], request.quick)
+    for node in report.standbys:
+        node.why = _why_not_following(members[node.name], status["holder"], primary)
+        is_parked = members[node.name].get("replica") and members[node.name]["state"] == "silent"
+        node.required = not is_parked or node.name in request.nodes
+    try:
+        compared = _compare(plan, agent, request, report, status, progress)
+        _require_same_primary(agent, status, primary)
+    except Unreadable as error:
+        report.primary.why = error.why
+        for node in report.standbys:
+            node.why = node.why or f"the comparison with {primary} has failed"
+    else:
+        doubted = [name for name, m in members.items() if m.get("differs")] + [plan.node] * request.rewound
+        _conclude(report, compared, doubted)
+        _record(agent, report, members)
+    if request.indexes:
+        report.indexes = indexes.check(plan, request.bytes_per_s, progress)
+    return report
+
+
+def _primary(status: Status, plan: PostgresPlan) -> str:
+    """Return the primary. That of a standby cluster is the partner's node that its leader follows."""
+    for member in status["members"]:
+        if member["name"] == status["holder"] and member["role"] == "primary":
+            return str(member["name"])
+        if member.get("leader") and member["state"] == "streaming" and member["upstream"] in plan.partners:
+            return str(member["upstream"])
+    raise VerifyRefused.about(
+        "primary to compare with",
+        value=f"{plan.node} sees none",
+        expected="a running primary, or a standby leader that streams from one",
+        hint="Run the command again when `failoverctl status` shows one.",
+    )
+
+
+def _refuse(request: Request, plan: PostgresPlan, members: Mapping[str, Status], primary: str) -> None:
+    standbys = [name for name in members if name != primary]
+    for name in request.nodes:
+        if name not in standbys:
+            raise VerifyRefused.about(
+                f"node {name!r}",
+                value="the primary" if name == primary else "not a member",
+                expected=f"one of the standbys ({', '.join(standbys) or 'there is none'})",
+                hint="Name a standby, or leave out --node.",
+            )
+    if request.indexes and primary != plan.node:
+        raise VerifyRefused.about(
+            f"--indexes on {plan.node}",
+            value="a standby, whose replay amcheck would hold back",
+            expected="the primary",
+            hint=f"Run the command on {primary}. `primacy ctl` chooses the primary by default.",
+        )
+
+
+def _why_not_following(member: Status, holder: str, primary: str) -> str:
+    """Only a node that follows the primary is sure to have its history."""
+    if member["state"] == "silent":
+        return "it is powered off or unreachable" if member.get("replica") else "its agent is unreachable"
+    if member["state"] not in FOLLOWING:
+        return f"its state is `{member['state']}`"
+    return "" if member["upstream"] in (holder, primary) else f"it follows {member['upstream']}"
+
+
+def _compare(
+    plan: PostgresPlan, agent: Agent, request: Request, report: Report, status: Status, progress: Progress
+) -> list[Standby]:
+    """Return the standbys that could be connected to, with their results. Raises Unreadable."""
+    rows = {node.name: node for node in report.standbys if not node.why}
+    me = next(member for member in status["members"] if member["name"] == plan.node)
+    # This node's catalogs are needed even if it is not to be compared.
+    local = [] if _why_not_following(me, status["holder"], report.primary.name) else [plan.node]
+
+    def checkpoint(name: str) -> bool:
+        return name in plan.members and _order(agent, name, "checkpoint")
+
+    with contextlib.ExitStack() as stack:
+        standbys = []
+        for name in dict.fromkeys((*rows, *local)):
+            try:
+                standbys.append(Standby(stack.enter_context(contextlib.closing(Server(plan, name)))))
+            except Unreadable as error:
+                rows.get(name, Node(name)).why = error.why
+        targets = [standby for standby in standbys if standby.name in rows]
+        if targets:
+            primary = stack.enter_context(contextlib.closing(Server(plan, report.primary.name)))
+            nodes = Nodes(primary, standbys, checkpoint, request.timeout_s)
+            comparison = Comparison(
+                plan, nodes, quick=request.quick, bytes_per_s=request.bytes_per_s, progress=progress
+            )
+            comparison.run(targets)
+            report.files, report.size_bytes = comparison.files, comparison.size_bytes
+    return targets
+
+
+def _require_same_primary(agent: Agent, before: Status, primary: str) -> None:
+    try:
+        epoch = agent.cluster()["epoch"]
+    except AgentError as error:
+        raise Unreadable(primary, f"it may have been replaced: {error.args[0]}") from error
+    if epoch != before["epoch"]:
+        raise Unreadable(primary, "the lease has changed hands meanwhile")
+
+
+def _conclude(report: Report, compared: list[Standby], doubted: list[str]) -> None:
+    """A lost standby's differences do not count: its data may have been replaced since."""
+    found = {one.name: one.differences for one in compared if not one.is_lost}
+    complete = [
+        one.name
+        for one in compared
+        if one.is_current and not one.why and len(one.differences) < MOST_DIFFERENCES
+    ]
+    blamed = findings.blame(report.primary.name, found, complete=complete, doubted=doubted)
+    rows = {node.name: node for node in report.standbys}
+    for one in compared:
+        node = rows[one.name]
+        node.why = one.why or (f"it has data that {report.primary.name} lacks" if one.differences else "")
+        node.state = "not verified" if node.why else "equal"
+        if not one.is_lost and not report.quick:
+            node.up_to = show(one.flushed)
+    report.primary.state = "equal"
+    for node in (report.primary, *report.standbys):
+        if differences := blamed.get(node.name):
+            more = f", and {len(differences) - 1} more files" if len(differences) > 1 else ""
+            node.state, node.why, node.differences = "differs", f"{differences[0]}{more}", differences
+
+
+def _record(agent: Agent, report: Report, members: Mapping[str, Status]) -> None:
+    """Mark the nodes that differ. Only a full comparison clears a mark; the primary's, only one with all."""
+    equal = {node.name for node in report.standbys if node.state == "equal"}
+    others = {name for name, member in members.items() if not member.get("replica")} - {report.primary.name}
+    for node in (report.primary, *report.standbys):
+        if node.name not in members:
+            continue  # the partner's primary
+        is_cleared = others <= equal if node is report.primary else node.name in equal
+        try:
+            if node.state == "differs" and not _order(agent, node.name, "mark", why=node.why):
+                node.not_recorded = "its agent, or this node's, is too old"
+            elif (
+                node.state == "equal"
+                and is_cleared
+                and not report.quick
+                and members[node.name].get("differs")
+            ):
+                _order(agent, node.name, "clear")
+        except AgentError as error:
+            node.not_recorded = error.args[0]
+
+
+def _order(agent: Agent, name: str, step: str, **words: object) -> bool:
+    """True if the node's agent has done it, False if it does not know the command. Raises AgentError."""
+    try:
+        agent.order("verify", name=name, step=step, **words)
+    except AgentError as error:
+        if error.object == "command 'verify'":
+            return False
+        raise
+    return True
