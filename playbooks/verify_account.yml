@@ -31,7 +31,7 @@
         chdir: "{{ playbook_dir }}/../src"
         argv:
           - "{{ ansible_playbook_python }}"
-          - -mprimacy.verify_account
+          - -mprimacy.controller.verify_account
           - "{{ primacy_region }}"
           - "{{ primacy_azs | first }}"
           - "{{ provision_image_owner | default('136693071363') }}"

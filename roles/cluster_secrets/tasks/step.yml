@@ -2,7 +2,7 @@
 - name: "Secrets Manager: {{ cluster_secrets__step }}"
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -m, primacy.secret_store, "{{ cluster_secrets__step }}"]
+    argv: ["{{ ansible_playbook_python }}", -m, primacy.controller.secret_store, "{{ cluster_secrets__step }}"]
     stdin: "{{ cluster_secrets__wish | combine(cluster_secrets__more | default({})) | to_json }}"
   environment: "{{ primacy_tag_environment }}"
   delegate_to: localhost

@@ -2,7 +2,7 @@
 - name: Look up the resources with the cluster's names or tags
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -mprimacy.ownership, "{{ ownership__step | default('list') }}"]
+    argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.ownership, "{{ ownership__step | default('list') }}"]
     stdin: >-
       {{ {'cluster': primacy_cluster, 'region': primacy_region, 'network': ownership_network, 'iam': ownership_iam,
       'services': ownership_services} | to_json }}

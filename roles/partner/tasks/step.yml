@@ -1,9 +1,9 @@
 ---
-# Takes partner__step, a step of src/primacy/partner/__main__.py, and partner__more, its further arguments.
+# Takes partner__step, a step of src/primacy/controller/partner/__main__.py, and partner__more, its further arguments.
 - name: "Pair: {{ partner__step }}"
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -m, primacy.partner, "{{ partner__step }}"]
+    argv: ["{{ ansible_playbook_python }}", -m, primacy.controller.partner, "{{ partner__step }}"]
     stdin: "{{ partner__wish | combine(partner__more | default({})) | to_json }}"
   environment: "{{ primacy_tag_environment }}"
   check_mode: false # the program changes nothing then

@@ -3,7 +3,7 @@
 - name: Inspect the controller and the AWS account
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -m, primacy.preflight]
+    argv: ["{{ ansible_playbook_python }}", -m, primacy.controller.preflight]
     stdin: "{{ preflight_wish | to_json }}"
   register: preflight_told
   changed_when: false

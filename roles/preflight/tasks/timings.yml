@@ -2,7 +2,7 @@
 - name: Check the timings as the agent does
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -m, primacy.preflight.timings, "{{ preflight_profile }}", "{{ preflight_timings | to_json }}"]
+    argv: ["{{ ansible_playbook_python }}", -m, primacy.controller.preflight.timings, "{{ preflight_profile }}", "{{ preflight_timings | to_json }}"]
   register: preflight__timings
   changed_when: false
   check_mode: false

@@ -2,7 +2,7 @@
 - name: Create a security group per role, with its rules
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -mprimacy.network, groups]
+    argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.network, groups]
     stdin: "{{ provision_network_request | combine({'groups': provision_security_groups}) | to_json }}"
   environment: "{{ primacy_tag_environment }}"
   register: provision_groups

@@ -8,7 +8,7 @@
 - name: Create the interface endpoints in every zone that has nodes, and the issuers' private hosted zones
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -mprimacy.network, interface-endpoints]
+    argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.network, interface-endpoints]
     stdin: "{{ provision_network_request | combine(provision_wanted) | to_json }}"
   environment: "{{ primacy_tag_environment }}"
   register: provision_interface_endpoints

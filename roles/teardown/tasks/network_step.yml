@@ -3,7 +3,7 @@
 - name: Run the network step {{ teardown__step }}
   ansible.builtin.command:
     chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -mprimacy.network, "{{ teardown__step }}"]
+    argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.network, "{{ teardown__step }}"]
     stdin: "{{ teardown__request | to_json }}"
   loop: "{{ teardown__vpc_ids }}"
   register: teardown__ran

@@ -49,7 +49,7 @@ def iam_policy(cluster: Cluster, *, part: int | None, buckets: tuple[str, ...]) 
 
     It reads only the inventory's files, so it needs neither a cluster nor AWS credentials.
     """
-    from primacy.preflight import controller_policy as policies
+    from primacy.controller.preflight import controller_policy as policies
 
     settings = policies.Settings(_variables(cluster.inventory, policies.VARIABLES))
     if not re.fullmatch(r"[\w.-]+", settings.cluster) or not re.fullmatch(r"[a-z0-9-]+", settings.region):

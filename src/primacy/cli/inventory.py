@@ -159,7 +159,7 @@ def _fetch_secrets(inventory: Inventory) -> None:
     from botocore.config import Config
     from botocore.exceptions import BotoCoreError, ClientError
 
-    from primacy.secret_store import Refused, account, working_copy
+    from primacy.controller.secret_store import Refused, account, working_copy
 
     brief = Config(connect_timeout=2, read_timeout=3, retries={"total_max_attempts": 1})
     try:

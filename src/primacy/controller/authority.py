@@ -23,7 +23,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from primacy.secret_store.directory import write
+from primacy.controller.secret_store.directory import write
 
 CLOCK_SKEW = timedelta(hours=1)  # by which a host's or client's clock may be behind the controller's
 PEM = serialization.Encoding.PEM

@@ -12,8 +12,8 @@ from typing import Any
 
 from botocore.exceptions import ClientError
 
-from primacy.ownership.guard import DENIED, Taken, clients, complete_tags, refuse_foreign, unless
-from primacy.ownership.rule import Owner, Resource, Tags, tag_list, tags_from
+from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
+from primacy.controller.ownership.guard import DENIED, Taken, clients, complete_tags, refuse_foreign, unless
 
 ENDED_AFTER_DAYS = 7
 UNTIL_VISIBLE = {"Delay": 1, "MaxAttempts": 60}

@@ -21,9 +21,10 @@ from typing import Any
 from botocore import exceptions
 from botocore.exceptions import ClientError
 
+from primacy.common.ownership import CLUSTER, REGION, Owner, Resource
 from primacy.controller import backup_bucket, backup_role
 from primacy.controller.backup_bucket import settle, there
-from primacy.ownership.guard import (
+from primacy.controller.ownership.guard import (
     DENIED,
     Client,
     Taken,
@@ -33,7 +34,6 @@ from primacy.ownership.guard import (
     refuse_foreign,
     unless,
 )
-from primacy.ownership.rule import CLUSTER, REGION, Owner, Resource
 
 RULE, PREFIX = "primacy-copy", "primacy/"
 REPLICATED_WITHIN = timedelta(minutes=15)  # typically

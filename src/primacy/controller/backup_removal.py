@@ -8,9 +8,9 @@ from __future__ import annotations
 import json
 import sys
 
+from primacy.common.ownership import Owner
 from primacy.controller import backup_bucket, backup_copy, backup_role
-from primacy.ownership.guard import DENIED, Client, clients, is_foreign, unless
-from primacy.ownership.rule import Owner
+from primacy.controller.ownership.guard import DENIED, Client, clients, is_foreign, unless
 
 
 def remove(client: Client, owner: Owner, iam_prefix: str) -> dict[str, list[str]]:

@@ -28,7 +28,7 @@ from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from primacy.controller.authority import CLOCK_SKEW, PEM, Authority, new_key, read_authority, read_key
-from primacy.secret_store.directory import write
+from primacy.controller.secret_store.directory import write
 
 # Folder: (hosts, organizational unit). Agents and monitors each accept only their own unit.
 KINDS = {

@@ -18,10 +18,10 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
+from primacy.common.ownership import Owner, Resource, tag_list, tags_from
 from primacy.controller.cloudwatch_layout import ALARMS, alarm_name, alarms, dashboard, is_dashboard_of
+from primacy.controller.ownership.guard import Taken, is_ours, refuse_foreign
 from primacy.node.monitor.cloudwatch import names
-from primacy.ownership.guard import Taken, is_ours, refuse_foreign
-from primacy.ownership.rule import Owner, Resource, tag_list, tags_from
 
 RECENT = timedelta(minutes=3)
 ASK_EVERY_S = 5.0

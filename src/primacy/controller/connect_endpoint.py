@@ -4,7 +4,7 @@ Usage: connect_endpoint create REGION CLUSTER VPC_ID SUBNET_ID…, the preferred
 Prints {"changed", "awaited"}: the IDs of the endpoints that EC2 is still working on.
        connect_endpoint state REGION ID. Prints the state and EC2's message; nothing for an unlisted endpoint.
 
-A VPC can have one endpoint, so an existing one is used as it is. primacy.network decides when to delete it.
+A VPC can have one endpoint, so an existing one is used as it is. primacy.controller.network decides when to delete it.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-from primacy.network.vpc import CONNECT, GROUP, STEP_S, Part, Vpc, listed, once_visible, tagged
-from primacy.ownership.rule import Owner
+from primacy.common.ownership import Owner
+from primacy.controller.network.vpc import CONNECT, GROUP, STEP_S, Part, Vpc, listed, once_visible, tagged
 
 USABLE = ("create-complete", "update-in-progress", "update-complete", "update-failed")
 CREATING, DELETING = "create-in-progress", "delete-in-progress"

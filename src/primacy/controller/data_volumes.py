@@ -17,8 +17,8 @@ from typing import Any
 import boto3
 from botocore.exceptions import BotoCoreError, ClientError
 
+from primacy.controller.ownership.iam import MEMBERS
 from primacy.controller.read_cluster import DATA_DEVICE, PATIENT
-from primacy.ownership.iam import MEMBERS
 
 USABLE_WITHIN_S = 600.0
 

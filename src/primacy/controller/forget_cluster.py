@@ -10,9 +10,9 @@ import json
 import sys
 from typing import Any
 
+from primacy.common.ownership import Owner
 from primacy.controller import lease_table
-from primacy.ownership.guard import DENIED, Client, clients, is_foreign, unless
-from primacy.ownership.rule import Owner
+from primacy.controller.ownership.guard import DENIED, Client, clients, is_foreign, unless
 
 
 def forget(client: Client, name: str, owner: Owner) -> dict[str, object]:

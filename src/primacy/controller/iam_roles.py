@@ -15,11 +15,11 @@ from typing import Any
 import boto3
 from botocore.exceptions import BotoCoreError, ClientError
 
+from primacy.common.ownership import Owner, Standing, tag_list, tags_from
 from primacy.controller.launch import patiently
+from primacy.controller.ownership import attached
+from primacy.controller.ownership.iam import REMEDY, existing
 from primacy.controller.read_cluster import PATIENT
-from primacy.ownership import attached
-from primacy.ownership.iam import REMEDY, existing
-from primacy.ownership.rule import Owner, Standing, tag_list, tags_from
 
 ATTACHED = "primacy:policies"
 Change = tuple[str, Callable[[], object]]

@@ -17,9 +17,9 @@ from typing import Any
 import boto3
 from botocore.exceptions import BotoCoreError, ClientError
 
+from primacy.common.ownership import Tags, tag_list
 from primacy.controller import images
 from primacy.controller.read_cluster import DATA_DEVICE, PATIENT
-from primacy.ownership.rule import Tags, tag_list
 
 METADATA = {"HttpTokens": "required", "HttpPutResponseHopLimit": 1}
 KNOWN_WITHIN_S = 120.0  # EC2 learns of a new instance, security group or instance profile after a delay

@@ -15,8 +15,16 @@ from typing import Any
 
 from botocore.exceptions import BotoCoreError, ClientError
 
-from primacy.ownership.guard import SOME_USER, Client, Taken, clients, complete_tags, refuse_foreign, unless
-from primacy.ownership.rule import Owner, Resource, Tags, tag_list, tags_from
+from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
+from primacy.controller.ownership.guard import (
+    SOME_USER,
+    Client,
+    Taken,
+    clients,
+    complete_tags,
+    refuse_foreign,
+    unless,
+)
 
 MARK = {"primacy": "store"}  # on the stack of every release; CloudFormation copies it to the table
 WITHOUT_TABLE = ("CREATE_FAILED", "ROLLBACK_IN_PROGRESS", "ROLLBACK_FAILED", "ROLLBACK_COMPLETE")

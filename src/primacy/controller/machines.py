@@ -17,12 +17,12 @@ from typing import Any
 import boto3
 from botocore.exceptions import BotoCoreError, ClientError
 
+from primacy.common.ownership import Owner, Standing, Tags, tag_list, tags_from
 from primacy.controller import data_volumes, protection, read_cluster
 from primacy.controller.iam_roles import Change
 from primacy.controller.launch import METADATA, Launch, launch, patiently, profile_arn
-from primacy.ownership import attached
-from primacy.ownership.iam import REMEDY
-from primacy.ownership.rule import Owner, Standing, Tags, tag_list, tags_from
+from primacy.controller.ownership import attached
+from primacy.controller.ownership.iam import REMEDY
 
 ATTACHED = "primacy:security-groups"
 # NAT instances forward other hosts' packets, and nodes hold virtual IPs that their interfaces do not own.

@@ -19,7 +19,7 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 from cryptography import x509
 
-from primacy.ownership.iam import MEMBERS
+from primacy.controller.ownership.iam import MEMBERS
 
 DATA_DEVICE = "/dev/sdf"
 PREFIX = "primacy:iam-prefix"  # an instance's tag, unless primacy_iam_prefix is the cluster's name

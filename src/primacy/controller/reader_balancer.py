@@ -27,9 +27,9 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-from primacy.ownership.guard import is_foreign, is_ours, objection, unless
-from primacy.ownership.rule import Owner, Resource, tag_list, tags_from
-from primacy.secret_store.directory import write
+from primacy.common.ownership import Owner, Resource, tag_list, tags_from
+from primacy.controller.ownership.guard import is_foreign, is_ours, objection, unless
+from primacy.controller.secret_store.directory import write
 
 STEP_S, PATIENCE_S = 2.0, 600.0
 HEALTH_CHECK = {  # the shortest that AWS allows

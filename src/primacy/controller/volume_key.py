@@ -12,9 +12,9 @@ from typing import Any
 
 from botocore.exceptions import BotoCoreError, ClientError
 
-from primacy.ownership import keys
-from primacy.ownership.guard import Taken, clients
-from primacy.ownership.rule import Owner
+from primacy.common.ownership import Owner
+from primacy.controller.ownership import keys
+from primacy.controller.ownership.guard import Taken, clients
 
 
 def settle(kms: Any, owner: Owner, policy: str, *, check: bool = False) -> dict[str, object]:

@@ -11,7 +11,7 @@ from typing import Any
 
 import yaml
 
-from primacy.preflight.controller_policy import split
+from primacy.controller.preflight.controller_policy import split
 from tests.unit.ec2_lab.api_lab import Lab
 from tests.unit.ec2_lab.test_api_endpoints import DOCUMENT
 from tests.unit.ec2_lab.test_api_governance import policy

@@ -11,9 +11,9 @@ import yaml
 from botocore.exceptions import ClientError
 
 from primacy.controller import connect_endpoint, machines
-from primacy.network import groups, issuer_zones
-from primacy.network.vpc import Vpc
-from primacy.preflight import caller
+from primacy.controller.network import groups, issuer_zones
+from primacy.controller.network.vpc import Vpc
+from primacy.controller.preflight import caller
 from tests.contract.provisioning.governed import DB1, REGION, SHOP, Account, account
 from tests.unit.roles.region import ROOT
 

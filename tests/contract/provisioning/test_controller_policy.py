@@ -13,8 +13,8 @@ import pytest
 
 from ec2_lab.api import ACCOUNT
 from ec2_lab.api.policies import Decision, Request, decide
-from primacy.preflight import caller, controller_policy, permissions
-from primacy.preflight.findings import Finding, Problem
+from primacy.controller.preflight import caller, controller_policy, permissions
+from primacy.controller.preflight.findings import Finding, Problem
 from tests.contract.provisioning.operators import EVERY_FEATURE, TAG, VALUE, guardrails
 from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 from tests.unit.ec2_lab.test_api_governance import policy

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 import yaml
 
+from primacy.common.ownership import tags_from
 from primacy.controller import launch
-from primacy.ownership.rule import tags_from
 from tests.contract.provisioning.governed import APP1, DB1, ZONE, Account, public_key
 from tests.unit.roles.region import ROOT, PlayFailed, Region, empty_region
 

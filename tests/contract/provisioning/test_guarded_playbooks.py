@@ -14,7 +14,7 @@ import pytest
 import yaml
 
 from ec2_lab.api import seed
-from primacy.ownership.rule import tag_list
+from primacy.common.ownership import tag_list
 from rehearsal.waiting import wait_for
 from tests.contract.provisioning.locked_region import ELSEWHERE, items, lock_of, region_with_table
 from tests.unit.roles.region import ROOT, Region

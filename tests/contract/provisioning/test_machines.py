@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from primacy.common.ownership import Owner
 from primacy.controller import images, machines, protection, read_cluster
+from primacy.controller.preflight import governance
+from primacy.controller.preflight.findings import Problem
+from primacy.controller.preflight.instances import Instances
 from primacy.inventory import differences
-from primacy.ownership.rule import Owner
-from primacy.preflight import governance
-from primacy.preflight.findings import Problem
-from primacy.preflight.instances import Instances
 from tests.contract.provisioning.governed import DB1, REGION, SHOP, Account, account, public_key
 
 __all__ = ["account"]

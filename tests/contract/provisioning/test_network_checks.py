@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from primacy.network.vpc import ACL, GROUP, INSTANCE, SUBNET, VPC, Vpc
-from primacy.ownership.rule import tag_list
-from primacy.preflight.findings import Finding, Problem
-from primacy.preflight.shared_network import SharedNetwork
+from primacy.common.ownership import tag_list
+from primacy.controller.network.vpc import ACL, GROUP, INSTANCE, SUBNET, VPC, Vpc
+from primacy.controller.preflight.findings import Finding, Problem
+from primacy.controller.preflight.shared_network import SharedNetwork
 from tests.contract.provisioning.neighbours import CIDR, HOME, ZONE, Cluster, contents, their_vpc
 from tests.contract.provisioning.network_lab import ec2, lab
 from tests.unit.ec2_lab.api_lab import Lab

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from moto.core.utils import utcnow
 
-from primacy.network import removal
-from primacy.network.vpc import (
+from primacy.controller.network import removal
+from primacy.controller.network.vpc import (
     ADDRESS,
     CONNECT,
     ENDPOINT,

@@ -12,6 +12,7 @@ from types import SimpleNamespace
 import pytest
 from botocore.exceptions import ClientError, EndpointConnectionError
 
+from primacy.common.ownership import Owner, tag_list, tags_from
 from primacy.controller import (
     backup_bucket,
     backup_copy,
@@ -23,13 +24,12 @@ from primacy.controller import (
 from primacy.controller.cloudwatch import CloudWatch, Wish
 from primacy.controller.cloudwatch_layout import alarms, dashboard
 from primacy.controller.forget_cluster import forget
+from primacy.controller.ownership import keys, services
+from primacy.controller.ownership.guard import Taken, complete_tags, is_foreign
+from primacy.controller.preflight import controller_policy
 from primacy.controller.reader_balancer import name_of
-from primacy.ownership import keys, services
-from primacy.ownership.guard import Taken, complete_tags, is_foreign
-from primacy.ownership.rule import Owner, tag_list, tags_from
-from primacy.preflight import controller_policy
-from primacy.secret_store import Refused, applications
-from primacy.secret_store.account import Account
+from primacy.controller.secret_store import Refused, applications
+from primacy.controller.secret_store.account import Account
 from tests.unit.ec2_lab.s3_lab import fresh_s3
 
 HERE, THERE, COPIES, ACCOUNT = "eu-central-1", "eu-west-1", "eu-north-1", "123456789012"

@@ -10,11 +10,11 @@ import uuid
 
 import pytest
 
-from primacy import partner
-from primacy.ownership import services
-from primacy.ownership.guard import Taken, is_foreign
-from primacy.ownership.rule import Owner, tag_list, tags_from
-from primacy.partner import network, witness
+from primacy.common.ownership import Owner, tag_list, tags_from
+from primacy.controller import partner
+from primacy.controller.ownership import services
+from primacy.controller.ownership.guard import Taken, is_foreign
+from primacy.controller.partner import network, witness
 from tests.unit.partner.clusters import WITNESS, Cluster
 from tests.unit.partner.conftest import lab, new, shop, standby  # noqa: F401  # fixtures
 

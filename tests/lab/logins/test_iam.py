@@ -16,7 +16,7 @@ import pytest
 from ec2_lab.api import ACCOUNT, REGION
 from ec2_lab.api.web_identity import CONTROLLER
 from ec2_lab.model import API_ADDRESS
-from primacy.verify_account.iam_tokens import AUDIENCE, MAY_ASK
+from primacy.controller.verify_account.iam_tokens import AUDIENCE, MAY_ASK
 from rehearsal.aws import client
 from rehearsal.cluster import ROOT, Cluster
 from rehearsal.scenarios.steps import give_power_back

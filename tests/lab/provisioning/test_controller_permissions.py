@@ -8,7 +8,7 @@ import json
 import pytest
 
 from ec2_lab.model import LabPaths
-from primacy.preflight import permissions
+from primacy.controller.preflight import permissions
 from rehearsal.cluster import Cluster
 
 pytestmark = pytest.mark.lab

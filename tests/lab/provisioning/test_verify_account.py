@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from primacy.verify_account.volume_growth import GROWN, NOT_TRIED
+from primacy.controller.verify_account.volume_growth import GROWN, NOT_TRIED
 from rehearsal.cluster import Cluster, ClusterSpec
 from tests.lab.labs import LAB, fresh_lab
 from tests.support.capabilities import GROWS_MOUNTED

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from primacy.secret_store import directory
+from primacy.controller.secret_store import directory
 from rehearsal.aws import client
 from rehearsal.cluster import ROOT, Cluster
 from rehearsal.errors import BuildFailed

@@ -16,7 +16,7 @@ from tests.unit.ec2_lab.test_api_rights import Node
 from ec2_lab.api import ACCOUNT, moto_state
 from ec2_lab.api.policies import Decision, Request, decide
 from ec2_lab.model import API_ADDRESS
-from primacy.verify_account.iam_tokens import AUDIENCE, MAY_ASK
+from primacy.controller.verify_account.iam_tokens import AUDIENCE, MAY_ASK
 
 ASKED = {"Audience": [AUDIENCE], "SigningAlgorithm": "ES384"}
 

@@ -12,9 +12,9 @@ import pytest
 
 from primacy.cli import inventory
 from primacy.cli.errors import Failure
+from primacy.controller.partner import shared_secrets
+from primacy.controller.secret_store import directory
 from primacy.inventory import identity
-from primacy.partner import shared_secrets
-from primacy.secret_store import directory
 
 HERE, THERE = "eu-central-1", "eu-west-1"
 SHOP = {"cluster": "shop", "region": HERE}
@@ -124,7 +124,7 @@ def test_verify_account_says_how_to_install_pyjwt() -> None:
     hidden = "import runpy, sys; sys.modules['jwt'] = None; runpy.run_module(sys.argv[1], None, '__main__')"
 
     done = subprocess.run(
-        [sys.executable, "-c", hidden, "primacy.verify_account"], capture_output=True, text=True
+        [sys.executable, "-c", hidden, "primacy.controller.verify_account"], capture_output=True, text=True
     )
 
     assert done.stderr.startswith("PackageMissing")

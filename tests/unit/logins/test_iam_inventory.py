@@ -19,8 +19,8 @@ from tests.unit.ec2_lab.api_lab import fresh_lab
 
 from primacy.cli.main import main
 from primacy.controller.iam_issuers import issuers
+from primacy.controller.verify_account import iam_tokens
 from primacy.inventory import iam_logins, pooler_hba, variables
-from primacy.verify_account import iam_tokens
 
 PAGE = Path(__file__).parents[3] / "docs/how-to/iam-logins.md"
 LOGIN = {"role": "orders", "principals": [PRINCIPAL]}

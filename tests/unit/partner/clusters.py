@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from tests.unit.ec2_lab.api_lab import IMAGE, Lab
 
-from primacy.ownership.guard import Taken
-from primacy.partner import Refused, shared_secrets
-from primacy.partner.__main__ import run
+from primacy.controller.ownership.guard import Taken
+from primacy.controller.partner import Refused, shared_secrets
+from primacy.controller.partner.__main__ import run
 
 WITNESS = "eu-north-1"
 EQUAL = {

@@ -8,9 +8,9 @@ import boto3
 import pytest
 from tests.unit.partner.clusters import EQUAL, Cluster
 
-from primacy.partner import pairing
-from primacy.secret_store.account import Account
-from primacy.secret_store.working_copy import opened
+from primacy.controller.partner import pairing
+from primacy.controller.secret_store.account import Account
+from primacy.controller.secret_store.working_copy import opened
 
 
 def test_a_cluster_whose_partner_has_no_nodes_is_an_ordinary_one(shop):

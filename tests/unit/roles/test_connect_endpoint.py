@@ -11,11 +11,11 @@ from tests.unit.ec2_lab.test_api_connect import states, subnet_in
 from tests.unit.roles.region import PlayFailed, Region, empty_region
 
 from ec2_lab.api import connect_endpoints
+from primacy.common.ownership import Owner
 from primacy.controller import connect_endpoint
-from primacy.network.__main__ import run
-from primacy.ownership.rule import Owner
-from primacy.preflight.connect_endpoint import ConnectEndpoint
-from primacy.preflight.findings import Problem
+from primacy.controller.network.__main__ import run
+from primacy.controller.preflight.connect_endpoint import ConnectEndpoint
+from primacy.controller.preflight.findings import Problem
 
 CIDR = "10.0.0.0/16"
 TUNNEL = '-o ProxyCommand="aws ec2-instance-connect open-tunnel --instance-id {{ primacy_instance.id }}"'

@@ -9,7 +9,7 @@ import pytest
 from tests.unit.roles.region import Region, empty_region
 
 from ec2_lab.model import API_ADDRESS
-from primacy.network.vpc import Vpc
+from primacy.controller.network.vpc import Vpc
 
 pytestmark = pytest.mark.playbook
 

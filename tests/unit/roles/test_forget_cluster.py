@@ -9,9 +9,9 @@ import boto3
 import pytest
 from moto import mock_aws
 
+from primacy.common.ownership import Owner
 from primacy.controller import forget_cluster
-from primacy.ownership.guard import clients
-from primacy.ownership.rule import Owner
+from primacy.controller.ownership.guard import clients
 
 TABLE = "leases"
 

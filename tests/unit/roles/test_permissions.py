@@ -14,7 +14,7 @@ from tests.unit.ec2_lab.test_api_endpoints import DOCUMENT
 from tests.unit.ec2_lab.test_api_rights import allow
 from tests.unit.roles.region import ROOT, Region
 
-from primacy.preflight import permissions
+from primacy.controller.preflight import permissions
 
 GRAVITON = {"db": "m7g.large", "app": "t3.small", "nat": "t4g.micro"}
 KINDS: dict[str, dict[str, object]] = {

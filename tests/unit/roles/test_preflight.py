@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from primacy.preflight import timings
+from primacy.controller.preflight import timings
 
 pytestmark = pytest.mark.playbook
 

@@ -19,7 +19,7 @@ from tests.unit.ec2_lab.test_api_rights import Node, allow, deny, refusal
 
 pytestmark = pytest.mark.playbook
 
-PROGRAM = Path(__file__).parents[3] / "src/primacy/preflight"
+PROGRAM = Path(__file__).parents[3] / "src/primacy/controller/preflight"
 TUNNEL = '-o ProxyCommand="aws ec2-instance-connect open-tunnel --instance-id i-0"'
 QUOTA = "L-1216C47A"
 WISH: dict[str, Any] = {
@@ -56,7 +56,7 @@ class Controller:
             "PATH": f"{self.here}:{os.environ['PATH']}",
         }
         done = subprocess.run(
-            [sys.executable, "-m", "primacy.preflight"],
+            [sys.executable, "-m", "primacy.controller.preflight"],
             input=json.dumps(WISH | changes),
             env=environment,
             capture_output=True,
@@ -201,7 +201,7 @@ def test_a_controller_without_credentials_hears_that_alone(controller: Controlle
 def test_a_python_without_the_packages_is_told_how_to_get_them() -> None:
     """As where ansible-playbook is not the one of the project's environment."""
     done = subprocess.run(
-        [sys.executable, "-S", "-m", "primacy.preflight"],
+        [sys.executable, "-S", "-m", "primacy.controller.preflight"],
         cwd=PROGRAM.parents[1],
         input=json.dumps(WISH),
         capture_output=True,

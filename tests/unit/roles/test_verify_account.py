@@ -20,12 +20,12 @@ from tests.unit.ec2_lab.test_api_rights import allow
 from tests.unit.roles.region import ROOT, PlayFailed, Region, empty_region
 
 from ec2_lab.api import rules
-from primacy.verify_account import iam_tokens
+from primacy.controller.verify_account import iam_tokens
 
 pytestmark = pytest.mark.playbook
 
 PLAYBOOK = ROOT / "playbooks/verify_account.yml"
-PROGRAM = ("-m", "primacy.verify_account")
+PROGRAM = ("-m", "primacy.controller.verify_account")
 WHERE = {"primacy_region": "eu-central-1", "primacy_azs": ["eu-central-1a"]}
 YES = {**WHERE, "verify_account_confirm": "yes"}
 GROWN = b"primacy-verify-volume: it grew while mounted.\r\n"

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 from tests.unit.ec2_lab.api_lab import Lab
 
-from primacy.secret_store import Refused, directory
-from primacy.secret_store.__main__ import run
-from primacy.secret_store.account import Account
-from primacy.secret_store.working_copy import opened
+from primacy.controller.secret_store import Refused, directory
+from primacy.controller.secret_store.__main__ import run
+from primacy.controller.secret_store.account import Account
+from primacy.controller.secret_store.working_copy import opened
 
 SECRET = "primacy/main/controller"
 FIRST = {"ca.key": "key", "ca.crt": "authority\n", "passwords/app": "one\n", "ssh/id_ed25519": "ssh"}

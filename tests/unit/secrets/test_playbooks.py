@@ -10,7 +10,7 @@ from tests.unit.ec2_lab.api_lab import Lab
 from tests.unit.roles.region import ROOT, PlayFailed, Region
 from tests.unit.roles.test_permissions import checked, documented, grant, with_the_example
 
-from primacy.secret_store import directory
+from primacy.controller.secret_store import directory
 
 pytestmark = pytest.mark.playbook
 PROVISION, MOVE, TEARDOWN = (

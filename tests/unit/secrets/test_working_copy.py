@@ -19,7 +19,7 @@ from tests.unit.ec2_lab.api_lab import Lab
 from tests.unit.roles.region import ROOT
 from tests.unit.secrets.controllers import APP, FIRST, SECRET, Controller, launch
 
-from primacy.secret_store import directory
+from primacy.controller.secret_store import directory
 
 
 class Crash(BaseException):

@@ -1,5 +1,5 @@
 ---
-# The request to src/primacy/ownership/network.py. The needs are known only in a play with the role provision.
+# The request to src/primacy/controller/ownership/network.py. The needs are known only in a play with the role provision.
 ownership_network:
   vpc_id: "{{ primacy_vpc_id | default('') }}"
   cidr: "{{ primacy_vpc_cidr }}"

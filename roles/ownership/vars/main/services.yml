@@ -1,5 +1,5 @@
 ---
-# The request to src/primacy/ownership/services.py.
+# The request to src/primacy/controller/ownership/services.py.
 ownership_services:
   iam_prefix: "{{ primacy_iam_prefix }}"
   table: "{{ primacy_store_table }}"

@@ -1,6 +1,6 @@
 ---
 # Variables derived from the inventory. Set only those that docs/reference/settings.md describes.
-# The tags of what is ours, and the environment of programs that create resources (src/primacy/ownership/rule.py).
+# The tags of what is ours, and the environment of programs that create resources (src/primacy/common/ownership.py).
 primacy_custom_tags: >-
   {%- set texts = {} -%}
   {%- for key, value in (primacy_tags | default({}, true)).items() -%}
@@ -76,7 +76,7 @@ primacy_password_files: >-
   {{ (postgresql_roles | default([], true) + primacy_pool_watch_roles) | selectattr('password_file', 'defined')
   | map(attribute='password_file') | select | list }}
 primacy_rotated_roles: "{{ postgresql_roles | default([]) | primacy.primacy.roles_rotated }}"
-# The partner as it was last described (src/primacy/partner/pairing.py), or empty until it has nodes.
+# The partner as it was last described (src/primacy/controller/partner/pairing.py), or empty until it has nodes.
 primacy_pair_file: "{{ primacy_secrets_dir }}/pair.json"
 primacy_pair_record: "{{ lookup('ansible.builtin.file', primacy_pair_file) | from_json if primacy_pair_file is file else {} }}"
 primacy_pair: "{{ (primacy_pair_record.partner | default({}, true)) if primacy_partner | default({}) else {} }}"

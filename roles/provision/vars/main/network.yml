@@ -103,14 +103,14 @@ provision_interface_services: >-
   + (['sts', 'sts-oidc'] if postgresql_iam_logins | default([]) else []) + (['secretsmanager'] if primacy_rotated_roles else []) }}
 provision_endpoint_urls: "{{ primacy_endpoint_urls | default({}, true) | dict2items | selectattr('value') | map(attribute='key') | list }}"
 provision_has_issuer_zones: "{{ 'sts-oidc' in provision_interface_services and 'sts_oidc' not in provision_endpoint_urls }}"
-# For the checks before anything changes: src/primacy/preflight/shared_network.py and src/primacy/ownership/network.py.
+# For the checks before anything changes: src/primacy/controller/preflight/shared_network.py and src/primacy/controller/ownership/network.py.
 provision_network_needs:
   groups: "{{ provision_security_groups }}"
   group_ids: "{{ primacy_security_group_ids }}"
   services: "{{ provision_interface_services if provision_way_out == 'endpoints' else [] }}"
   urls: "{{ provision_endpoint_urls }}"
   writer_dns: "{{ primacy_writer_name }}"
-# The start of every request to src/primacy/network.
+# The start of every request to src/primacy/controller/network.
 provision_network_request:
   cluster: "{{ provision_cluster | string }}"
   region: "{{ provision_region }}"

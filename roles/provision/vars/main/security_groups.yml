@@ -1,5 +1,5 @@
 ---
-# The groups as src/primacy/network/groups.py takes them.
+# The groups as src/primacy/controller/network/groups.py takes them.
 provision_security_groups: >-
   {%- set wanted = [] -%}
   {%- for group in provision_all_groups | rejectattr('name', 'in', provision_needless_groups) -%}

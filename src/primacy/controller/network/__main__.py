@@ -1,0 +1,77 @@
+"""Run one step on a cluster's network, and print its result as JSON.
+
+Usage: python -m primacy.controller.network STEP, with {"cluster", "region", "vpc_id", "check", …} on standard input.
+With `check`, nothing is changed.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Any
+
+import boto3
+from botocore.config import Config
+from botocore.exceptions import BotoCoreError, ClientError
+
+from primacy.common.ownership import Owner
+from primacy.controller.network import endpoints, groups, issuer_zones, removal, routes
+from primacy.controller.network.dependents import Dependents
+from primacy.controller.network.vpc import VPC, Vpc
+
+STEPS = ("groups", "gateway-endpoints", "interface-endpoints", "cut-off", "routes", "remove")
+PATIENT = Config(connect_timeout=10, retries={"total_max_attempts": 10, "mode": "standard"})
+
+
+def run(client: Callable[[str], Any], owner: Owner, step: str, request: dict[str, Any]) -> dict[str, Any]:
+    vpc, check = Vpc(client("ec2"), request["vpc_id"]), request.get("check", False)
+    if step not in STEPS:
+        raise ValueError(step)
+    if step == "groups":
+        return groups.apply(vpc, owner, request["groups"], check=check)
+    if step == "gateway-endpoints":
+        return _apply(endpoints.gateway_changes(vpc, owner, request["tables"]), check=check)
+    if step == "interface-endpoints":
+        wanted = (request["services"], request["subnets"], request["group"])
+        done = _apply(endpoints.interface_changes(vpc, owner, *wanted), check=check)
+        if issuers := request.get("issuers"):
+            done["zones"] = issuer_zones.apply(client("route53"), vpc, owner, issuers, check=check)
+            done["changed"] |= bool(done["zones"])
+        return done
+    if not vpc.all(VPC):  # a named VPC may have been deleted since an earlier teardown
+        return {"changed": False, "cut_off": [], "deleted": [], "kept": [], "left_by": []}
+    found = Dependents(vpc, owner, request["named"], request["private"])
+    if step == "cut-off":
+        return {"changed": False, "cut_off": routes.cut_off(found)}
+    if step == "routes":
+        deleted = routes.delete(found, request["named"], request["virtual_ips"], check=check)
+        return {"changed": bool(deleted), "deleted": deleted}
+    return removal.remove(found, client, check=check)
+
+
+def _apply(changes: Iterable[endpoints.Change], *, check: bool) -> dict[str, Any]:
+    services = []
+    for service, change in changes:
+        services.append(service)
+        if not check:
+            change()
+    return {"changed": bool(services), "services": services}
+
+
+def main() -> None:
+    step, request = sys.argv[1], json.load(sys.stdin)
+    owner = Owner.from_environment(request["cluster"], request["region"])
+    client: Callable[[str], Any] = partial(boto3.client, region_name=owner.region, config=PATIENT)
+    try:
+        json.dump(run(client, owner, step, request), sys.stdout)
+    except (ClientError, BotoCoreError) as error:
+        sys.exit(
+            f"NetworkStepFailed: the step '{step}' failed in {request['vpc_id']}: {error} HINT: remove the"
+            " cause, and run this playbook again. `primacy iam-policy` prints the permissions that it needs."
+        )
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,53 @@
+"""Creates the VPC endpoints that the nodes lack. Others' endpoints are used, and never changed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from typing import Any
+
+from primacy.common.ownership import Owner
+from primacy.controller.network.vpc import Part, Vpc, once_visible, tagged
+
+GATEWAY_SERVICES = ("dynamodb", "s3")
+USABLE = ("pending", "available")
+
+Change = tuple[str, Callable[[], object]]
+
+
+def usable(vpc: Vpc, endpoint_type: str, service: str) -> list[Part]:
+    return [one for one in vpc.endpoints(endpoint_type, service) if one.state in USABLE]
+
+
+def gateway_changes(vpc: Vpc, owner: Owner, tables: Sequence[str]) -> Iterator[Change]:
+    """EC2 allows one gateway endpoint per service and route table, so ours serves only the other tables."""
+    for service in GATEWAY_SERVICES:
+        found = usable(vpc, "Gateway", service)
+        missing = sorted(set(tables) - {table for one in found for table in one["RouteTableIds"]})
+        ours = [one.id for one in found if one.is_from(owner)]
+        if missing and ours:
+            add = vpc.ec2.modify_vpc_endpoint
+            yield service, partial(once_visible, add, VpcEndpointId=ours[0], AddRouteTableIds=missing)
+        elif missing:
+            yield service, _creation(vpc, owner, service, VpcEndpointType="Gateway", RouteTableIds=missing)
+
+
+def interface_changes(
+    vpc: Vpc, owner: Owner, services: Sequence[str], subnets: Sequence[str], group: str
+) -> Iterator[Change]:
+    """Private DNS serves the whole VPC, so one endpoint per service is enough."""
+    placed = {"SubnetIds": subnets, "SecurityGroupIds": [group], "PrivateDnsEnabled": True}
+    for service in services:
+        if not usable(vpc, "Interface", service):
+            yield service, _creation(vpc, owner, service, VpcEndpointType="Interface", **placed)
+
+
+def _creation(vpc: Vpc, owner: Owner, service: str, **parameters: Any) -> Callable[[], object]:
+    return partial(
+        once_visible,
+        vpc.ec2.create_vpc_endpoint,
+        VpcId=vpc.id,
+        ServiceName=vpc.service_name(service),
+        TagSpecifications=tagged("vpc-endpoint", owner, f"{owner.cluster}-{service}"),
+        **parameters,
+    )

@@ -1,0 +1,141 @@
+"""The private hosted zones through which nodes without egress reach the issuers of IAM logins' tokens.
+
+The private DNS of the endpoint `sts-oidc` does not cover an issuer's own name. So each issuer gets a zone of
+exactly that name, with an alias to the endpoint. A zone serves the whole VPC, and is shared and deleted with
+the endpoint. Route 53 takes no tags in the creating call, so the caller reference marks these zones.
+"""
+
+from __future__ import annotations
+
+import time
+import uuid
+from collections.abc import Iterator, Sequence
+from typing import Any
+from urllib.parse import urlsplit
+
+from botocore.exceptions import ClientError
+
+from primacy.common.ownership import Owner, Standing, tag_list, tags_from
+from primacy.controller.network.endpoints import usable
+from primacy.controller.network.vpc import CONSISTENT_WITHIN_S, STEP_S, Vpc, code_of
+from primacy.controller.ownership.guard import unless
+
+SERVICE = "sts-oidc"
+REFERENCE = "primacy-issuer-"
+
+
+def apply(route53: Any, vpc: Vpc, owner: Owner, issuers: Sequence[str], *, check: bool) -> list[str]:
+    """Point each issuer's name to the endpoint, and return the names that changed. Others' zones stay."""
+    zones, changed = dict(_zones(route53, vpc)), []
+    for name in sorted({f"{urlsplit(issuer).hostname}." for issuer in issuers}):
+        zone = _if_primacys(route53, zones[name]).get("HostedZone") if name in zones else None
+        if name in zones and not zone:
+            continue
+        if check:
+            changed += [] if zone and _record(route53, zone) else [name]
+            continue
+        alias = _alias(vpc)  # first, because a zone without the record would hide the public name
+        zone = (
+            zone
+            or route53.create_hosted_zone(
+                Name=name,
+                VPC=_reference_to(vpc),
+                CallerReference=f"{REFERENCE}{uuid.uuid4()}",
+                HostedZoneConfig={
+                    "Comment": "An issuer of tokens for Primacy's IAM logins",
+                    "PrivateZone": True,
+                },
+            )["HostedZone"]
+        )
+        is_current = _record(route53, zone).get("AliasTarget", {}).get("DNSName") == alias["DNSName"]
+        if not is_current:
+            _change(route53, zone, "UPSERT", {"Name": name, "Type": "A", "AliasTarget": alias})
+        changed += [name] if _tag(route53, owner, zone) or not is_current else []
+    return changed
+
+
+def remove(route53: Any, vpc: Vpc) -> Iterator[tuple[str, bool]]:
+    """Delete the zones. Yield each one's ID, and whether it is kept for others' records or VPCs."""
+    try:
+        zones = [zone for name, zone in _zones(route53, vpc) if ".tokens.sts." in name]
+    except ClientError as error:
+        if code_of(error) != "AccessDenied":  # such a controller has created none
+            raise
+        return
+    for zone_id in zones:
+        if not (found := _if_primacys(route53, zone_id)):
+            continue
+        zone = found["HostedZone"]
+        record = _record(route53, zone)
+        records = route53.list_resource_record_sets(HostedZoneId=zone_id)["ResourceRecordSets"]
+        is_used = len(found["VPCs"]) > 1 or any(
+            r != record and r["Type"] not in ("NS", "SOA") for r in records
+        )
+        if not is_used:
+            if record:
+                _change(route53, zone, "DELETE", record)
+            route53.delete_hosted_zone(Id=zone_id)
+        yield zone_id, is_used
+
+
+def _if_primacys(route53: Any, zone_id: str) -> dict[str, Any]:
+    """Describe a zone, unless it is foreign. One of another account or of an AWS service cannot be read."""
+    found = unless(lambda: route53.get_hosted_zone(Id=zone_id), "AccessDenied", "NoSuchHostedZone")
+    return found if found and found["HostedZone"]["CallerReference"].startswith(REFERENCE) else {}
+
+
+def _reference_to(vpc: Vpc) -> dict[str, str]:
+    return {"VPCId": vpc.id, "VPCRegion": vpc.ec2.meta.region_name}
+
+
+def _zones(route53: Any, vpc: Vpc) -> Iterator[tuple[str, str]]:
+    """Yield the name and ID of each zone that the VPC uses."""
+    page: dict[str, str] = {}
+    while True:
+        found = route53.list_hosted_zones_by_vpc(**_reference_to(vpc), **page)
+        for zone in found["HostedZoneSummaries"]:
+            yield zone["Name"].rstrip(".") + ".", zone["HostedZoneId"].rpartition("/")[2]
+        if not found.get("NextToken"):
+            return
+        page = {"NextToken": found["NextToken"]}
+
+
+def _alias(vpc: Vpc) -> dict[str, Any]:
+    """Return the endpoint's regional name, which EC2 lists first. A new endpoint may not have it yet."""
+    deadline = time.monotonic() + CONSISTENT_WITHIN_S
+    while not (
+        entries := [e for one in usable(vpc, "Interface", SERVICE) for e in one.fields.get("DnsEntries", ())]
+    ):
+        if time.monotonic() > deadline:
+            raise SystemExit(
+                f"EndpointNotReady: the interface endpoint for {SERVICE} in {vpc.id} has no DNS name yet."
+                " HINT: run this playbook again."
+            )
+        time.sleep(STEP_S)
+        vpc = Vpc(vpc.ec2, vpc.id)
+    name = entries[0]["DnsName"].lower().rstrip(".") + "."
+    return {"DNSName": name, "HostedZoneId": entries[0]["HostedZoneId"], "EvaluateTargetHealth": False}
+
+
+def _record(route53: Any, zone: dict[str, Any]) -> dict[str, Any]:
+    records = route53.list_resource_record_sets(HostedZoneId=zone["Id"])["ResourceRecordSets"]
+    return next((one for one in records if (one["Name"], one["Type"]) == (zone["Name"], "A")), {})
+
+
+def _change(route53: Any, zone: dict[str, Any], action: str, record: dict[str, Any]) -> None:
+    batch = {"Changes": [{"Action": action, "ResourceRecordSet": record}]}
+    route53.change_resource_record_sets(HostedZoneId=zone["Id"], ChangeBatch=batch)
+
+
+def _tag(route53: Any, owner: Owner, zone: dict[str, Any]) -> bool:
+    """Give a zone that is ours, or that an interrupted run left without tags, the missing ones."""
+    named = {"ResourceType": "hostedzone", "ResourceId": zone["Id"].rpartition("/")[2]}
+    tags = tags_from(route53.list_tags_for_resource(**named)["ResourceTagSet"].get("Tags"))
+    if owner.standing({**owner.tags(), **tags}) is not Standing.OURS:
+        return False
+    missing = tag_list(
+        {key: value for key, value in reversed(owner.tags().items()) if tags.get(key) != value}
+    )
+    for start in range(0, len(missing), 10):  # the most that one call takes
+        route53.change_tags_for_resource(**named, AddTags=missing[start : start + 10])
+    return bool(missing)

@@ -1,0 +1,227 @@
+"""Deletes a cluster's network after its instances, and keeps what others need.
+
+Every step can be repeated after an interruption: the tags that give this cluster the right to delete a
+resource are written first, and the record of its use is removed last.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection, Iterable
+from typing import Any
+
+from botocore.exceptions import ClientError
+
+from primacy.common.ownership import Owner, tag_list
+from primacy.controller import connect_endpoint
+from primacy.controller.network import issuer_zones
+from primacy.controller.network.dependents import Dependents
+from primacy.controller.network.vpc import (
+    ABANDONED,
+    ACL,
+    ADDRESS,
+    CONNECT,
+    ENDPOINT,
+    GATEWAY,
+    GROUP,
+    INSTANCE,
+    INTERFACE,
+    NAT,
+    STEP_S,
+    SUBNET,
+    TABLE,
+    VPC,
+    Part,
+    code_of,
+    listed,
+    targets,
+)
+
+ZONE = "hosted zone"
+ORDER = (ZONE, CONNECT, ENDPOINT, NAT, INTERFACE, ADDRESS, SUBNET, TABLE, GATEWAY, ACL, GROUP, VPC)
+DELETED_WITHIN_S = 900.0  # gateways and endpoints take minutes
+RELEASED_WITHIN_S = 120.0  # their interfaces and addresses may outlast them
+_IN_USE = ("DependencyViolation", "InvalidIPAddress.InUse", "InvalidNetworkInterface.InUse", "AuthFailure")
+
+
+def remove(found: Dependents, client: Callable[[str], Any], *, check: bool) -> dict[str, Any]:
+    """Return {"changed", "deleted", "kept"}. With `check`, change nothing."""
+    ec2, kept = found.vpc.ec2, dict(found.kept)
+    for address in (part for part in found.held if part.kind == ADDRESS):
+        interface = address.fields.get("NetworkInterfaceId")
+        if interface and interface not in found.parts:
+            kept[address] = [f"the network interface {interface}"]
+    doomed = sorted(found.held - kept.keys(), key=lambda part: (ORDER.index(part.kind), part.id))
+    changed = bool(doomed)
+    if not check:
+        changed |= _hand_over(found)
+        if _ends_issuer_zones(
+            found, doomed
+        ):  # first, because a zone outlives its VPC and is found through it
+            for zone, is_kept in issuer_zones.remove(client("route53"), found.vpc):
+                kept |= {Part(ZONE, zone, {}): ["others' records or VPCs"]} if is_kept else {}
+                changed |= not is_kept
+        changed |= _withdraw_routes(found, doomed)
+        kept |= _delete_all(ec2, doomed)
+        changed |= _leave(found, [part for part in doomed if part not in kept])
+    return {
+        "changed": changed,
+        "deleted": [f"{part.kind} {part.id}" for part in doomed if part not in kept],
+        "kept": [
+            {"kind": part.kind, "id": part.id, "needed_by": kept[part]}
+            for part in sorted(kept, key=lambda part: (ORDER.index(part.kind), part.id))
+        ],
+        "left_by": sorted({p.creator for p in found.parts.values() if _is_left_by_another(found, p)}),
+    }
+
+
+def _ends_issuer_zones(found: Dependents, doomed: Collection[Part]) -> bool:
+    """The zones are deleted with their endpoint, or by the last cluster if the endpoint is foreign."""
+    is_last = not any(one.creator and not one.is_from(found.owner) for one in found.vpc.all(INSTANCE))
+    endpoints = found.vpc.endpoints("Interface", issuer_zones.SERVICE)
+    return any(one in doomed or (is_last and not one.creator) for one in endpoints)
+
+
+def _is_left_by_another(found: Dependents, part: Part) -> bool:
+    is_used = found.owner.uses(part.tags) or part.kind == VPC
+    return is_used and found.is_abandoned(part) and part not in found.held and not part.is_from(found.owner)
+
+
+def _hand_over(found: Dependents) -> bool:
+    """Record the clusters that depend on what is kept, and allow the last of them to delete it."""
+    owner, changed = found.owner, False
+    for part in found.held:
+        tags = {} if part.is_from(owner) else owner.user_tag()
+        if part in found.kept:
+            tags[ABANDONED] = "true"
+            for cluster in found.successors(part):
+                tags |= Owner(cluster, owner.region).user_tag()
+        if missing := {key: value for key, value in tags.items() if key not in part.tags}:
+            found.vpc.ec2.create_tags(Resources=[part.id], Tags=tag_list(missing))
+            changed = True
+    return changed
+
+
+def _leave(found: Dependents, deleted: Collection[Part]) -> bool:
+    """Remove this cluster's records, except where only its next teardown could delete the resource."""
+    owner, left = found.owner, []
+    last_in = found.held - found.reached(part for part in found.held if found.successors(part))
+    for part in found.parts.values():
+        is_recorded = owner.uses(part.tags) or (part in found.held and not part.is_from(owner))
+        if is_recorded and part not in deleted and part not in last_in:
+            left.append(part.id)
+    if left:
+        found.vpc.ec2.delete_tags(Resources=left, Tags=[{"Key": key} for key in owner.user_tag()])
+    return bool(left)
+
+
+def _withdraw_routes(found: Dependents, doomed: Collection[Part]) -> bool:
+    """Take the cluster's default routes and gateway endpoints out of the tables whose users need none."""
+    ec2, changed = found.vpc.ec2, False
+    held = {part.id: part for part in found.held}
+    for table in found.vpc.all(TABLE):
+        for route in table["Routes"]:
+            target = next((held[name] for name in targets(route) if name in held), None)
+            if target and target in doomed:
+                # An endpoint takes its routes along.
+                is_spare = target.kind != ENDPOINT and table not in doomed
+            elif target:
+                is_spare = target.kind in (NAT, ENDPOINT) and not found.routes_for_others(table, target)
+            else:
+                is_spare = table in found.kept and route["State"] == "blackhole" and _is_orphan(route)
+            if is_spare and target and target.kind == ENDPOINT:
+                ec2.modify_vpc_endpoint(VpcEndpointId=target.id, RemoveRouteTableIds=[table.id])
+            elif is_spare:
+                destination = {key: value for key, value in route.items() if key.startswith("Destination")}
+                ec2.delete_route(RouteTableId=table.id, **destination)
+            changed |= is_spare
+    return changed
+
+
+def _is_orphan(route: dict[str, Any]) -> bool:
+    """True for a route to the interface of a terminated instance. A stopped one is still named."""
+    return bool(route.get("NetworkInterfaceId")) and not route.get("InstanceId")
+
+
+def _delete_all(ec2: Any, doomed: list[Part]) -> dict[Part, list[str]]:
+    """Delete the resources, and return those that EC2 finds in use for a reason that no listing shows."""
+    slow = [part for part in doomed if part.kind in (CONNECT, ENDPOINT, NAT)]
+    for part in slow:
+        _delete(ec2, part)
+    _await_deletion(ec2, slow)
+    left, deadline = [part for part in doomed if part not in slow], time.monotonic() + RELEASED_WITHIN_S
+    while True:
+        refused = {}
+        for part in left:
+            try:
+                _delete(ec2, part)
+            except ClientError as error:
+                if code_of(error) in _IN_USE:
+                    refused[part] = [f"something else (EC2 says: {error.response['Error']['Message']})"]
+                elif not code_of(error).endswith(".NotFound"):
+                    raise
+        if not refused or time.monotonic() > deadline:
+            return refused
+        left = list(refused)
+        time.sleep(STEP_S)  # EC2 sends no notification
+
+
+def _delete(ec2: Any, part: Part) -> None:
+    if part.kind == CONNECT:
+        connect_endpoint.delete(ec2, part.id)
+    elif part.kind == ENDPOINT and part.state != "deleting":
+        for failure in ec2.delete_vpc_endpoints(VpcEndpointIds=[part.id]).get("Unsuccessful", ()):
+            raise ClientError({"Error": failure["Error"]}, "DeleteVpcEndpoints")
+    elif part.kind == NAT and part.state not in ("deleting", "failed"):  # EC2 deletes a failed one
+        ec2.delete_nat_gateway(NatGatewayId=part.id)
+    elif part.kind == GATEWAY:
+        for link in part["Attachments"]:
+            _ignoring(
+                "Gateway.NotAttached",
+                ec2.detach_internet_gateway,
+                InternetGatewayId=part.id,
+                VpcId=link["VpcId"],
+            )
+        ec2.delete_internet_gateway(InternetGatewayId=part.id)
+    elif part.kind == TABLE:
+        for link in part["Associations"]:
+            association = link["RouteTableAssociationId"]
+            _ignoring(
+                "InvalidAssociationID.NotFound", ec2.disassociate_route_table, AssociationId=association
+            )
+        ec2.delete_route_table(RouteTableId=part.id)
+    elif part.kind in _CALLS:
+        call, parameter = _CALLS[part.kind]
+        getattr(ec2, call)(**{parameter: part.id})
+
+
+_CALLS = {
+    INTERFACE: ("delete_network_interface", "NetworkInterfaceId"),
+    ADDRESS: ("release_address", "AllocationId"),
+    SUBNET: ("delete_subnet", "SubnetId"),
+    ACL: ("delete_network_acl", "NetworkAclId"),
+    GROUP: ("delete_security_group", "GroupId"),
+    VPC: ("delete_vpc", "VpcId"),
+}
+
+
+def _ignoring(code: str, call: Callable[..., object], **parameters: str) -> None:
+    try:
+        call(**parameters)
+    except ClientError as error:
+        if code_of(error) != code:
+            raise
+
+
+def _await_deletion(ec2: Any, parts: Iterable[Part]) -> None:
+    deadline = time.monotonic() + DELETED_WITHIN_S
+    for part in parts:
+        here = {"vpc-id": [part["VpcId"]]}
+        while now := [one for one in listed(ec2, part.kind, here) if one == part and one.state != "failed"]:
+            if now[0].state == "delete-failed" or time.monotonic() > deadline:
+                name = "ConnectEndpointNotDeleted" if part.kind == CONNECT else "NetworkNotDeleted"
+                raise SystemExit(
+                    f"{name}: the {part.kind} {part.id} is {now[0].state}; expected it to be deleted."
+                    " The rest of the network was kept. HINT: run this playbook again."
+                )
+            time.sleep(STEP_S)

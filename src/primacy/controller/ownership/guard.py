@@ -1,0 +1,90 @@
+"""Applies the rule in the programs that create, change or delete a resource."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import boto3
+from botocore.config import Config
+from botocore.exceptions import ClientError
+
+from primacy.common.ownership import CLUSTER, REGION, USER, Owner, Resource, Standing
+
+# Implied by a shared resource that Primacy created, whichever clusters use it.
+SOME_USER = {USER + "*": ""}
+DENIED = ("AccessDenied", "AccessDeniedException", "UnauthorizedOperation")
+PATIENT = Config(connect_timeout=10, retries={"total_max_attempts": 6, "mode": "standard"})
+Client = Callable[..., Any]  # takes a service, and a region other than the cluster's
+
+
+class Taken(Exception):
+    """A resource of a wanted name is foreign."""
+
+    def __init__(self, resource: Resource, owner: Owner) -> None:
+        super().__init__(refusal(resource, owner))
+        self.kind, self.name = resource.kind, resource.name
+
+
+def refusal(resource: Resource, owner: Owner) -> str:
+    return "ResourceTaken: {} HINT: {}".format(*objection(resource, owner))
+
+
+def objection(resource: Resource, owner: Owner) -> tuple[str, str]:
+    """Return why a foreign resource is in the way, and the remedy."""
+    tags = {**resource.implied_tags, **resource.tags}
+    whose = f"it lacks the tag {CLUSTER}={owner.cluster}"
+    if users := [f"'{key.removeprefix(USER)}' ({tags[key]})" for key in sorted(tags) if key.startswith(USER)]:
+        whose = f"it is used by {', '.join(users)}"
+    elif CLUSTER in tags:
+        whose = f"it belongs to the cluster '{tags[CLUSTER]}' in {tags.get(REGION, owner.region)}"
+    return (
+        f"the {resource.kind} {resource.name} has a name that the cluster needs, but {whose}.",
+        resource.remedy or "choose another primacy_cluster.",
+    )
+
+
+def is_foreign(resource: Resource | None, owner: Owner) -> bool:
+    return resource is not None and resource.standing(owner) is Standing.FOREIGN
+
+
+def is_ours(resource: Resource | None, owner: Owner) -> bool:
+    return resource is not None and resource.standing(owner) is Standing.OURS
+
+
+def refuse_foreign(owner: Owner, *resources: Resource | None) -> None:
+    """Raise Taken for the first that is foreign. None stands for a resource that does not exist."""
+    for resource in resources:
+        if resource and is_foreign(resource, owner):
+            raise Taken(resource, owner)
+
+
+def complete_tags(resource: Resource | None, owner: Owner) -> bool:
+    """Add the missing tags. True if there were any."""
+    missing = resource.missing_tags(owner) if resource else {}
+    if resource and missing:
+        resource.add_tags(missing)
+    return bool(missing)
+
+
+def unless(call: Callable[[], Any], *codes: str) -> Any:
+    """Return the call's result, or None if it fails with one of these error codes."""
+    try:
+        return call()
+    except ClientError as error:
+        if error.response["Error"]["Code"] not in codes:
+            raise
+        return None
+
+
+def clients(owner: Owner) -> Client:
+    """Return a factory that builds each client once."""
+    session: Any = boto3.session.Session()
+    built: dict[tuple[str, str], Any] = {}
+
+    def client(service: str, region: str = owner.region) -> Any:
+        if (service, region) not in built:
+            built[service, region] = session.client(service, region_name=region, config=PATIENT)
+        return built[service, region]
+
+    return client

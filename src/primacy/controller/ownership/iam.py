@@ -1,0 +1,117 @@
+"""Finds the instances' IAM roles and profiles, the key pair, and the instances with their volumes."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any
+
+from botocore.exceptions import ClientError
+
+from primacy.common.ownership import CLUSTER, REGION, Owner, Resource, Standing, Tags, tag_list, tags_from
+
+ROLES = ("db", "mon", "host")  # the names' suffixes; `host` serves NAT, application and quorum hosts
+REMEDY = "set primacy_iam_prefix to a name that is unique in the account, such as {cluster}-{region}."
+# Per released role: an inline policy, and the service whose ARN in it has the cluster's region.
+RELEASED_POLICIES = {"db": ("failover-agent", "dynamodb"), "mon": ("alertmanager", "sns")}
+MEMBERS = {"Name": "instance-state-name", "Values": ["pending", "running", "stopping", "stopped"]}
+
+
+def resources(client: Callable[..., Any], owner: Owner, request: dict[str, Any]) -> Iterator[Resource]:
+    """`request` has the `prefix` of the names, and the suffixes of the `roles` that the inventory needs."""
+    remedy = REMEDY.format(cluster=owner.cluster, region=owner.region)
+    yield from _roles(client("iam"), owner, request, remedy)
+    ec2 = client("ec2")
+    for key in ec2.describe_key_pairs(Filters=[{"Name": "key-name", "Values": [request["prefix"]]}])[
+        "KeyPairs"
+    ]:
+        yield _in_ec2(ec2, "key pair", key["KeyName"], key["KeyPairId"], key.get("Tags"), remedy=remedy)
+    yield from _instances(ec2, owner)
+
+
+def existing(get: Callable[..., Any], **name: str) -> dict[str, Any]:
+    """Return IAM's answer, which is empty if there is no such entity."""
+    try:
+        return dict(get(**name))
+    except ClientError as error:
+        if error.response["Error"]["Code"] != "NoSuchEntity":
+            raise
+        return {}
+
+
+def _roles(iam: Any, owner: Owner, request: dict[str, Any], remedy: str) -> Iterator[Resource]:
+    """A role that the inventory no longer needs is found too, if it is ours and the caller may read it."""
+    region = ""  # of the nodes' role, which releases created first and deleted last
+    for suffix in ROLES:
+        name, is_needed = f"{request['prefix']}-{suffix}", suffix in request["roles"]
+        try:
+            role = existing(iam.get_role, RoleName=name).get("Role")
+            profile = existing(iam.get_instance_profile, InstanceProfileName=name).get("InstanceProfile")
+            tags = tags_from(role.get("Tags")) if role else {}
+            is_named = tags.get(CLUSTER) == owner.cluster
+            its = (tags.get(REGION) or region or _region_in_policy(iam, name, suffix)) if is_named else ""
+        except ClientError as error:
+            if is_needed or error.response["Error"]["Code"] != "AccessDenied":
+                raise
+            continue
+        region, found = region or its, []
+        implied = {REGION: region} if region else {}
+        if role:
+            add = partial(_tag, iam.tag_role, {"RoleName": name})
+            found.append(Resource("IAM role", name, tags, add, remedy, implied_tags=implied))
+        if profile:
+            add = partial(_tag, iam.tag_instance_profile, {"InstanceProfileName": name})
+            tags, implied = tags_from(profile.get("Tags")), {REGION: its} if its else implied
+            found.append(Resource("instance profile", name, tags, add, remedy, implied_tags=implied))
+        yield from (one for one in found if is_needed or one.standing(owner) is Standing.OURS)
+
+
+def _region_in_policy(iam: Any, role: str, suffix: str) -> str:
+    """Return the region of a released role, or an empty string if its run ended before it got a policy."""
+    if suffix not in RELEASED_POLICIES:
+        return ""
+    policy, service = RELEASED_POLICIES[suffix]
+    document = existing(iam.get_role_policy, RoleName=role, PolicyName=policy).get("PolicyDocument")
+    found = re.search(rf"arn:[a-z-]+:{service}:([a-z0-9-]+):", json.dumps(document))
+    return found[1] if found else ""
+
+
+def _instances(ec2: Any, owner: Owner) -> Iterator[Resource]:
+    tagged = {"Name": f"tag:{CLUSTER}", "Values": [owner.cluster]}
+    remedy = f"if it belongs to this cluster, set its tag {REGION} to {owner.region}; else remove {CLUSTER}."
+    interfaces = []
+    pages = ec2.get_paginator("describe_instances").paginate(Filters=[tagged, MEMBERS])
+    for one in pages.search("Reservations[].Instances[]"):
+        instance = _in_ec2(ec2, "instance", one["InstanceId"], one["InstanceId"], one["Tags"], remedy=remedy)
+        yield instance
+        if instance.standing(owner) is Standing.OURS:
+            first = (each for each in one["NetworkInterfaces"] if each["Attachment"]["DeviceIndex"] == 0)
+            interfaces += [
+                each["NetworkInterfaceId"] for each in first if each["Attachment"]["DeleteOnTermination"]
+            ]
+    found = [
+        _in_ec2(ec2, "volume", one["VolumeId"], one["VolumeId"], one["Tags"])
+        for one in ec2.get_paginator("describe_volumes").paginate(Filters=[tagged]).search("Volumes[]")
+        if one["State"] not in ("deleting", "deleted")
+    ]
+    if interfaces:  # releases did not tag them
+        by_id = [{"Name": "network-interface-id", "Values": interfaces}]
+        pages = ec2.get_paginator("describe_network_interfaces").paginate(Filters=by_id)
+        for one in pages.search("NetworkInterfaces[]"):
+            name, implied = one["NetworkInterfaceId"], {CLUSTER: owner.cluster}
+            found.append(
+                _in_ec2(ec2, "network interface", name, name, one.get("TagSet"), implied_tags=implied)
+            )
+    # These have no name that we need: a volume restored from another region's snapshot is in nobody's way.
+    yield from (one for one in found if one.standing(owner) is Standing.OURS)
+
+
+def _in_ec2(ec2: Any, kind: str, name: str, resource_id: str, listed: Any, **more: Any) -> Resource:
+    add = partial(_tag, ec2.create_tags, {"Resources": [resource_id]})
+    return Resource(kind, name, tags_from(listed), add, **more)
+
+
+def _tag(call: Callable[..., Any], target: dict[str, Any], tags: Tags) -> None:
+    call(**target, Tags=tag_list(tags))

@@ -1,0 +1,102 @@
+"""Finds buckets, tables, secrets, KMS keys, CloudWatch, load balancers and hosted zones.
+
+Each kind is looked up by the function that its own program uses before a change. The witness and the peering
+involve other regions, which may be down, so `primacy.controller.partner` checks and tags them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from botocore.exceptions import BotoCoreError, ClientError
+
+from primacy.common.ownership import CLUSTER, Owner, Resource
+from primacy.controller import backup_bucket, backup_role, cloudwatch, lease_table, reader_balancer
+from primacy.controller.backup_copy import excusing_outage, find_copy
+from primacy.controller.ownership import keys
+from primacy.controller.ownership.guard import Client
+from primacy.controller.partner import shared_secrets, writer_dns
+from primacy.controller.secret_store import published
+from primacy.controller.secret_store.account import find_secret
+
+Request = dict[str, Any]  # roles/ownership/vars/main/services.yml; a missing key is a feature that is off
+Found = Iterator[Resource | None]
+
+
+def resources(client: Client, owner: Owner, request: Request) -> Iterator[Resource]:
+    for feature, finder in _FINDERS.items():
+        if request.get(feature):
+            yield from filter(None, finder(client, owner, request))
+
+
+def _table(client: Client, _owner: Owner, request: Request) -> Found:
+    yield from lease_table.find(client, request["table"])
+
+
+def _bucket(client: Client, owner: Owner, request: Request) -> Found:
+    account = client("sts").get_caller_identity()["Account"]
+    bucket = f"primacy-{owner.cluster}-{account}-{owner.region}"
+    yield backup_bucket.find(client("s3"), bucket)
+    if request.get("copy_region"):
+        with excusing_outage(client, bucket, request["copy_region"]):  # `backup_copy` reports it
+            yield find_copy(client, owner, bucket, request["copy_region"])[1]
+        yield backup_role.find(client("iam"), backup_role.name_of(request.get("iam_prefix") or owner.cluster))
+
+
+def _volume_key(client: Client, owner: Owner, _request: Request) -> Found:
+    yield keys.find(client("kms"), keys.for_volumes(owner.cluster))
+
+
+def _secrets(client: Client, owner: Owner, request: Request) -> Found:
+    manager = client("secretsmanager")
+    yield keys.find(client("kms"), keys.for_secrets(owner.cluster))
+    yield find_secret(manager, f"primacy/{owner.cluster}/controller", owner)
+    policies = published.list_policies(client("iam"))
+    for role in request.get("roles", ()):
+        secret = f"primacy/{owner.cluster}/roles/{role['name']}"
+        yield find_secret(manager, secret, owner)
+        name = published.policy_name(request.get("iam_prefix") or owner.cluster, role["name"])
+        policy = published.find_policy(client("iam"), policies.get(name.lower()))
+        yield policy.resource if policy else None
+        if role.get("has_parameter"):
+            yield published.find_parameter(client("ssm"), owner, secret, policy)
+
+
+def _cloudwatch(client: Client, owner: Owner, _request: Request) -> Found:
+    wish = cloudwatch.Wish(owner.region, owner.cluster)
+    yield from cloudwatch.CloudWatch(wish, client("cloudwatch"), client("logs")).resources()
+
+
+def _balancer(client: Client, owner: Owner, _request: Request) -> Found:
+    yield from reader_balancer.resources(client("elbv2"), owner)
+
+
+def _zone(client: Client, owner: Owner, request: Request) -> Found:
+    """A name that is set up does without Route 53's API; `writer_dns.apply` checks it again."""
+    root, ec2, name = Path(request["secrets_dir"]), client("ec2"), request["writer_name"]
+    tagged = [{"Name": f"tag:{CLUSTER}", "Values": [owner.cluster]}]
+    vpc_id = request.get("vpc_id") or next(
+        (one["VpcId"] for one in ec2.describe_vpcs(Filters=tagged)["Vpcs"]), ""
+    )
+    partner = shared_secrets.record(shared_secrets.of_directory(root)).get("partner")
+    zones = writer_dns.Zones(client("route53"), ec2, owner, root, partner)
+    try:
+        zone = zones.find(name, vpc_id)
+    except (BotoCoreError, ClientError):
+        if zones.recorded.get("name") != name:
+            raise
+    else:
+        yield zone.resource if zone else None
+
+
+_FINDERS = {
+    "table": _table,
+    "bucket": _bucket,
+    "volume_key": _volume_key,
+    "secrets": _secrets,
+    "cloudwatch": _cloudwatch,
+    "balancer": _balancer,
+    "writer_name": _zone,
+}

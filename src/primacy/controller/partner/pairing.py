@@ -1,0 +1,207 @@
+"""Compares a cluster with its partner, and keeps `pair.json` in its secrets directory.
+
+own         this cluster's description, which the partner reads
+partner     the partner's description as it was last read, or null. The roles configure the nodes from it,
+            so they keep their partner while its region is unreachable
+passwords   see `shared_secrets`
+roles       the database roles of poolers and exporters that either cluster has created as the writer
+"""
+
+from __future__ import annotations
+
+import json
+import secrets
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from botocore.exceptions import BotoCoreError, ClientError
+
+from failover_agent.errors import AgentError
+from primacy.controller import data_volumes
+from primacy.controller.partner import BRIEF, PATIENT, Refused, client, description, network, shared_secrets
+from primacy.controller.partner.description import Description
+from primacy.controller.partner.shared_secrets import RECORD, Files
+from primacy.node.backup.restore.preview import existing_systems
+
+Wish = Mapping[str, Any]  # `partner__wish` in roles/partner/vars/main.yml
+UNANSWERED = (AgentError, BotoCoreError, ClientError, OSError)
+CERTIFICATES_MARKER = "replication-by-certificate"
+
+
+@dataclass(frozen=True, slots=True)
+class Partner:
+    """The partner as one run sees it."""
+
+    files: Files
+    nodes: Mapping[str, Any]  # as `_built` returns them
+    silence: str = ""  # why its region did not answer
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    files: Files  # to write, in this order
+    is_behind: bool  # the partner has yet to apply something of this cluster
+    volume_gib: int  # the least size of a new data volume here; 0: any
+    small_volumes: str  # what to do about a standby cluster's volumes; empty if they are large enough
+
+
+def look(wish: Wish) -> Partner:
+    named, silence = wish["partner"], wish["silence"]
+    files: Files = {}
+    nodes: Mapping[str, Any] = {"members": []}
+    try:
+        if named.get("secrets_dir") or not silence:
+            files = shared_secrets.of_partner(named)
+        if not silence:
+            nodes = _built(client("ec2", named["region"], BRIEF), named["cluster"])
+    except UNANSWERED as error:
+        silence = str(error)
+    return Partner(files, nodes, silence)
+
+
+def describe(wish: Wish, ours: Files) -> Description:
+    own = dict(wish["own"])
+    own["limits"] = description.limits(own["limits"])
+    if own["backup"] and own["backup"]["bucket"] == "create":
+        account = client("sts", own["region"]).get_caller_identity()["Account"]
+        own["backup"] = own["backup"] | {"bucket": f"primacy-{own['cluster']}-{account}-{own['region']}"}
+    own["offers_certificates"] = CERTIFICATES_MARKER in ours
+    return own | _built(client("ec2", own["region"], PATIENT), own["cluster"])
+
+
+def _built(ec2: Any, cluster: str) -> dict[str, Any]:
+    """Return the cluster's nodes, and the sizes of its largest and smallest data volume."""
+    sizes = [volume["Size"] for _, volume in data_volumes.of_nodes(ec2, cluster)] or [0]
+    return network.nodes(ec2, cluster) | dict(zip(description.SIZES, (max(sizes), min(sizes)), strict=True))
+
+
+def plan(own: Description, named: Mapping[str, str], state: str, ours: Files, partner: Partner) -> Plan:
+    """Decide what to record and to copy. Raises an ExceptionGroup or a single Refused."""
+    before, told = shared_secrets.record(ours), shared_secrets.record(partner.files)
+    known, is_new = before.get("partner"), "ca.crt" not in ours
+    if known and (known["cluster"], known["region"]) != (named["cluster"], named["region"]):
+        raise Refused(
+            f"primacy_partner names {named['cluster']} in {named['region']}, but the partner is"
+            f" {known['cluster']} in {known['region']}, and a pair takes no third cluster",
+            "detach the pair, remove primacy_partner and run site.yml before you name another",
+        )
+    other = told.get("own")
+    if other:
+        _check_name(other, named)
+        # A partner without instances may be rebuilt, and an agent must not lose its partner meanwhile.
+        other = other | (partner.nodes if partner.nodes["members"] else _nodes_of(known or other))
+        if found := list(description.problems(own, other, "standby" if is_new else state)):
+            raise ExceptionGroup("refused", found)
+    first = _first_files(own, other, named["cluster"], partner) if is_new else {}
+    if not is_new and "ca.crt" in partner.files and (other or not known):
+        _check_related(own, other, named["cluster"], ours, partner.files)
+    theirs = partner.files if other else {}
+    taken, serials = shared_secrets.merged(ours, theirs, named["cluster"], is_standby=state == "standby")
+    # Until the partner has nodes, this is an ordinary cluster.
+    kept = other if other and other["members"] and (first or not is_new) else known
+    roles = {*before.get("roles", ()), *told.get("roles", ())}
+    if first or state == "standby":
+        description.require_roles(own, roles)
+    record = {
+        "own": own,
+        "partner": kept,
+        "passwords": serials,
+        "roles": sorted({*roles, *own["service_roles"]}),
+    }
+    agreed = {name: one[1] for name, one in told.get("passwords", {}).items()}
+    differs = description.as_configured(told.get("partner") or {}) != description.as_configured(own)
+    is_behind = differs or any(agreed.get(n) != one[1] for n, one in serials.items())
+    # A writer that is built again returns as the standby cluster.
+    volume_gib = kept.get("largest_volume_gib", 0) if kept and state not in ("writer", "detached") else 0
+    small = description.small_volumes(own, kept, state) if kept else ""
+    return Plan(taken | {RECORD: _json(record)} | first, is_behind, volume_gib, small)
+
+
+def _nodes_of(one: Description) -> dict[str, Any]:
+    return {key: one[key] for key in ("members", "vpc_id")}
+
+
+def _check_name(other: Description, named: Mapping[str, str]) -> None:
+    if (other["cluster"], other["region"]) != (named["cluster"], named["region"]):
+        raise Refused(
+            f"primacy_partner names {named['cluster']} in {named['region']}, but its secrets are those of"
+            f" {other['cluster']} in {other['region']}",
+            "correct primacy_partner",
+        )
+
+
+def _first_files(
+    own: Description, other: Description | None, name: str, partner: Partner
+) -> dict[str, bytes]:
+    """Return what a new cluster inherits. It creates a database only if the partner is known to have none."""
+    if partner.silence:
+        raise Refused(
+            f"this cluster is new, and the region of {name} does not say whether it has a database:"
+            f" {partner.silence}",
+            "run this again when it answers",
+        )
+    if "ca.crt" not in partner.files:
+        if partner.nodes["members"]:
+            raise Refused(
+                f"{name} has instances, but its secrets were not found",
+                "set primacy_partner.secrets_dir to its primacy_secrets_dir, or omit it if they are in"
+                " Secrets Manager",
+            )
+        return {}
+    if not other:
+        raise Refused(
+            f"{name} does not name a partner yet",
+            f"add primacy_partner to the inventory of {name}, and run its provision.yml. Then run this again",
+        )
+    if not (partner.nodes["members"] and shared_secrets.identifier(partner.files, other["generation"])):
+        raise Refused(f"{name} has no database to copy", "run its site.yml to the end first")
+    if own["brings_data"]:
+        raise Refused(
+            f"{name} has a database, and this cluster would adopt or restore another",
+            "remove postgresql_adopt_host and restore_cluster: a standby cluster copies its partner",
+        )
+    if own["backup"] and existing_systems(own["region"], own["backup"]["bucket"], own["backup"]["stanza"]):
+        # Even with the same system identifier, it may hold timelines that the pair would use again (N2).
+        raise Refused(
+            f"the bucket {own['backup']['bucket']} has the backups of an earlier cluster of this name",
+            "choose another primacy_cluster or primacy_backup_bucket",
+        )
+    files = shared_secrets.inherited(partner.files, other["generation"], own["cluster"])
+    if own["replication_auth"] == "certificate":  # its agents offer them from the start
+        files = {CERTIFICATES_MARKER: b"Every node offers its certificate for replication.\n"} | files
+    return files
+
+
+def _check_related(
+    own: Description, other: Description | None, name: str, ours: Files, theirs: Files
+) -> None:
+    """Refuse unless one of the two was built as the other's standby cluster."""
+    is_related = (
+        other
+        and (
+            shared_secrets.record(ours).get("partner")
+            or (own["members"] and shared_secrets.record(theirs)["partner"])
+        )
+        and ours["ca.crt"] == theirs["ca.crt"]
+        and shared_secrets.identifier(ours, own["generation"])
+        == shared_secrets.identifier(theirs, other["generation"])
+    )
+    if not is_related:
+        raise Refused(
+            f"{own['cluster']} and {name} were built separately, so each has its own database",
+            "tear down the one whose data you do not need, delete its secrets, and build it again with"
+            " primacy_partner",
+        )
+
+
+def forget(root: Path, *, was_shared: bool) -> None:
+    """Replace the passwords with which the former partner could replicate, and delete the record."""
+    renewed = ("passwords/replication", "passwords/rewind") if was_shared else ()
+    shared_secrets.write(root, {name: secrets.token_hex(16).encode() + b"\n" for name in renewed})
+    (root / RECORD).unlink()
+
+
+def _json(record: object) -> bytes:
+    return json.dumps(record, indent=1, sort_keys=True).encode() + b"\n"

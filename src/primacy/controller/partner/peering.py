@@ -1,0 +1,123 @@
+"""Records who uses a VPC peering, and removes it with its last user. AWS allows only one between two VPCs.
+
+A peering has separate tags in each region. Both name every cluster that uses it, and each names the route
+tables of its own VPC in which a cluster routes to it, because routes have no tags.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from botocore.exceptions import BotoCoreError, ClientError
+
+from primacy.common.ownership import CLUSTER, USER, Owner, Standing, Tags, tag_list, tags_from
+
+MARK = {"primacy": "peering"}
+RELEASED_MARK = "primacy:pair"  # its value names only one of the pairs
+ROUTE, SEVERAL = "primacy:route:", "*"  # followed by a table's ID; the value is a cluster, or SEVERAL
+ROUTES_MAX = 25  # of 50 tags; a table without one counts only while the inventory names it
+Json = dict[str, Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Side:
+    """One cluster of a pair, in its VPC."""
+
+    ec2: Any
+    owner: Owner
+    vpc_id: str
+
+    def tags(self, peering: str) -> Tags:
+        named = [{"Name": "vpc-peering-connection-id", "Values": [peering]}]
+        found = self.ec2.describe_vpc_peering_connections(Filters=named)["VpcPeeringConnections"]
+        return tags_from(found[0].get("Tags")) if found else {}
+
+    def listed(self, kind: str, key: str) -> list[Json]:
+        in_vpc = [{"Name": "vpc-id", "Values": [self.vpc_id]}]
+        return list(self.ec2.get_paginator(f"describe_{kind}").paginate(Filters=in_vpc).search(f"{key}[]"))
+
+    def owns(self, resource: Json) -> bool:
+        return self.owner.standing(tags_from(resource.get("Tags"))) is Standing.OURS
+
+    def routes_to(self, peering: str) -> list[tuple[Json, Json]]:
+        """Return each route to the peering, after its table."""
+        return [
+            (table, route)
+            for table in self.listed("route_tables", "RouteTables")
+            for route in table["Routes"]
+            if route.get("VpcPeeringConnectionId") == peering
+        ]
+
+
+def is_primacys(tags: Tags) -> bool:
+    return MARK.items() <= tags.items() or RELEASED_MARK in tags
+
+
+def record_use(near: Side, far: Side, peering: str, tables: Sequence[str]) -> bool:
+    """Tag a peering of Primacy's in both regions; the user's own is left as it is. True if it changed."""
+    here, there, owner = near.tags(peering), far.tags(peering), near.owner
+    if not (is_primacys(here) or is_primacys(there)):
+        return False
+    routes = {
+        ROUTE + table: owner.cluster if here.get(ROUTE + table, owner.cluster) == owner.cluster else SEVERAL
+        for table in tables
+    }
+    changed = False
+    for side, tags, more in ((near, here, routes), (far, there, {})):
+        wanted = {**owner.custom_tags, **tags, **MARK, **owner.user_tag()}
+        wanted |= dict(list(more.items())[:ROUTES_MAX])
+        if missing := {key: value for key, value in wanted.items() if tags.get(key) != value}:
+            side.ec2.create_tags(Resources=[peering], Tags=tag_list(missing))
+            changed = True
+    return changed
+
+
+def leave(near: Side, far: Side, peering: str, cidr: str, named: Sequence[str]) -> tuple[list[str], str]:
+    """Delete the pair's routes to a live peering, and then the peering, unless something else depends on it.
+
+    `named` are the route tables that the inventory names. Returns what changed, and why the peering stays.
+    """
+    tags, cluster = near.tags(peering), near.owner.cluster
+    if not is_primacys(tags):
+        return [], "Primacy did not create it"
+    pair = {**near.owner.user_tag(), **far.owner.user_tag()}
+    users = {k.removeprefix(USER) for k, v in tags.items() if k.startswith(USER) and pair.get(k) != v}
+    unrecorded = _admitting(near, cidr) - users
+    changed, left = [], []
+    for table, route in near.routes_to(peering):
+        name = table["RouteTableId"]
+        user = tags.get(ROUTE + name, cluster if near.owns(table) or name in named else "")
+        is_ours = user == cluster and (near.owns(table) or not unrecorded)
+        if route.get("DestinationCidrBlock") == cidr and (is_ours or (user and not users | unrecorded)):
+            near.ec2.delete_route(RouteTableId=name, DestinationCidrBlock=cidr)
+            changed.append(name)
+        else:
+            left.append(name)
+    if not (dependents := sorted(users | unrecorded) or left or _foreign_routes(far, peering)):
+        near.ec2.delete_vpc_peering_connection(VpcPeeringConnectionId=peering)
+        return [*changed, peering], ""
+    gone = [key for key in tags if pair.get(key) == tags[key] or key.removeprefix(ROUTE) in changed]
+    if gone:
+        near.ec2.delete_tags(Resources=[peering], Tags=[{"Key": key} for key in gone])
+    return changed + [peering] * bool(gone), f"it is still used by {', '.join(dependents)}"
+
+
+def _admitting(side: Side, cidr: str) -> set[str]:
+    """Return the other clusters that admit the far network. A released pair left no other sign of its use."""
+    return {
+        tags_from(group.get("Tags")).get(CLUSTER, "")
+        for group in side.listed("security_groups", "SecurityGroups")
+        if any(one["CidrIp"] == cidr for rule in group["IpPermissions"] for one in rule["IpRanges"])
+    } - {"", side.owner.cluster}
+
+
+def _foreign_routes(far: Side, peering: str) -> list[str]:
+    """Return the far tables that route to the peering for somebody else. A lost region has none."""
+    try:
+        tags, routes = far.tags(peering), far.routes_to(peering)
+    except (BotoCoreError, ClientError):
+        return []
+    tables = (table for table, _ in routes if not far.owns(table))
+    return [table["RouteTableId"] for table in tables if ROUTE + table["RouteTableId"] not in tags]

@@ -1,0 +1,220 @@
+"""The private hosted zone of `primacy_writer_dns`. It has the record's own name, so it hides no other name.
+
+Only one cluster or pair may use it, because each primary's monitor keeps the record on itself. Each of the
+two tags the zone and associates its own VPC, and the last one that leaves deletes it. CreateHostedZone takes
+no tags, so until the first one is written, the zone's caller reference names its creator.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import uuid
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from primacy.common.ownership import CLUSTER, USER, Owner, Resource, Tags, tag_list, tags_from
+from primacy.controller.ownership.guard import SOME_USER, complete_tags, refuse_foreign, unless
+from primacy.controller.partner import Refused, shared_secrets
+from primacy.controller.partner.description import Description
+
+FILE = "writer-dns.json"  # in the secrets directory: {name, zone_id, vpc}
+OURS = "primacy-"  # begins the caller reference of a zone that Primacy created
+CREATOR = re.compile(rf"{OURS}([^.]+)\.([^.]+)\.")  # cluster and region; a release wrote only a UUID
+ALIVE = ["pending", "running", "stopping", "stopped"]
+TAGS_PER_CALL = 10
+Vpc = Mapping[str, str]  # {VPCRegion, VPCId}
+
+
+@dataclass(frozen=True, slots=True)
+class Zone:
+    id: str
+    reference: str
+    vpcs: list[Vpc]
+    resource: Resource
+
+    def is_used_by(self, owner: Owner) -> bool:
+        return owner.uses({**self.resource.implied_tags, **self.resource.tags})
+
+
+def _zone(route53: Any, name: str, vpc: Vpc) -> str:
+    """Return the ID of the zone with this name that the VPC uses, or an empty string."""
+    page: dict[str, str] = {}
+    while True:
+        found = route53.list_hosted_zones_by_vpc(**vpc, **page)
+        for zone in found["HostedZoneSummaries"]:
+            if zone["Name"].rstrip(".") == name:
+                return str(zone["HostedZoneId"]).rpartition("/")[2]
+        if not found.get("NextToken"):
+            return ""
+        page = {"NextToken": found["NextToken"]}
+
+
+def vpc_of(one: Description) -> Vpc:
+    return {"VPCRegion": one["region"], "VPCId": one["vpc_id"]}
+
+
+class Zones:
+    """The hosted zones as one cluster sees them."""
+
+    def __init__(self, route53: Any, ec2: Any, owner: Owner, root: Path, partner: Description | None) -> None:
+        self._route53, self._ec2, self._owner, self._root, self._partner = route53, ec2, owner, root, partner
+        self.recorded: dict[str, Any] = (
+            json.loads((root / FILE).read_text()) if (root / FILE).is_file() else {}
+        )
+        self.warning = ""  # why a zone was kept
+
+    def find(self, name: str, vpc_id: str) -> Zone | None:
+        """Return the zone of this name in the cluster's VPC, or else in its partner's."""
+        vpcs = [self._vpc(vpc_id), *([vpc_of(self._partner)] if self._partner else [])]
+        found = (_zone(self._route53, name, vpc) for vpc in vpcs if vpc["VPCId"])
+        return self._describe(zone_id) if (zone_id := next(filter(None, found), "")) else None
+
+    def apply(self, name: str, vpc_id: str) -> bool:
+        """Give up the recorded name unless it is `name`, and set up `name` if there is one. Raises Taken."""
+        before, vpc, owner = self.recorded, self._vpc(vpc_id), self._owner
+        zone = self.find(name, vpc_id) if name else None
+        refuse_foreign(owner, zone.resource if zone else None)
+        if before and (before["name"], before["vpc"]) != (name, vpc):
+            self._release(before["zone_id"], before["vpc"])
+            (self._root / FILE).unlink()
+        if not name:
+            return bool(before)
+        changed = zone is None or vpc not in zone.vpcs
+        if zone is None:
+            zone = self._create(name, vpc)
+        elif changed:
+            self._route53.associate_vpc_with_hosted_zone(HostedZoneId=zone.id, VPC=vpc)
+        if zone.reference.startswith(OURS):
+            changed |= complete_tags(replace(zone.resource, implied_tags=owner.user_tag()), owner)
+        record = json.dumps({"name": name, "zone_id": zone.id, "vpc": vpc}, sort_keys=True)
+        return shared_secrets.write(self._root, {FILE: record.encode() + b"\n"}) or changed
+
+    def _vpc(self, vpc_id: str) -> Vpc:
+        return {"VPCRegion": self._owner.region, "VPCId": vpc_id}
+
+    def _create(self, name: str, vpc: Vpc) -> Zone:
+        owner = self._owner
+        made = self._route53.create_hosted_zone(
+            Name=name,
+            VPC=vpc,
+            CallerReference=f"{OURS}{owner.cluster}.{owner.region}.{uuid.uuid4().hex}",
+            HostedZoneConfig={
+                "Comment": f"The writer of the Primacy cluster {owner.cluster}",
+                "PrivateZone": True,
+            },
+        )
+        return self._describe(made["HostedZone"]["Id"].rpartition("/")[2])
+
+    def _describe(self, zone_id: str) -> Zone:
+        route53, named = self._route53, {"ResourceType": "hostedzone", "ResourceId": zone_id}
+        found = route53.get_hosted_zone(Id=zone_id)
+        name, reference = found["HostedZone"]["Name"].rstrip("."), found["HostedZone"]["CallerReference"]
+        tags = tags_from(route53.list_tags_for_resource(**named)["ResourceTagSet"].get("Tags"))
+        has_users = any(key.startswith(USER) for key in tags)
+        implied = {} if has_users else self._implied_users(zone_id, name, reference)
+        pair = [self._owner, *([_owner_of(self._partner)] if self._partner else [])]
+        # A released partner has not tagged the zone, and must still be able to leave it.
+        is_joined = self._partner and not has_users and vpc_of(self._partner) in found["VPCs"]
+        joined = pair[-1].user_tag() if is_joined and reference.startswith(OURS) else {}
+
+        def add_tags(missing: Tags) -> None:
+            # The users come first and together, because their first tag ends what the zone implies.
+            listed = sorted(tag_list({**missing, **joined}), key=lambda tag: not tag["Key"].startswith(USER))
+            for start in range(0, len(listed), TAGS_PER_CALL):
+                route53.change_tags_for_resource(**named, AddTags=listed[start : start + TAGS_PER_CALL])
+
+        resource = Resource(
+            "hosted zone",
+            f"{name} ({zone_id})",
+            tags,
+            add_tags,
+            "choose another name in primacy_writer_dns, or remove that setting. If no cluster uses the zone"
+            " any more, delete it.",
+            may_be_shared=implied == SOME_USER or any(one.uses({**implied, **tags}) for one in pair),
+            implied_tags=implied,
+        )
+        return Zone(zone_id, reference, found["VPCs"], resource)
+
+    def _implied_users(self, zone_id: str, name: str, reference: str) -> Tags:
+        """A release joined any zone of the name, and recorded it only in the secrets directory."""
+        if creator := CREATOR.match(reference):
+            return Owner(creator[1], creator[2]).user_tag()
+        if self.recorded.get("zone_id") == zone_id:
+            if not reference.startswith(OURS):
+                return SOME_USER  # it stays in use, and is neither tagged nor deleted
+            addresses = [one["Value"] for r in self._records(zone_id) for one in r.get("ResourceRecords", ())]
+            holders = self._neighbours(self.recorded["vpc"], addresses)
+            return Owner(holders[0] if holders else self._owner.cluster, self._owner.region).user_tag()
+        is_partners = (
+            self._partner and self._partner.get("writer_name") == name and reference.startswith(OURS)
+        )
+        return _owner_of(self._partner).user_tag() if self._partner and is_partners else {}
+
+    def _neighbours(self, vpc: Vpc, addresses: list[str] | None = None) -> list[str]:
+        """Return the other clusters that have instances in the VPC, or at these addresses in it."""
+        filters = [
+            {"Name": "vpc-id", "Values": [vpc["VPCId"]]},
+            {"Name": "instance-state-name", "Values": ALIVE},
+        ]
+        pages = self._ec2.get_paginator("describe_instances").paginate(Filters=filters)
+        found = {
+            tags_from(one.get("Tags")).get(CLUSTER, "")
+            for one in pages.search("Reservations[].Instances[]")
+            if addresses is None or one.get("PrivateIpAddress") in addresses
+        }
+        return sorted(found - {"", self._owner.cluster})
+
+    def _records(self, zone_id: str) -> list[dict[str, Any]]:
+        pages = self._route53.get_paginator("list_resource_record_sets").paginate(HostedZoneId=zone_id)
+        return [one for one in pages.search("ResourceRecordSets[]") if one["Type"] not in ("NS", "SOA")]
+
+    def _release(self, zone_id: str, vpc: Vpc) -> None:
+        route53, owner = self._route53, self._owner
+        zone = unless(lambda: self._describe(zone_id), "NoSuchHostedZone")
+        if zone is None:
+            return
+        kept = f"The hosted zone {zone.resource.name} was kept, because"
+        if (
+            not (zone.reference.startswith(OURS) and zone.is_used_by(owner))
+            or vpc["VPCRegion"] != owner.region
+        ):
+            self.warning = f"{kept} it does not belong to this cluster."
+            return
+        records, apex = self._records(zone_id), (f"{self.recorded['name']}.", "A")
+        if not CREATOR.match(zone.reference) and (neighbours := self._neighbours(vpc)):
+            self.warning = (
+                f"{kept} it is from an earlier release, in which {neighbours[0]} may have joined it."
+            )
+        elif zone.vpcs != [vpc]:
+            if vpc in zone.vpcs:
+                route53.disassociate_vpc_from_hosted_zone(HostedZoneId=zone_id, VPC=vpc)
+            self.warning = f"{kept} other VPCs use it."
+        else:
+            for record in (one for one in records if (one["Name"], one["Type"]) == apex):
+                change = {"Changes": [{"Action": "DELETE", "ResourceRecordSet": record}]}
+                route53.change_resource_record_sets(HostedZoneId=zone_id, ChangeBatch=change)
+            if all((one["Name"], one["Type"]) == apex for one in records):
+                route53.delete_hosted_zone(Id=zone_id)
+            else:  # it keeps its tag, so that the cluster can take the name again
+                self.warning = f"{kept} it has records other than the writer's."
+            return
+        if owner.uses(zone.resource.tags):
+            named = {"ResourceType": "hostedzone", "ResourceId": zone_id}
+            route53.change_tags_for_resource(**named, RemoveTagKeys=list(owner.user_tag()))
+
+
+def _owner_of(one: Description) -> Owner:
+    return Owner(one["cluster"], one["region"])
+
+
+def check_unshared(route53: Any, name: str, partner: str, partner_vpc: Vpc) -> None:
+    """Refuse to keep the name beside a former partner: both primaries would write the record."""
+    if zone := _zone(route53, name, partner_vpc):
+        raise Refused(
+            f"{partner} also uses the name {name} of primacy_writer_dns",
+            "remove that setting from the cluster that gives the name up, and run its site.yml first. If"
+            f" {partner} is lost, disassociate {partner_vpc['VPCId']} from the hosted zone {zone}",
+        )

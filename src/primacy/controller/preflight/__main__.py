@@ -1,0 +1,47 @@
+"""Check that this controller and its AWS account can build the requested cluster. Changes nothing.
+
+Reads the request as JSON from standard input (see `checks.look`). Prints "problems", which must be fixed
+first, and "unknown", the checks that AWS did not answer. A missing answer never counts as a failure.
+"""
+
+from __future__ import annotations
+
+import importlib.util
+import json
+import sys
+
+# The packages that playbooks, inventory and modules import on the controller.
+PACKAGES = ("boto3", "botocore", "cryptography")
+# Only verify_account.yml needs PyJWT, so a controller without it can still run site.yml.
+TO_VERIFY_ACCOUNT = (*PACKAGES, "jwt")
+
+
+def missing_packages(modules: tuple[str, ...] = PACKAGES) -> list[dict[str, str]]:
+    packages = {module: "pyjwt" if module == "jwt" else module for module in modules}
+    missing = [package for module, package in packages.items() if importlib.util.find_spec(module) is None]
+    if not missing:
+        return []
+    return [
+        {
+            "error": "PackageMissing",
+            "object": f"Python packages of {sys.executable}, which runs ansible-playbook",
+            "value": f"without {', '.join(missing)}",
+            "expected": ", ".join(packages.values()),
+            "remedy": f"{sys.executable} -m pip install {' '.join(missing)}; in a checkout run ./run"
+            " setup and then .venv/bin/ansible-playbook.",
+        }
+    ]
+
+
+def main() -> None:
+    wish = json.load(sys.stdin)
+    answer: dict[str, object] = {"problems": missing_packages(), "unknown": []}
+    if not answer["problems"]:
+        from primacy.controller.preflight.checks import look
+
+        answer = look(wish)
+    json.dump(answer, sys.stdout)
+
+
+if __name__ == "__main__":
+    main()

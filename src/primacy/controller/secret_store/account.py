@@ -1,0 +1,203 @@
+"""A cluster's KMS key and secrets in its AWS account. Every write of a secret is a compare-and-swap."""
+
+from __future__ import annotations
+
+import json
+import uuid
+from dataclasses import dataclass
+from typing import Any
+
+from botocore.config import Config
+from botocore.exceptions import ClientError
+
+from primacy.common.ownership import Owner, Resource, tag_list, tags_from
+from primacy.controller.ownership import keys
+from primacy.controller.ownership.guard import is_foreign, objection, unless
+from primacy.controller.secret_store import Refused
+
+CURRENT, PREVIOUS, PENDING = "AWSCURRENT", "AWSPREVIOUS", "AWSPENDING"
+STAGED = "PRIMACYSTAGED"  # AWSPENDING belongs to the rotation of passwords
+RECOVERY_DAYS = 30
+PATIENT = Config(connect_timeout=10, read_timeout=20, retries={"total_max_attempts": 5, "mode": "standard"})
+
+
+def code(error: ClientError) -> str:
+    return error.response["Error"]["Code"]
+
+
+def find_secret(manager: Any, name: str, owner: Owner) -> Resource | None:
+    """Our own is left out while it is scheduled for deletion, because it cannot be tagged then."""
+    told = unless(lambda: manager.describe_secret(SecretId=name), "ResourceNotFoundException")
+    found = _resource(manager, told) if told else None
+    return found if told and (not told.get("DeletedDate") or is_foreign(found, owner)) else None
+
+
+def _resource(manager: Any, told: dict[str, Any]) -> Resource:
+    return Resource(
+        "secret",
+        told["Name"],
+        tags_from(told.get("Tags")),
+        lambda tags: manager.tag_resource(SecretId=told["ARN"], Tags=tag_list(tags)),
+    )
+
+
+class Account:
+    """The AWS clients for one cluster."""
+
+    def __init__(self, session: Any, cluster: str, config: Config = PATIENT) -> None:
+        self.cluster, self.region = cluster, str(session.region_name)
+        self.owner = Owner.from_environment(cluster, self.region)
+        self.tags, self._key_arn = tag_list(self.owner.tags()), ""
+        self._session, self._config = session, config
+        self._clients: dict[str, Any] = {}
+
+    def client(self, service: str) -> Any:
+        if service not in self._clients:
+            self._clients[service] = self._session.client(service, config=self._config)
+        return self._clients[service]
+
+    def secret(self, name: str) -> Secret:
+        return Secret(self, f"primacy/{self.cluster}/{name}")
+
+    def remains(self) -> list[str]:
+        """Return the IDs of the cluster's instances and volumes. A new cluster has none."""
+        ec2, ours = self.client("ec2"), {"Name": "tag:primacy:cluster", "Values": [self.cluster]}
+        alive = {"Name": "instance-state-name", "Values": ["pending", "running", "stopping", "stopped"]}
+        kept = {"Name": "status", "Values": ["available"]}
+        instances = ec2.get_paginator("describe_instances").paginate(Filters=[ours, alive])
+        volumes = ec2.get_paginator("describe_volumes").paginate(Filters=[ours, kept])
+        return [
+            *instances.search("Reservations[].Instances[].InstanceId"),
+            *volumes.search("Volumes[].VolumeId"),
+        ]
+
+    def key(self) -> str:
+        """Return the ARN of the secrets' KMS key, which is created if it is missing and is never deleted."""
+        if not self._key_arn:
+            kms, key = self.client("kms"), keys.for_secrets(self.cluster)
+            found = keys.look_up(kms, self.owner, key)
+            self._key_arn = (found or keys.create(kms, self.owner, key, json.dumps(self._key_policy())))[
+                "Arn"
+            ]
+        return self._key_arn
+
+    def _key_policy(self) -> dict[str, object]:
+        _, partition, _, _, number, _ = self.client("sts").get_caller_identity()["Arn"].split(":", 5)
+        services = [f"{service}.{self.region}.amazonaws.com" for service in ("secretsmanager", "ssm")]
+        account = {
+            "Sid": "TheAccountDecidesByItsOwnPolicies",
+            "Effect": "Allow",
+            "Principal": {"AWS": f"arn:{partition}:iam::{number}:root"},
+            "Action": "kms:*",
+            "Resource": "*",
+        }
+        only_through_services = {
+            "Sid": "OnlyThroughSecretsManagerAndParameterStore",
+            "Effect": "Deny",
+            "Principal": {"AWS": "*"},
+            "Action": ["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey*", "kms:ReEncrypt*"],
+            "Resource": "*",
+            "Condition": {"StringNotEquals": {"kms:ViaService": services}},
+        }
+        return {"Version": "2012-10-17", "Statement": [account, only_through_services]}
+
+
+@dataclass(frozen=True, slots=True)
+class Version:
+    id: str
+    value: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class Described:
+    arn: str
+    is_deleted: bool
+    labels: dict[str, str]  # staging label: version ID
+
+
+@dataclass(frozen=True, slots=True)
+class Secret:
+    """One secret. Its methods raise ClientError or BotoCoreError when AWS gives no clear answer."""
+
+    account: Account
+    name: str
+
+    @property
+    def _client(self) -> Any:
+        return self.account.client("secretsmanager")
+
+    def describe(self) -> Described | None:
+        """Raises Refused if the secret is foreign, as does every method that would change it."""
+        try:
+            told = self._client.describe_secret(SecretId=self.name)
+        except self._client.exceptions.ResourceNotFoundException:
+            return None
+        if is_foreign(found := _resource(self._client, told), self.account.owner):
+            raise Refused("ResourceTaken", *objection(found, self.account.owner))
+        versions = told.get("VersionIdsToStages", {})
+        labels = {label: version for version in versions for label in versions[version]}
+        return Described(told["ARN"], bool(told.get("DeletedDate")), labels)
+
+    def read(self) -> Version | None:
+        """Return the current version, or None if AWS says that the secret is missing or deleted."""
+        try:
+            told = self._client.get_secret_value(SecretId=self.name, VersionStage=CURRENT)
+        except ClientError as error:
+            if code(error) in ("ResourceNotFoundException", "InvalidRequestException"):
+                described = self.describe()
+                if described is None or described.is_deleted:
+                    return None
+            raise
+        return Version(told["VersionId"], told.get("SecretBinary") or told["SecretString"].encode())
+
+    def write(self, value: str | bytes, replaces: str | None, version: str = "") -> str:
+        """Make `value` current if `replaces` still is, or if None, create the secret. Returns the version."""
+        version = version or str(uuid.uuid4())
+        content = {"SecretString" if isinstance(value, str) else "SecretBinary": value}
+        try:
+            if replaces is None:
+                made = {"Name": self.name, "KmsKeyId": self.account.key(), "Tags": self.account.tags}
+                self._client.create_secret(ClientRequestToken=version, **made, **content)
+            else:
+                self.describe()
+                self._client.put_secret_value(
+                    SecretId=self.name, ClientRequestToken=version, VersionStages=[STAGED], **content
+                )
+                self.move(CURRENT, replaces, version)
+        except ClientError as error:
+            if code(error) not in ("ResourceExistsException", "InvalidParameterException"):
+                raise
+            described = self.describe()
+            current = described.labels.get(CURRENT) if described else None
+            if current == replaces:
+                raise
+            if current != version:  # otherwise a retry found its own first attempt
+                raise self.changed_meanwhile() from error
+        return version
+
+    def move(self, label: str, source: str, target: str) -> None:
+        self._client.update_secret_version_stage(
+            SecretId=self.name, VersionStage=label, RemoveFromVersionId=source, MoveToVersionId=target
+        )
+
+    def restore(self) -> None:
+        self.describe()
+        self._client.restore_secret(SecretId=self.name)
+
+    def delete(self) -> bool:
+        """Schedule the deletion. False if there was nothing of ours to delete."""
+        try:
+            described = self.describe()
+        except Refused:
+            return False
+        if described is None or described.is_deleted:
+            return False
+        self._client.delete_secret(SecretId=self.name, RecoveryWindowInDays=RECOVERY_DAYS)
+        return True
+
+    def changed_meanwhile(self) -> Refused:
+        return Refused(
+            "SecretChangedMeanwhile",
+            f"somebody else changed the secret {self.name} during this run. It was not overwritten.",
+            "wait until the other run has ended, then run this playbook again.",
+        )

@@ -1,0 +1,197 @@
+"""Publishes each application role's login: a secret in the JSON shape of RDS, a policy, and a parameter."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from primacy.controller.ownership.guard import DENIED, is_ours, refuse_foreign, unless
+from primacy.controller.secret_store import Refused, published
+from primacy.controller.secret_store.account import CURRENT, PENDING, PREVIOUS, Account, Secret
+from primacy.controller.secret_store.published import Policy
+
+PARAMETER_BYTES_MAX = 8192
+
+
+@dataclass(frozen=True, slots=True)
+class Role:
+    """A role as `primacy.inventory.secret_store.published` describes it."""
+
+    name: str
+    password_file: str
+    dbname: str
+    rotates: bool = False
+    has_parameter: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Names:
+    """`primacy_iam_prefix` and `primacy_iam_path`. An existing policy keeps its path."""
+
+    prefix: str
+    path: str
+
+
+def publish(
+    account: Account, root: Path, roles: list[Role], writer: tuple[str, int], names: Names
+) -> list[str]:
+    """Write what differs, and return the names of the roles for which something did. Raises Taken."""
+    iam, owner, (host, port), changed = account.client("iam"), account.owner, writer, []
+    policies = published.list_policies(iam)
+    for role in roles:
+        if not (root / "passwords" / role.password_file).is_file():
+            continue  # declared since site.yml last ran, so PostgreSQL does not have it either
+        login = {
+            "engine": "postgres",
+            "host": host,
+            "port": port,
+            "dbname": role.dbname,
+            "username": role.name,
+            "password": (root / "passwords" / role.password_file).read_text().rstrip(),  # as lookup('file')
+            "ca": (root / "ca.crt").read_text(),
+        }
+        secret = account.secret(f"roles/{role.name}")
+        policy = published.find_policy(
+            iam, policies.get(published.policy_name(names.prefix, role.name).lower())
+        )
+        parameter = None
+        if role.has_parameter:
+            parameter = published.find_parameter(account.client("ssm"), owner, secret.name, policy)
+        refuse_foreign(owner, policy.resource if policy else None, parameter)
+        steps = [
+            _write_secret(secret, login, role.rotates),
+            _write_policy(account, secret, role, policy, names),
+        ]
+        if role.has_parameter:  # after the policy, which records that there may be one
+            steps.append(_write_parameter(account, secret, json.dumps(login), is_new=parameter is None))
+        if any(steps):
+            changed.append(role.name)
+    return changed
+
+
+def withdraw(account: Account) -> bool:
+    """Delete our secrets and parameters of all roles, and our policies that are attached to nothing."""
+    iam, manager = account.client("iam"), account.client("secretsmanager")
+    prefix, changed = account.secret("roles/").name, False
+    for listed in published.list_policies(iam).values():
+        if not listed["Path"].endswith(published.policy_path("/", account.cluster)):
+            continue
+        policy = unless(partial(published.find_policy, iam, listed), *DENIED)  # a namesake's may be hidden
+        if policy is None or not is_ours(policy.resource, account.owner):
+            continue
+        if policy.names_a_parameter:
+            changed |= _delete_parameter(account, policy)
+        if not listed["AttachmentCount"] and not listed.get("PermissionsBoundaryUsageCount"):
+            _delete_old_versions(iam, listed["Arn"])
+            iam.delete_policy(PolicyArn=listed["Arn"])
+            changed = True
+    secrets = manager.get_paginator("list_secrets").paginate(Filters=[{"Key": "name", "Values": [prefix]}])
+    for name in list(secrets.search("SecretList[].Name")):
+        changed |= name.startswith(prefix) and Secret(account, name).delete()
+    return changed
+
+
+def _write_secret(secret: Secret, login: dict[str, object], rotates: bool) -> bool:
+    before = secret.describe()
+    if before is None:
+        secret.write(json.dumps(login), None)
+        return True
+    if before.is_deleted:
+        secret.restore()
+    current = secret.read()
+    if current is None:
+        raise secret.changed_meanwhile()
+    old = json.loads(current.value)
+    new = login | ({key: old[key] for key in ("username", "password")} if rotates else {})
+    if new.items() <= old.items():
+        return before.is_deleted
+    if rotates and before.labels.get(PENDING, current.id) != current.id:
+        raise Refused(
+            "RotationUnfinished",
+            f"the secret {secret.name} has a pending version, which would undo this change.",
+            "finish the rotation with `primacy rotate`, then run this playbook again.",
+        )
+    if before.labels.get(CURRENT, current.id) != current.id:
+        raise secret.changed_meanwhile()
+    secret.write(json.dumps(old | new if rotates else new), current.id)
+    if rotates and PREVIOUS in before.labels:  # it holds the password of the other login role
+        secret.move(PREVIOUS, current.id, before.labels[PREVIOUS])
+    return True
+
+
+def _write_policy(account: Account, secret: Secret, role: Role, policy: Policy | None, names: Names) -> bool:
+    iam, key = account.client("iam"), account.key()
+    _, partition, _, region, number, _ = key.split(":", 5)
+    arn = f"arn:{partition}:secretsmanager:{region}:{number}:secret:{secret.name}-??????"
+    reads = ["secretsmanager:DescribeSecret", "secretsmanager:GetSecretValue"]
+    statements = _may_read(reads, arn, key, "SecretARN")
+    if role.has_parameter:
+        arn = f"arn:{partition}:ssm:{region}:{number}:parameter/{secret.name}"
+        statements += _may_read(["ssm:GetParameter", "ssm:GetParameters"], arn, key, "PARAMETER_ARN")
+    wanted = {"Version": "2012-10-17", "Statement": statements}
+    text = json.dumps(wanted)
+    if policy is None:
+        iam.create_policy(
+            PolicyName=published.policy_name(names.prefix, role.name),
+            Path=published.policy_path(names.path, account.cluster),
+            PolicyDocument=text,
+            Tags=account.tags,
+        )
+        return True
+    if policy.document == wanted:
+        return False
+    if policy.names_a_parameter and not role.has_parameter:
+        _delete_parameter(account, policy)
+    _delete_old_versions(iam, policy.listed["Arn"])  # IAM keeps five
+    iam.create_policy_version(PolicyArn=policy.listed["Arn"], PolicyDocument=text, SetAsDefault=True)
+    return True
+
+
+def _may_read(actions: list[str], arn: str, key: str, context: str) -> list[dict[str, Any]]:
+    _, _, service, region, _ = arn.split(":", 4)
+    only_for_it = {
+        "StringEquals": {"kms:ViaService": f"{service}.{region}.amazonaws.com"},
+        "StringLike": {f"kms:EncryptionContext:{context}": arn},
+    }
+    return [
+        {"Effect": "Allow", "Action": actions, "Resource": arn},
+        {"Effect": "Allow", "Action": "kms:Decrypt", "Resource": key, "Condition": only_for_it},
+    ]
+
+
+def _write_parameter(account: Account, secret: Secret, value: str, *, is_new: bool) -> bool:
+    ssm, name = account.client("ssm"), f"/{secret.name}"
+    if len(value.encode()) > PARAMETER_BYTES_MAX:
+        raise Refused(
+            "ParameterTooLarge",
+            f"{name} would have {len(value.encode())} bytes, and a parameter holds {PARAMETER_BYTES_MAX}.",
+            "shorten ca.crt, or remove the role from primacy_secrets_parameters.",
+        )
+    if not is_new and ssm.get_parameter(Name=name, WithDecryption=True)["Parameter"]["Value"] == value:
+        return False
+    ssm.put_parameter(
+        Name=name,
+        Value=value,
+        Type="SecureString",
+        KeyId=account.key(),
+        Tier="Intelligent-Tiering",
+        **({"Tags": account.tags} if is_new else {"Overwrite": True}),  # SSM refuses both at once
+    )
+    return True
+
+
+def _delete_parameter(account: Account, policy: Policy) -> bool:
+    ssm = account.client("ssm")
+    found = published.find_parameter(ssm, account.owner, policy.secret, policy)
+    if found is None or not is_ours(found, account.owner):
+        return False
+    return bool(ssm.delete_parameters(Names=[found.name]).get("DeletedParameters"))
+
+
+def _delete_old_versions(iam: Any, arn: str) -> None:
+    for version in iam.list_policy_versions(PolicyArn=arn)["Versions"]:
+        if not version["IsDefaultVersion"]:
+            iam.delete_policy_version(PolicyArn=arn, VersionId=version["VersionId"])

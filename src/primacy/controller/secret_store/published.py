@@ -1,0 +1,77 @@
+"""Finds the IAM policies and the parameters with which applications read their logins."""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import dataclass
+from typing import Any
+
+from primacy.common.ownership import CLUSTER, REGION, Owner, Resource, tag_list, tags_from
+from primacy.controller.ownership.guard import is_ours, unless
+
+_SECRET = re.compile(r':secretsmanager:([a-z0-9-]+):\d+:secret:(primacy/([^/"]+)/roles/([^"]+))-\?{6}"')
+
+
+@dataclass(frozen=True, slots=True)
+class Policy:
+    resource: Resource
+    listed: dict[str, Any]  # as ListPolicies describes it
+    document: Any
+    secret: str  # the name of the secret that it allows to read
+
+    @property
+    def names_a_parameter(self) -> bool:
+        return "ssm:GetParameter" in json.dumps(self.document)
+
+
+def policy_name(iam_prefix: str, role: str) -> str:
+    return f"primacy-{iam_prefix}.{role}"
+
+
+def policy_path(iam_path: str, cluster: str) -> str:
+    return f"{iam_path}primacy/{cluster}/"
+
+
+def list_policies(iam: Any) -> dict[str, dict[str, Any]]:
+    """Return the account's policies by lowercase name, which is unique whatever their paths."""
+    pages = iam.get_paginator("list_policies").paginate(Scope="Local", PaginationConfig={"PageSize": 1000})
+    return {policy["PolicyName"].lower(): policy for policy in pages.search("Policies[]")}
+
+
+def find_policy(iam: Any, listed: dict[str, Any] | None) -> Policy | None:
+    """A released policy has no tags. Its name, its path and the secret in its document must agree."""
+    if listed is None:
+        return None
+    named = {"PolicyArn": listed["Arn"]}
+    version = iam.get_policy_version(**named, VersionId=listed["DefaultVersionId"])["PolicyVersion"]
+    found = _SECRET.search(json.dumps(version["Document"]))
+    region, secret, cluster, role = found.groups() if found else ("",) * 4
+    released = (policy_name(cluster, role), policy_path("/", cluster))
+    is_released = (listed["PolicyName"], listed["Path"]) == released
+    resource = Resource(
+        "IAM policy",
+        listed["PolicyName"],
+        tags_from(iam.list_policy_tags(**named)["Tags"]),
+        lambda tags: iam.tag_policy(**named, Tags=tag_list(tags)),
+        "IAM's names are unique in an account, so choose another primacy_iam_prefix.",
+        implied_tags={CLUSTER: cluster, REGION: region} if is_released else {},
+    )
+    return Policy(resource, listed, version["Document"], secret)
+
+
+def find_parameter(ssm: Any, owner: Owner, secret: str, policy: Policy | None) -> Resource | None:
+    """A released parameter has no tags, but its role's policy named it before it was created."""
+    named = {"ResourceType": "Parameter", "ResourceId": f"/{secret}"}
+    found = unless(lambda: ssm.list_tags_for_resource(**named), "InvalidResourceId")
+    if found is None:
+        return None
+    is_named = policy and policy.names_a_parameter and is_ours(policy.resource, owner)
+    return Resource(
+        "parameter",
+        f"/{secret}",
+        tags_from(found["TagList"]),
+        lambda tags: ssm.add_tags_to_resource(**named, Tags=tag_list(tags)),
+        "remove the role from primacy_secrets_parameters, or choose another primacy_cluster.",
+        implied_tags={CLUSTER: owner.cluster} if is_named else {},
+    )

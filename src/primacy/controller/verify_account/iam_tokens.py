@@ -1,0 +1,167 @@
+"""Tests of a real token of STS: a temporary IAM role asks for one, and the nodes' verifier checks it."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import time
+from collections.abc import Callable
+from typing import Any
+
+import jwt
+from botocore.exceptions import ClientError
+
+from primacy.common.ownership import Tags, tag_list, tags_from
+from primacy.controller.iam_issuers import ENABLE, own_issuer
+from primacy.controller.verify_account import names
+from primacy.controller.verify_account.behaviours import result
+from primacy.controller.verify_account.stage import wait
+from primacy.node.iam_login import MAX_AGE_S, audience, keys, tokens
+from primacy.node.iam_login.settings import Settings
+
+NAME = names.ROLE
+CLUSTER, ROLE = "verify_account", "probe"  # no cluster's name has an underscore
+AUDIENCE = audience(CLUSTER, ROLE)
+PROPAGATED_WITHIN_S = 60.0
+# The statement of docs/how-to/iam-logins.md.
+MAY_ASK = {
+    "Effect": "Allow",
+    "Action": "sts:GetWebIdentityToken",
+    "Resource": "*",
+    "Condition": {
+        "ForAllValues:StringEquals": {"sts:IdentityTokenAudience": AUDIENCE},
+        "NumericLessThanEquals": {"sts:DurationSeconds": str(MAX_AGE_S)},
+    },
+}
+
+
+def look(
+    session: Any, custom_tags: Tags | None = None, iam_path: str = "/", boundary: str = ""
+) -> list[dict[str, object]]:
+    """Run the tests. If the account or the caller cannot, return one result whose `as_assumed` is None."""
+    iam = session.client("iam")
+    try:
+        if not (issuer := own_issuer(iam)):
+            return _not_tried(f"outbound identity federation is disabled; {ENABLE.rstrip('.')}")
+        if not _clear(iam):
+            return _not_tried(f"the IAM role {NAME} exists, and lacks the tag {names.TAG}={names.VALUE}")
+        governed = {
+            "Path": names.role_path(iam_path),
+            "Tags": tag_list({**(custom_tags or {}), names.TAG: names.VALUE}),
+        }
+        governed |= {"PermissionsBoundary": boundary} if boundary else {}
+        try:
+            arn = _create_role(iam, session.client("sts").get_caller_identity()["Arn"], governed)
+            return _try_tokens(_assume(session, arn), issuer, arn, boundary)
+        finally:
+            _clear(iam)
+    except ClientError as error:
+        if not _is_denied(error):
+            raise
+        return _not_tried(str(error))
+
+
+def _try_tokens(sts: Any, issuer: str, arn: str, boundary: str) -> list[dict[str, object]]:
+    def ask(*audiences: str) -> str:
+        issued = sts.get_web_identity_token(
+            Audience=audiences, SigningAlgorithm="ES384", DurationSeconds=MAX_AGE_S
+        )
+        return str(issued["WebIdentityToken"])
+
+    accepted, means = "the verifier accepts a token of STS", "IAM logins do not work: use passwords"
+    try:
+        token = _once_allowed(lambda: ask(AUDIENCE))
+    except ClientError as error:
+        if boundary and _is_denied(error):
+            return _not_tried(f"the permissions boundary {boundary} may not allow sts:GetWebIdentityToken")
+        return [result(accepted, False, f"STS issued none: {error}", means)]
+    refusal = _refusal(token, issuer, arn)
+    claims = jwt.decode(token, options={"verify_signature": False})
+    found = f"{refusal or 'accepted'}; {len(token)} bytes, sub {claims.get('sub')}"
+    other = audience(CLUSTER, "other")
+    issued = [asked for asked in ((other,), (AUDIENCE, other)) if _is_allowed(ask, *asked)]
+    return [
+        result(accepted, not refusal, found, means),
+        result(
+            "a condition on the audience keeps a principal from other roles' tokens",
+            not issued,
+            f"STS issued a token for {' and '.join(issued[0])}" if issued else "AccessDenied",
+            "only the principals in postgresql_iam_logins restrict a role, not your IAM policies",
+        ),
+    ]
+
+
+def _refusal(token: str, issuer: str, arn: str) -> str:
+    settings = Settings(CLUSTER, {issuer: arn.split(":")[4]}, {ROLE: [arn]})
+    try:
+        known = keys.parse(keys.download(issuer, os.environ.get("AWS_ENDPOINT_URL", "")))
+        tokens.verify(token.encode(), ROLE, settings, lambda _issuer, name: known.get(name), time.time())
+    except (keys.KeysUnavailable, tokens.Refused) as error:
+        return str(error)
+    return ""
+
+
+def _create_role(iam: Any, caller: str, governed: dict[str, Any]) -> str:
+    _, partition, _, _, account, _ = caller.split(":", 5)
+    root = f"arn:{partition}:iam::{account}:root"
+    trust = _policy({"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": root}})
+    role = iam.create_role(RoleName=NAME, AssumeRolePolicyDocument=trust, **governed)["Role"]
+    iam.put_role_policy(RoleName=NAME, PolicyName=NAME, PolicyDocument=_policy(MAY_ASK))
+    return str(role["Arn"])
+
+
+def _assume(session: Any, arn: str) -> Any:
+    sts = session.client("sts")
+    issued = _once_allowed(lambda: sts.assume_role(RoleArn=arn, RoleSessionName=NAME))["Credentials"]
+    return session.client(
+        "sts",
+        aws_access_key_id=issued["AccessKeyId"],
+        aws_secret_access_key=issued["SecretAccessKey"],
+        aws_session_token=issued["SessionToken"],
+    )
+
+
+def _clear(iam: Any) -> bool:
+    """Delete the test's role. False if a role of that name is somebody else's."""
+    try:
+        tags = tags_from(iam.get_role(RoleName=NAME)["Role"].get("Tags"))
+    except iam.exceptions.NoSuchEntityException:
+        return True
+    if tags.get(names.TAG) != names.VALUE:
+        return False
+    with contextlib.suppress(iam.exceptions.NoSuchEntityException):
+        iam.delete_role_policy(RoleName=NAME, PolicyName=NAME)
+    with contextlib.suppress(iam.exceptions.NoSuchEntityException):
+        iam.delete_role(RoleName=NAME)
+    return True
+
+
+def _once_allowed(call: Callable[[], Any]) -> Any:
+    """Repeat a denied call, because a new role or policy takes seconds to apply."""
+    found: list[Any] = []
+    with contextlib.suppress(TimeoutError):
+        wait("IAM", lambda: _is_allowed(lambda: found.append(call())), within_s=PROPAGATED_WITHIN_S)
+    return found[0] if found else call()
+
+
+def _is_allowed(call: Callable[..., object], *arguments: str) -> bool:
+    try:
+        call(*arguments)
+    except ClientError as error:
+        if not _is_denied(error):
+            raise
+        return False
+    return True
+
+
+def _is_denied(error: ClientError) -> bool:
+    return error.response["Error"]["Code"] == "AccessDenied"
+
+
+def _policy(statement: object) -> str:
+    return json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+
+
+def _not_tried(why: str) -> list[dict[str, object]]:
+    return [result("tokens for IAM logins", None, why, "")]
