@@ -13,15 +13,15 @@ from primacy.cli.bundle import bundle
 from primacy.cli.completion import completion
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import ctl, psql
+from primacy.cli.drill.command import drill
 from primacy.cli.history import history
 from primacy.cli.iam_policy import iam_policy
 from primacy.cli.logs import logs
+from primacy.cli.migrate.command import migrate
+from primacy.cli.page.command import page
 from primacy.cli.prometheus import prometheus
 from primacy.cli.rotate import rotate
 from primacy.cli.token import token
-from primacy.drill.command import drill
-from primacy.migrate.command import migrate
-from primacy.page.command import page
 
 
 def _use_vault_password(_context: click.Context, _option: click.Parameter, file: str | None) -> None:

@@ -14,8 +14,8 @@ import yaml
 from failover_agent.adapters.postgres.access import session
 from failover_agent.errors import LedgerFailed, RestoreFailed
 from primacy.cli.bundle import collect
+from primacy.cli.migrate import generations
 from primacy.hosts import plain_server
-from primacy.migrate import generations
 from primacy.node.backup.markers import READ, RestoreMarkers
 from primacy.node.backup.restore import in_place
 from primacy.node.backup.restore.new_cluster import NewCluster, Request

@@ -11,9 +11,9 @@ import pytest
 from click.testing import CliRunner
 from playwright.sync_api import Browser, Page, expect
 
-from primacy.page.command import page as command
-from primacy.page.feed import Feed
-from primacy.page.server import serving
+from primacy.cli.page.command import page as command
+from primacy.cli.page.feed import Feed
+from primacy.cli.page.server import serving
 from tests.support import pair_status
 from tests.support.browser import chromium, opened
 

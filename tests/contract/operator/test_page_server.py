@@ -10,9 +10,9 @@ import pytest
 import urllib3
 from click.testing import CliRunner
 
-from primacy.page.command import page as command
-from primacy.page.feed import Feed, View
-from primacy.page.server import serving
+from primacy.cli.page.command import page as command
+from primacy.cli.page.feed import Feed, View
+from primacy.cli.page.server import serving
 from rehearsal.waiting import wait_for
 
 from .page_nodes import Nodes

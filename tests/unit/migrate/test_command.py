@@ -11,7 +11,7 @@ from primacy.cli.connection import Cluster, Result
 from primacy.cli.errors import Interrupted, Unreachable
 from primacy.cli.inventory import Host, Inventory
 from primacy.cli.main import main
-from primacy.migrate import generations, remote, report, steps
+from primacy.cli.migrate import generations, remote, report, steps
 
 FROM = ("--from", "postgresql://mover:secret@db.example.com")
 NONE = {"ok": True, "phase": "none"}

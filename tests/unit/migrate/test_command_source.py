@@ -6,7 +6,7 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 from primacy.cli.errors import Failure
-from primacy.migrate import source
+from primacy.cli.migrate import source
 
 URI = "postgresql://mover@db.example.com"
 PEM = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"

@@ -19,7 +19,7 @@ from tests.unit.ec2_lab.api_lab import IMAGE, fresh_lab
 from tests.unit.roles.region import ROOT, Region
 
 from primacy.cli import inventory as inventories
-from primacy.migrate.playbooks import INVENTORY_PLUGINS
+from primacy.cli.migrate.playbooks import INVENTORY_PLUGINS
 
 pytestmark = pytest.mark.playbook
 

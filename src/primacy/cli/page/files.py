@@ -48,7 +48,7 @@ def snapshot(data: Mapping[str, object]) -> str:
 
 
 def _read(name: str) -> str:
-    return (resources.files("primacy.page") / "static" / name).read_text(encoding="utf-8")
+    return (resources.files("primacy.cli.page") / "static" / name).read_text(encoding="utf-8")
 
 
 def _hash(text: str) -> str:

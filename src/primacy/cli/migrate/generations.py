@@ -19,9 +19,9 @@ from typing import Any
 from primacy.cli.choose import choose
 from primacy.cli.connection import Cluster, Host
 from primacy.cli.errors import Failure
+from primacy.cli.migrate.playbooks import Say, play
 from primacy.common import session_options
 from primacy.controller import protection
-from primacy.migrate.playbooks import Say, play
 
 ROLE = "primacy_migration"
 CURRENT, NEXT, RETIRED = "db", "db_next", "db_retired"

@@ -54,8 +54,8 @@ def _has_a_display() -> bool:
 def _serve(cluster: Cluster, port: int, browse: bool) -> None:
     import webbrowser
 
-    from primacy.page.feed import Feed
-    from primacy.page.server import ADDRESS, serving
+    from primacy.cli.page.feed import Feed
+    from primacy.cli.page.server import ADDRESS, serving
 
     with contextlib.suppress(KeyboardInterrupt), contextlib.ExitStack() as stack:
         feed = Feed(cluster)
@@ -73,9 +73,9 @@ def _serve(cluster: Cluster, port: int, browse: bool) -> None:
 
 
 def _save(cluster: Cluster, file: Path) -> None:
+    from primacy.cli.page.feed import GROUPINGS, Feed, View
+    from primacy.cli.page.files import snapshot
     from primacy.common.files import write_durably
-    from primacy.page.feed import GROUPINGS, Feed, View
-    from primacy.page.files import snapshot
 
     hint = "Name a file in a directory that you can write to."
     if not file.parent.is_dir():

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
-from primacy.migrate import generations, report
-from primacy.migrate.remote import CHECK_S, Json, Refused, Say, Target
+from primacy.cli.migrate import generations, report
+from primacy.cli.migrate.remote import CHECK_S, Json, Refused, Say, Target
 
 PROBLEM_S = 90.0  # a failover on either side passes sooner
 LOOK_S = 2.0

@@ -14,9 +14,9 @@ import click
 
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
+from primacy.cli.migrate import generations, report, source, steps
+from primacy.cli.migrate.remote import LATER, Json, Refused
 from primacy.cli.text import printable
-from primacy.migrate import generations, report, source, steps
-from primacy.migrate.remote import LATER, Json, Refused
 
 Outcome = tuple[Json, Iterable[str]]  # for --json, and for people
 Body = Callable[..., Outcome]

@@ -14,9 +14,9 @@ from typing import Any
 import click
 
 from primacy.cli.connection import Cluster
+from primacy.cli.drill import remote
 from primacy.cli.errors import Failure
 from primacy.cli.text import printable
-from primacy.drill import remote
 
 # As in primacy.node.drill.plan, which is too slow to import for --help and completion.
 KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent", "region")

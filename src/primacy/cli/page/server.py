@@ -13,8 +13,8 @@ from urllib.parse import parse_qsl
 
 from cheroot import wsgi
 
-from primacy.page import files
-from primacy.page.feed import Feed, View
+from primacy.cli.page import files
+from primacy.cli.page.feed import Feed, View
 
 ADDRESS = "127.0.0.1"
 # Any port, so that `ssh -L` works. Another name means that a web site has pointed its own at the loopback.
