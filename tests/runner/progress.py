@@ -20,7 +20,7 @@ TYPICAL_S = {
     "molecule": (0, 75),
     "tests/contract": (25, 35),
     "tests/lab": (40, 330),
-    "tests/lab/major_upgrade": (0, 900),
+    "tests/lab/upgrade": (0, 900),
     "tests/lab/migrate": (0, 1100),
     "tests/lab/provisioning/test_build.py": (540, 540),
     "tests/lab/region": (0, 800),

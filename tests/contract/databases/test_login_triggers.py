@@ -10,7 +10,7 @@ import pytest
 from failover_agent.adapters.postgres.access import session
 from primacy.hosts.update import services as update_services
 from primacy.node.backup import markers, runner
-from tests.contract.major_upgrade.linked_nodes import create, node
+from tests.contract.upgrade.linked_nodes import create, node
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

@@ -14,8 +14,8 @@ from failover_agent.adapters.postgres.rebuild.initdb_and_clone import REWIND_FUN
 from primacy.node.verify.comparison import Progress
 from primacy.node.verify.report import Report
 from primacy.node.verify.run import Request, verify
-from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node
 from tests.contract.replication.test_tablespaces import folder
+from tests.contract.upgrade.linked_nodes import Node, clone, create, node
 
 VERSION = int(os.environ.get("VERIFY_POSTGRES", "15"))
 PAGE = 8192

@@ -16,8 +16,8 @@ from failover_agent.errors import VerifyRefused
 from failover_agent.ports import VERIFY_DUE
 from primacy.node.verify.__main__ import after_rewind
 from primacy.node.verify.run import Request, verify
-from tests.contract.major_upgrade import test_old_tablespaces as upgraded
-from tests.contract.major_upgrade.linked_nodes import node
+from tests.contract.upgrade import test_old_tablespaces as upgraded
+from tests.contract.upgrade.linked_nodes import node
 from tests.contract.verify.servers import PAGE, Servers, found, let_rewinder_read, servers, states
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]

@@ -15,7 +15,7 @@ import psycopg
 import pytest
 
 from primacy.common import programs
-from tests.contract.major_upgrade.linked_nodes import Node
+from tests.contract.upgrade.linked_nodes import Node
 from tests.contract.verify.servers import VERSION, Servers, found, servers
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]

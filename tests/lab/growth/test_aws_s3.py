@@ -18,7 +18,7 @@ from rehearsal.errors import BuildFailed
 from rehearsal.waiting import wait_for
 from tests.lab import clusters
 from tests.lab.labs import copy_of
-from tests.lab.major_upgrade.playbook import NEW, UPGRADE, Controller, everywhere, versions
+from tests.lab.upgrade.playbook import NEW, UPGRADE, Controller, everywhere, versions
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 

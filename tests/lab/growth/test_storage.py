@@ -27,7 +27,7 @@ from rehearsal.waiting import wait_for
 from tests.lab import clusters
 from tests.lab.judgement import assert_safe
 from tests.lab.labs import LAB, copy_of, written_to
-from tests.lab.monitoring.troubles import ask
+from tests.lab.monitor.troubles import ask
 from tests.support.capabilities import GROWS_MOUNTED
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]

@@ -8,8 +8,8 @@ from primacy.cli.drill.remote import PROGRAM
 from rehearsal.pair import SETTLE_S, holder, name_of
 from rehearsal.waiting import wait_for
 from tests.lab.backups import backups
-from tests.lab.monitoring.dashboards import ONLY_IN_A_PAIR
-from tests.lab.monitoring.scrape import metrics
+from tests.lab.monitor.dashboards import ONLY_IN_A_PAIR
+from tests.lab.monitor.scrape import metrics
 from tests.lab.operator.command import primacy
 
 from .promises import NODES

@@ -14,7 +14,7 @@ from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
 from tests.lab.failover.test_takeover import DIVERGE
 from tests.lab.judgement import assert_safe
-from tests.lab.monitoring.troubles import ask
+from tests.lab.monitor.troubles import ask
 
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 

@@ -16,9 +16,9 @@ from tests.lab import clusters
 from tests.lab.backups import archive_all_wal
 from tests.lab.judgement import assert_all_there, assert_one_writer, assert_safe
 from tests.lab.labs import copy_of, written_to
-from tests.lab.major_upgrade.playbook import UPGRADE, Controller, everywhere, versions
-from tests.lab.major_upgrade.restores import SOURCE, restore_into_new_cluster, tear_down, wait_for_backup_of
 from tests.lab.restore.test_in_place import restore, target_time
+from tests.lab.upgrade.playbook import UPGRADE, Controller, everywhere, versions
+from tests.lab.upgrade.restores import SOURCE, restore_into_new_cluster, tear_down, wait_for_backup_of
 
 from . import contents
 from .contents import SHOP, amcheck, ask

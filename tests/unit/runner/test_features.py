@@ -63,7 +63,7 @@ def test_every_pattern_of_a_feature_finds_tests(feature):
 
 def test_full_runs_every_test_file_once_and_whole_except_the_long_ones():
     jobs = plans.of_files(plans.everything())
-    long = set(files_in(["tests/long"])) - set(files_in(["tests/long/upgrade"]))
+    long = set(files_in(["tests/long"])) - set(files_in(["tests/long/agent_upgrade"]))
     expected = {*files_in(["tests"]), *plans.LINTERS, *(f"molecule/{name}" for name in SCENARIOS)} - long
 
     assert sorted(files_run_by(jobs)) == sorted(expected)

@@ -25,9 +25,9 @@ from failover_agent.adapters.postgres.server import settings
 from failover_agent.adapters.postgres.upgrade import discard, prepare
 from failover_agent.errors import UpgradeFailed
 from primacy.hosts import switch_version
-from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node, stop_both
-from tests.contract.major_upgrade.test_linking import ROWS, quiet, switch_both
 from tests.contract.replication.test_tablespaces import Died, contents, die, folder
+from tests.contract.upgrade.linked_nodes import Node, clone, create, node, stop_both
+from tests.contract.upgrade.test_linking import ROWS, quiet, switch_both
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

@@ -21,7 +21,7 @@ from primacy.node.backup.runner import BackupRunner, Permission
 from primacy.node.backup.window import Window
 from primacy.node.ctl.backup import backup as backup_command
 from tests.contract.archived_server import CLUSTER, as_postgres
-from tests.contract.major_upgrade.archived_upgrade import Upgrade, upgrade_of_archived_server
+from tests.contract.upgrade.archived_upgrade import Upgrade, upgrade_of_archived_server
 
 pytestmark = pytest.mark.slow
 FOREVER_US = 1 << 62

@@ -11,9 +11,9 @@ import pytest
 
 from primacy.node.upgrade import indexes, probes, suspects, target
 from primacy.node.upgrade.finish import Finish
-from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node
-from tests.contract.major_upgrade.test_checks import Report, check, objects, refusals, target_of, value
-from tests.contract.major_upgrade.test_finish import upgrade
+from tests.contract.upgrade.linked_nodes import Node, clone, create, node
+from tests.contract.upgrade.test_checks import Report, check, objects, refusals, target_of, value
+from tests.contract.upgrade.test_finish import upgrade
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

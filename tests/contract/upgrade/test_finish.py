@@ -18,8 +18,8 @@ from failover_agent.adapters.postgres.upgrade import prepare
 from failover_agent.errors import BackupElsewhere, BackupFailed
 from primacy.node.upgrade import extensions, target
 from primacy.node.upgrade.finish import Finish
-from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node
-from tests.contract.major_upgrade.test_checks import check, refusals, target_of, value
+from tests.contract.upgrade.linked_nodes import Node, clone, create, node
+from tests.contract.upgrade.test_checks import check, refusals, target_of, value
 from tests.unit.test_config import GOOD
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]

@@ -12,8 +12,8 @@ import pytest
 
 from primacy.node.upgrade import afterwards
 from primacy.node.upgrade.finish import Finish
-from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node
-from tests.contract.major_upgrade.test_checks import (
+from tests.contract.upgrade.linked_nodes import Node, clone, create, node
+from tests.contract.upgrade.test_checks import (
     SUBSCRIBE,
     Report,
     check,

@@ -22,7 +22,7 @@ from primacy.node.upgrade.check import Check, expected_downtime_s
 from primacy.node.upgrade.rehearsal import Rehearsal
 from primacy.node.upgrade.scratch import Scratch
 from primacy.node.upgrade.target import Target
-from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node
+from tests.contract.upgrade.linked_nodes import Node, clone, create, node
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

@@ -19,9 +19,9 @@ from playwright.sync_api import Page, expect
 from primacy.node.monitor.alerts.table import ALERTS
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
-from tests.lab.monitoring import troubles
-from tests.lab.monitoring.scrape import metrics
-from tests.lab.monitoring.troubles import Expected, ask
+from tests.lab.monitor import troubles
+from tests.lab.monitor.scrape import metrics
+from tests.lab.monitor.troubles import Expected, ask
 from tests.lab.operator.command import environment, primacy, start
 from tests.support.browser import chromium, opened, screenshot
 

@@ -25,7 +25,7 @@ from rehearsal.aws import client
 from rehearsal.cluster import Cluster
 from rehearsal.waiting import wait_for
 from tests.lab.conftest import SPEC
-from tests.lab.monitoring import dashboards
+from tests.lab.monitor import dashboards
 
 pytestmark = [pytest.mark.lab, pytest.mark.changes_cluster]
 

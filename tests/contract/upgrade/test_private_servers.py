@@ -14,7 +14,7 @@ from failover_agent.adapters.postgres.upgrade import prepare
 from failover_agent.adapters.postgres.upgrade.tools import PORT
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace
 from failover_agent.errors import UpgradeFailed
-from tests.contract.major_upgrade.linked_nodes import Node, create, node
+from tests.contract.upgrade.linked_nodes import Node, create, node
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

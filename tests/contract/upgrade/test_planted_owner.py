@@ -9,9 +9,9 @@ import pytest
 from primacy.node.upgrade.finish import Finish
 from primacy.node.verify import indexes
 from tests.contract.databases.owned_server import OBJECTS, SETTINGS
-from tests.contract.major_upgrade.linked_nodes import create, node
-from tests.contract.major_upgrade.test_checks import check, refusals, target_of
-from tests.contract.major_upgrade.test_finish import upgrade
+from tests.contract.upgrade.linked_nodes import create, node
+from tests.contract.upgrade.test_checks import check, refusals, target_of
+from tests.contract.upgrade.test_finish import upgrade
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

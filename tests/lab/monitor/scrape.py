@@ -3,7 +3,7 @@
 from prometheus_client.parser import text_string_to_metric_families
 
 from rehearsal.cluster import Cluster
-from tests.lab.monitoring import troubles
+from tests.lab.monitor import troubles
 
 
 def metrics(cluster: Cluster, node: str) -> dict[tuple[str, ...], float]:

@@ -15,7 +15,7 @@ from primacy.node.backup.__main__ import take_turn
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.runner import BackupRunner, Permission
 from tests.contract.archived_server import CLUSTER, as_postgres
-from tests.contract.major_upgrade.archived_upgrade import upgrade_of_archived_server
+from tests.contract.upgrade.archived_upgrade import upgrade_of_archived_server
 
 pytestmark = pytest.mark.slow
 KEPT = ("old", "new", "repo")

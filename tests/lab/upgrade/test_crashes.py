@@ -21,7 +21,7 @@ from rehearsal.scenarios.steps import TestRun, give_power_back
 from rehearsal.waiting import wait_for
 from tests.lab import labs
 from tests.lab.judgement import assert_all_there, assert_one_writer
-from tests.lab.major_upgrade.playbook import NEW, OLD, SPEC, forget_column_versions
+from tests.lab.upgrade.playbook import NEW, OLD, SPEC, forget_column_versions
 from tests.runner.features import LOGS
 
 pytestmark = pytest.mark.lab

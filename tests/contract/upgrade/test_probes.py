@@ -7,7 +7,7 @@ import os
 import pytest
 
 from primacy.node.upgrade import probes, suspects
-from tests.contract.major_upgrade.linked_nodes import create, node
+from tests.contract.upgrade.linked_nodes import create, node
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

@@ -9,9 +9,9 @@ import os
 
 import pytest
 
-from tests.contract.major_upgrade.linked_nodes import create, node
-from tests.contract.major_upgrade.test_old_tablespaces import Host
 from tests.contract.replication.test_tablespaces import Died, die
+from tests.contract.upgrade.linked_nodes import create, node
+from tests.contract.upgrade.test_old_tablespaces import Host
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

@@ -17,7 +17,7 @@ from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.upgrade import bundle, discard, prepare
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace
 from failover_agent.errors import PostgresFailed, UpgradeFailed
-from tests.contract.major_upgrade.linked_nodes import Node, clone, create, node, stop_both
+from tests.contract.upgrade.linked_nodes import Node, clone, create, node, stop_both
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

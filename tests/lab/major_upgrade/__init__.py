@@ -1,1 +1,0 @@
-"""Major upgrades of PostgreSQL."""
