@@ -15,7 +15,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from failover_agent.adapters.linux.systemd import looks
+from primacy.common.wait import poll
 
 THERE_S = 60.0
 _CLONE_NEWNET = 0x40000000
@@ -75,7 +75,7 @@ def node_with_neighbours(prefix: str) -> Iterator[tuple[str, str, str]]:
 def until_there(address: str) -> None:
     """Until a connection is refused: on a machine that stands still a neighbour may not be found at once."""
     found: OSError = TimeoutError(address)
-    for _left in looks(THERE_S, 0.1):
+    for _ in poll(THERE_S, 0.1):
         try:
             socket.create_connection((address, 9), timeout=5).close()
         except ConnectionRefusedError:

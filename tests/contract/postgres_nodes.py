@@ -20,11 +20,11 @@ import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.gate_table import GatePlan, table_text
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan
 from failover_agent.core.model import Server
 from failover_agent.core.replication import lsn
 from failover_agent.errors import PostgresFailed
+from primacy.common.wait import poll
 from primacy.node.ctl.doctor.host import look_again
 from tests.support.certificates import Authority
 
@@ -97,7 +97,7 @@ class CgroupUnit:
                 start_new_session=True,
                 env={"PATH": os.environ["PATH"], "HOME": "/var/lib/postgresql"},
             )
-        for left in looks(min(timeout_s, READY_S)):
+        for left in poll(min(timeout_s, READY_S)):
             with contextlib.suppress(OSError, IndexError):
                 lines = pid_file.read_text().splitlines()
                 if int(lines[0]) in self.processes() and lines[7].strip() == "ready":
@@ -112,7 +112,7 @@ class CgroupUnit:
 
     def kill(self, timeout_s: float) -> None:
         (self._cgroup / "cgroup.kill").write_text("1")
-        for _left in looks(timeout_s):
+        for _ in poll(timeout_s):
             if not self.processes():
                 return
         raise PostgresFailed(f"{self.processes()} survive SIGKILL", hint="They hang in the kernel.")
@@ -248,7 +248,7 @@ def look(node: Node) -> Server:
 
 
 def until(fact: Callable[[], bool], limit_s: float = SOON_S) -> None:
-    assert any(fact() for _left in looks(limit_s, 0.05)), "did not come true in time"
+    assert any(fact() for _ in poll(limit_s, 0.05)), "did not come true in time"
 
 
 def all_received(standby: Node, primary: Node) -> int:
@@ -267,7 +267,7 @@ def all_received(standby: Node, primary: Node) -> int:
 
 def taken(order: Callable[[], T]) -> T:
     """What comes of an order that gives up after seconds, repeated as the agent does."""
-    for left in looks(SOON_S, 0.1):
+    for left in poll(SOON_S, 0.1):
         try:
             return order()
         except PostgresFailed as refused:

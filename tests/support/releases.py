@@ -12,7 +12,8 @@ CHANGED_VERSION = "0.1.999"
 
 def another_release(place: Path) -> Path:
     """This repository's agent under another version."""
-    shutil.copytree(ROOT / "src/failover_agent", place / "src/failover_agent")
+    for package in ("src/failover_agent", "src/primacy"):
+        shutil.copytree(ROOT / package, place / package)
     for name in ("pyproject.toml", "README.md", "LICENSE", "requirements-node.lock"):
         shutil.copy(ROOT / name, place / name)
     project = place / "pyproject.toml"

@@ -76,7 +76,7 @@ def test_every_command_that_people_are_told_to_type_exists(page: Path) -> None:
 
 def test_every_metric_to_alert_on_is_shown() -> None:
     shown = set(re.findall(r"^\| `(primacy_\w+)`", metrics.page(), re.MULTILINE))
-    settings = {one["name"] for one in json.loads((ROOT / "src/failover_agent/settings.json").read_text())}
+    settings = {one["name"] for one in json.loads((ROOT / "src/primacy/node/ctl/settings.json").read_text())}
 
     told = set(re.findall(r"primacy_\w+", (ROOT / "docs/how-to/monitoring.md").read_text()))
 

@@ -2,21 +2,21 @@
 pool_watch__folder: /usr/local/lib/primacy
 # Only the modules that the watch imports. They are copied because a pooler host may have no agent.
 pool_watch__sources:
-  - failover_agent/__init__.py
-  - failover_agent/adapters/__init__.py
-  - failover_agent/adapters/linux/__init__.py
-  - failover_agent/adapters/linux/certificates.py
-  - failover_agent/adapters/linux/netlink.py
-  - failover_agent/adapters/linux/sockets.py
-  - failover_agent/pool_watch/__init__.py
-  - failover_agent/pool_watch/__main__.py
-  - failover_agent/pool_watch/login.py
-  - failover_agent/pool_watch/pause.py
-  - failover_agent/pool_watch/pooler.py
-  - failover_agent/pool_watch/server.py
-  - failover_agent/pool_watch/silence.py
-  - failover_agent/pool_watch/waiting.py
-  - failover_agent/pool_watch/watch.py
+  - primacy/__init__.py
+  - primacy/hosts/__init__.py
+  - primacy/common/__init__.py
+  - primacy/common/certificates.py
+  - primacy/common/netlink.py
+  - primacy/common/sockets.py
+  - primacy/hosts/pool_watch/__init__.py
+  - primacy/hosts/pool_watch/__main__.py
+  - primacy/hosts/pool_watch/login.py
+  - primacy/hosts/pool_watch/pause.py
+  - primacy/hosts/pool_watch/pooler.py
+  - primacy/hosts/pool_watch/server.py
+  - primacy/hosts/pool_watch/silence.py
+  - primacy/hosts/pool_watch/waiting.py
+  - primacy/hosts/pool_watch/watch.py
 pool_watch__files: >-
   {%- set entries = [] -%}
   {%- for folder in pool_watch__sources | map('dirname') | unique | sort -%}

@@ -5,7 +5,7 @@ import sys
 import types
 
 sent = json.load(sys.stdin)
-for name in ("failover_agent", "primacy.node.monitor", "primacy.hosts"):
+for name in ("primacy", "primacy.common", "primacy.hosts.update"):
     sys.modules[name] = types.ModuleType(name)
 for name, source in zip(sent["modules"], sent["sources"], strict=True):
     package, _, short = name.rpartition(".")

@@ -1,4 +1,4 @@
-"""The base class of the agent's errors.
+"""The base class of all our errors.
 
 Every error has a message and a hint. A failed check also names the object, the value found and the value
 expected, for programs: `failoverctl status --json` and `failoverctl doctor --json` show these fields. Errors
@@ -33,6 +33,11 @@ class AgentError(Exception):
         message = f"{object}: {value}; expected {expected}"
         return cls(message, hint=hint, object=object, value=value, expected=expected)
 
+    @property
+    def name(self) -> str:
+        """The name under which `failoverctl explain` and the reference list this error."""
+        return type(self).__name__
+
     def __str__(self) -> str:
         return f"{self.args[0]}\nHINT: {self.hint}"
 
@@ -42,7 +47,7 @@ class AgentError(Exception):
     def fields(self) -> dict[str, str]:
         """Return the fields of the JSON output."""
         return {
-            "error": type(self).__name__,
+            "error": self.name,
             "object": self.object,
             "value": self.value,
             "expected": self.expected,
@@ -55,16 +60,33 @@ class AgentError(Exception):
 
         `why` and `hint` duplicate two fields: agents and commands of the previous release read only these.
         """
-        told = self.fields()
+        fields = self.fields()
         if not self.object:
-            told |= {"object": order, "value": told["message"], "expected": CARRIED_OUT}
-        return {"ok": False, "why": told["message"], "hint": self.hint, **told}
+            fields |= {"object": order, "value": fields["message"], "expected": CARRIED_OUT}
+        return {"ok": False, "why": fields["message"], "hint": self.hint, **fields}
+
+
+class Failure(AgentError):
+    """An error that needs no class, because no caller handles it apart from others.
+
+    Its name must be described in primacy/node/ctl/errors. As text it is `Name: message HINT: hint`.
+    """
+
+    def __init__(self, name: str, message: str, hint: str = "") -> None:
+        super().__init__(message, hint=hint)
+        self._name, self.message = name, message
+
+    @property
+    def name(self) -> str:
+        return self._name
+
+    def __str__(self) -> str:
+        return f"{self.name}: {self.message}" + (f" HINT: {self.hint}" if self.hint else "")
 
 
 def from_fields(fields: Mapping[str, str]) -> AgentError:
     """Rebuild an error from its fields. An unknown class (from another version) becomes `AgentError`."""
-    known: list[type[AgentError]] = [AgentError, *_below(AgentError)]
-    classes = {cls.__name__: cls for cls in known}
+    classes = {cls.__name__: cls for cls in every_error()}
     return classes.get(fields["error"], AgentError)(
         fields["message"],
         hint=fields["remedy"],
@@ -75,9 +97,8 @@ def from_fields(fields: Mapping[str, str]) -> AgentError:
 
 
 def every_error() -> tuple[type[AgentError], ...]:
-    """Return the error classes that operators can look up by name."""
-    package = __name__.rpartition(".")[0]
-    return tuple(cls for cls in _below(AgentError) if cls.__module__.startswith(package))
+    """Return the agent's error classes."""
+    return tuple(cls for cls in _below(AgentError) if cls.__module__.startswith("failover_agent.errors"))
 
 
 def _below(cls: type[AgentError]) -> Iterator[type[AgentError]]:

@@ -27,7 +27,7 @@ class Finished:
     def ok(self) -> bool:
         return self.status == 0
 
-    def last_words(self) -> str:
+    def error_line(self) -> str:
         """Return the output line that most likely explains a failure."""
         for text in (self.err, self.out):
             lines = [line.strip() for line in text.splitlines() if line.strip()]

@@ -9,7 +9,7 @@ import hashlib
 import hmac
 import secrets
 
-from failover_agent.errors import PostgresFailed
+from .errors import Failure
 
 _ITERATIONS = 4096  # PostgreSQL's own default
 _DATED = b"date"  # begins a salt that continues with a date
@@ -18,7 +18,9 @@ _DATED = b"date"  # begins a salt that continues with a date
 def scram_verifier(password: str, salt: bytes | None = None, iterations: int = _ITERATIONS) -> str:
     """Return the verifier of an ASCII password; others would need SASLprep."""
     if not password.isascii():
-        raise PostgresFailed("a secret has non-ASCII characters", hint="Regenerate it with the playbook.")
+        raise Failure(
+            "PostgresFailed", "a secret has non-ASCII characters.", "Regenerate it with the playbook."
+        )
     salt = salt if salt is not None else secrets.token_bytes(16)
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, iterations)
     stored = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()

@@ -1,7 +1,7 @@
 """Build the failover agent's wheel, cached by the content of its sources.
 
 Usage: build_wheel.py REPOSITORY CACHE_DIR. Prints JSON: release (a content hash), wheel and constraints
-(paths), and built (false if cached). The wheel contains only the agent's package. It is built with the
+(paths), and built (false if cached). The wheel contains only what nodes run. It is built with the
 controller's Python; pip fetches the build backend named in pyproject.toml.
 """
 
@@ -17,7 +17,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-PACKAGE = "failover_agent"
+PACKAGES = ("failover_agent", "primacy/common", "primacy/hosts", "primacy/node")
 CONSTRAINTS = "requirements-node.lock"
 METADATA = ("pyproject.toml", "README.md", "LICENSE")
 BUILD_TIMEOUT_S = 300
@@ -25,8 +25,9 @@ BUILD_TIMEOUT_S = 300
 
 def sources(repository: Path) -> list[Path]:
     """Return the build's input files, sorted and relative to the repository."""
-    package = repository / "src" / PACKAGE
-    inside = (p for p in package.rglob("*") if p.is_file() and "__pycache__" not in p.parts)
+    found = (path for package in PACKAGES for path in (repository / "src" / package).rglob("*"))
+    inside = [path for path in found if path.is_file() and "__pycache__" not in path.parts]
+    inside += repository.glob("src/primacy/__init__.py")
     return sorted(p.relative_to(repository) for p in (*inside, *(repository / name for name in METADATA)))
 
 

@@ -4,7 +4,8 @@ Usage: connect_endpoint create REGION CLUSTER VPC_ID SUBNET_ID…, the preferred
 Prints {"changed", "awaited"}: the IDs of the endpoints that EC2 is still working on.
        connect_endpoint state REGION ID. Prints the state and EC2's message; nothing for an unlisted endpoint.
 
-A VPC can have one endpoint, so an existing one is used as it is. primacy.controller.network decides when to delete it.
+A VPC can have one endpoint, so an existing one is used as it is. primacy.controller.network decides when to
+delete it.
 """
 
 from __future__ import annotations

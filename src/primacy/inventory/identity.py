@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from ..ownership.rule import CLUSTER, REGION, Owner, Standing
+from ..common.ownership import CLUSTER, REGION, Owner, Standing
 from . import Refused
 
 RECORD = "cluster.json"  # written by roles/cluster_secrets

@@ -119,8 +119,7 @@ def behind(what: str, place: Path, command: str, listener: Path | None = None) -
         "__init__.py",
         "adapters/__init__.py",
         "adapters/archive.py",
-        "cli/__init__.py",
-        "cli/archive.py",
+        "archive.py",
     ):
         copy = place / "program/failover_agent" / part
         copy.parent.mkdir(parents=True, exist_ok=True)

@@ -11,10 +11,10 @@ from collections.abc import Mapping
 import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.config import load
 from failover_agent.errors import AgentError
 from primacy.common.threads import Threads
+from primacy.common.wait import poll
 from primacy.node.ctl.doctor import checks
 from primacy.node.ctl.doctor.checks import examine, problems
 from tests.contract.failover.test_agents import API, MOTO_PORT, VIP, World, world
@@ -48,7 +48,7 @@ def ask(world: World, name: str) -> Mapping[str, AgentError]:
 
 def found_in_the_end(world: World, name: str, wanted: set[str]) -> Mapping[str, AgentError]:
     """One asking may meet what passes by itself: an agent that is late, a look that took too long."""
-    for _left in looks(SOON_S, 1.0):
+    for _ in poll(SOON_S, 1.0):
         if set(found := ask(world, name)) == wanted:
             return found
     raise AssertionError(f"{name} finds {sorted(found)}, not {sorted(wanted)}")

@@ -25,8 +25,8 @@ import pytest
 import yaml
 
 from failover_agent import killpoints
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.errors import AgentError
+from primacy.common.wait import poll
 from primacy.node.control_client import ControlClient, Refused
 from tests.contract.moto_server import REGION, TABLE, MotoServer, administrator
 from tests.contract.namespaces import entered, ip, node_with_neighbours
@@ -235,7 +235,7 @@ def test_bootstrap_power_loss_return_and_switchover(world: World) -> None:
 
 def handed_over(control: ControlClient, to: str) -> dict[str, Any]:
     """Ordered until it is taken: refused, and nothing changed, while the standby streams anew by its slot."""
-    for _left in looks(SOON_S, 1.0):
+    for _ in poll(SOON_S, 1.0):
         try:
             return control.order("switchover", to=to)
         except Refused as refused:

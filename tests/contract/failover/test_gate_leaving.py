@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from failover_agent.adapters.linux.systemd import looks
+from primacy.common.wait import poll
 from tests.contract.gate_net import (
     AT_ONCE_S,
     NODE,
@@ -44,7 +44,7 @@ def bind(vip: str) -> None:
     route = ("ip", "route", "get", vip)
     is_local = (
         subprocess.run(route, capture_output=True, text=True, check=False).stdout.startswith("local")
-        for _left in looks(SOON_S)
+        for _ in poll(SOON_S)
     )
     assert any(is_local), f"{vip} was added and is not local"
 

@@ -16,7 +16,6 @@ from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.peers import HttpPeers, client_context
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.core.lease.promises import Promise
 from failover_agent.core.lease.relay import RouteChange
 from failover_agent.core.model import (
@@ -37,6 +36,7 @@ from failover_agent.core.snapshot import HeldLease
 from failover_agent.journal import Journal
 from failover_agent.runtime.lease.relay import Relay, RelayedRoutes, RelayedStore
 from primacy.common.threads import Threads
+from primacy.common.wait import poll
 from tests.contract.moto_server import TABLE, MotoServer, administrator, client, dynamodb_client
 from tests.support.certificates import Authority
 from tests.support.seals import SealsNothing
@@ -143,7 +143,7 @@ def way(server: MotoServer, tmp_path: Path) -> Iterator[Way]:
             stack.callback(peers.stop)
             peers_of[name] = peers
         mine = HeldLease(ITEM, clock.now() + 600, was_primary=True)
-        assert any(not isinstance(peers_of["db1"].reports()["db2"], Unknown) for _ in looks(20, 0.1))
+        assert any(not isinstance(peers_of["db1"].reports()["db2"], Unknown) for _ in poll(20, 0.1))
         yield Way(
             RelayedStore(cut, peers_of["db1"], Threads(), journal),
             RelayedRoutes(cut_routes, peers_of["db1"], clock, lambda: mine, journal),

@@ -16,12 +16,12 @@ import psycopg
 import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres import LocalPostgres
 from failover_agent.adapters.postgres.server import shutdown
 from failover_agent.adapters.postgres.server.shutdown import DRAIN_S, IMMEDIATE_S
 from failover_agent.core.model import ServerState
 from failover_agent.core.replication.quorum import NOBODY, waits
+from primacy.common.wait import poll
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, taken, two_nodes, until
 
@@ -77,7 +77,7 @@ def stop_under_load(node: Node) -> float:
 def has_everything_of(standby: Node, primary: Node) -> bool:
     """Also what was on its way when the primary ended."""
     end = primary.postgres.wal_end()
-    return any(end == look(standby).received_lsn for _left in looks(LITTLE_S, 0.1))
+    return any(end == look(standby).received_lsn for _ in poll(LITTLE_S, 0.1))
 
 
 def assert_down_with_everything_at(standby: Node, primary: Node) -> None:

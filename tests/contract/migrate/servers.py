@@ -17,7 +17,7 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 
 from failover_agent import killpoints
-from failover_agent.adapters.linux.systemd import looks
+from primacy.common.wait import poll
 from primacy.node.migrate import commands
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.service import Service
@@ -45,7 +45,7 @@ LEDGER = "CREATE TABLE ledger (id bigserial PRIMARY KEY, side text); CREATE INDE
 
 
 def until(condition, what="the condition"):
-    for _ in looks(PATIENCE_S, 0.05):
+    for _ in poll(PATIENCE_S, 0.05):
         if found := condition():
             return found
     raise AssertionError(f"{what} did not come true")

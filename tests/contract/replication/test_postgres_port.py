@@ -15,11 +15,11 @@ from pathlib import Path
 import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.core.failover.promotion import TimelineStart
 from failover_agent.core.model import Server, ServerState
 from failover_agent.errors import LeaseMovedOn
 from failover_agent.ports import Clock, Postgres
+from primacy.common.wait import poll
 from primacy.node.ctl.doctor.host import look_again
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import two_nodes
@@ -42,7 +42,7 @@ class Pair:
     pass_time: Callable[[], object]
 
     def until(self, fact: Callable[[], bool]) -> None:
-        for _left in looks(SOON_S, 0.05):
+        for _ in poll(SOON_S, 0.05):
             if fact():
                 return
             self.pass_time()

@@ -14,7 +14,6 @@ import psycopg
 import pytest
 
 from failover_agent.adapters.linux.clock import SystemClock
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres import LocalPostgres, PostgresPlan
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.adapters.postgres.server.observe import ServerObserver
@@ -22,6 +21,7 @@ from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Unknown
 from failover_agent.core.replication.quorum import NOBODY, CommitQuorum, SyncSeen, waits
 from failover_agent.errors import PostgresFailed
+from primacy.common.wait import poll
 from primacy.node.ctl.doctor.unprotected_commits import outside
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import USER, Node, look, taken, two_nodes, until
@@ -53,7 +53,7 @@ def pair() -> Iterator[tuple[Node, Node]]:
 
 def seen(node: Node) -> SyncSeen:
     """Looked at again where a busy machine did not answer."""
-    for _left in looks(SOON_S, 0.1):
+    for _ in poll(SOON_S, 0.1):
         if isinstance(answer := node.postgres.sync(), SyncSeen):
             return answer
     pytest.fail(str(answer))

@@ -20,12 +20,12 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 
 from failover_agent import killpoints
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres import PostgresPlan
 from failover_agent.adapters.postgres.upgrade import LocalUpgrade
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace
 from failover_agent.ports import Prepared
 from primacy.common import programs, session_options
+from primacy.common.wait import poll
 from tests.support.postgres_plan import PLAN
 from tests.support.postgres_versions import bin_dir, has_column_versions
 
@@ -140,7 +140,7 @@ class Node:
         self.wait_for(f"pg_last_wal_replay_lsn() >= '{end}' AND EXISTS (TABLE pg_stat_wal_receiver)")
 
     def wait_for(self, condition: str) -> None:
-        assert any(self.sql(f"SELECT {condition}") == "t" for _ in looks(60, 0.05)), condition
+        assert any(self.sql(f"SELECT {condition}") == "t" for _ in poll(60, 0.05)), condition
 
     def control(self, label: str) -> str:
         found = re.search(rf"{label}: +(.*)", self.run("pg_controldata", str(self.plan.data_dir)))

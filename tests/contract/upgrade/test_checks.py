@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from failover_agent.adapters.linux.systemd import looks
+from primacy.common.wait import poll
 from primacy.node.backup import settings as backup_settings
 from primacy.node.upgrade import catalogs, target
 from primacy.node.upgrade.check import Check, expected_downtime_s
@@ -292,7 +292,7 @@ def test_rarer_states_of_the_catalogs_are_refused(primary: Node) -> None:
         ALTER SYSTEM SET wal_keep_size = 0;
         SELECT pg_reload_conf();
     """)
-    for _ in looks(60):
+    for _ in poll(60):
         primary.sql("CREATE TABLE w (); DROP TABLE w; SELECT pg_switch_wal(); CHECKPOINT")
         if primary.sql("SELECT wal_status FROM pg_replication_slots") == "lost":
             break
@@ -308,11 +308,11 @@ def test_a_killed_check_leaves_no_server_and_the_next_one_passes(primary: Node) 
     child = multiprocessing.get_context("spawn").Process(target=check, args=(primary,))
     child.start()
     socket = pid_file.parents[1] / ".s.PGSQL.50432"
-    assert any(socket.exists() for _ in looks(300))
+    assert any(socket.exists() for _ in poll(300))
 
     child.kill()
 
-    assert any(not pid_file.exists() for _ in looks(60))
+    assert any(not pid_file.exists() for _ in poll(60))
     assert refusals(check(primary)) == []
 
 

@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.upgrade import bundle, discard, prepare
 from failover_agent.adapters.postgres.upgrade.workspace import Workspace
 from failover_agent.errors import PostgresFailed, UpgradeFailed
+from primacy.common.wait import poll
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node, stop_both
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
@@ -180,7 +180,7 @@ def test_undo_stops_the_server_that_a_killed_agent_left(primary: Node, server: s
     primary.ctl("stop")
     pid_file = (primary.plan if server == "old" else primary.prepared).data_dir / "postmaster.pid"
     agent = primary.call("upgrade", len)
-    assert any(pid_file.exists() for _ in looks(60, 0.002))
+    assert any(pid_file.exists() for _ in poll(60, 0.002))
     agent.kill()
     agent.wait()
 
@@ -203,7 +203,7 @@ def test_pg_upgrade_ends_when_progress_raises_or_another_thread_undoes(primary: 
     port.undo()
     with ThreadPoolExecutor() as pool:
         running = pool.submit(port.upgrade, quiet)
-        assert any((primary.plan.data_dir / "postmaster.pid").exists() for _ in looks(60, 0.002))
+        assert any((primary.plan.data_dir / "postmaster.pid").exists() for _ in poll(60, 0.002))
         port.undo()
         assert isinstance(running.exception(), UpgradeFailed)
 
@@ -229,7 +229,7 @@ def test_a_failure_names_its_cause_and_undo_removes_the_new_tablespaces(primary:
     primary.port.undo()
 
     assert [path.name[:5] for path in location.iterdir()] == ["PG_17"]
-    assert any(not list(Workspace(primary.plan).path.glob("trash/*")) for _ in looks(60, 0.5))
+    assert any(not list(Workspace(primary.plan).path.glob("trash/*")) for _ in poll(60, 0.5))
     assert_old_version_serves(primary)
 
 

@@ -1,4 +1,4 @@
-"""A new release of the agent on a running cluster. Upgrades from released versions: tests/long/agent_upgrade."""
+"""A new release of the agent on a running cluster. tests/long/agent_upgrade begins with released ones."""
 
 from __future__ import annotations
 

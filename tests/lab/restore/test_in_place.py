@@ -137,7 +137,7 @@ def test_a_named_backup_of_release_24e36fc_is_listed_and_restored(cluster: Clust
     packed = base64.b64encode(
         subprocess.run(source, cwd=ROOT, capture_output=True, check=True).stdout
     ).decode()
-    program = "from primacy.node.ctl.main import main; main()"
+    program = "from failover_agent.cli.ctl import main; main()"
     script = (
         f'mkdir /root/old && cd /root/old && printf %s "$@" | base64 -d | tar xz && {PYTHON} -c "{program}"'
     )

@@ -15,7 +15,7 @@ from tests.unit.adapters.http.test_listeners import FakeAgent
 
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
-from failover_agent.adapters.linux.systemd import looks
+from primacy.common.wait import poll
 
 NAME = "000000010000000000000002"
 SOON_S = 60.0
@@ -68,7 +68,7 @@ def run(program: str, listener: Path, command: str, cwd: Path) -> tuple[int, str
 
 
 def until_there(path: Path) -> None:
-    assert any(path.exists() for _left in looks(SOON_S, 0.02)), path
+    assert any(path.exists() for _ in poll(SOON_S, 0.02)), path
 
 
 def test_what_the_agent_allows_is_archived(referee: Referee, listener: Path, tmp_path: Path) -> None:
@@ -143,7 +143,7 @@ def test_who_ends_the_program_ends_the_command(listener: Path, tmp_path: Path) -
     process.communicate(timeout=SOON_S)
 
     assert process.returncode != 0
-    assert any(not Path(f"/proc/{child}/cmdline").exists() for _left in looks(SOON_S, 0.02))
+    assert any(not Path(f"/proc/{child}/cmdline").exists() for _ in poll(SOON_S, 0.02))
 
 
 def test_a_command_that_fails_fails_and_never_ends_postgresql(listener: Path, tmp_path: Path) -> None:

@@ -153,7 +153,7 @@ def promises_hold(world: World) -> None:
 
 
 def test_the_table_names_every_point_in_the_sources_and_no_other() -> None:
-    root = Path(failover_agent.__file__).parent
+    root = Path(failover_agent.__file__).parents[1]
     passed = [
         name
         for path in root.rglob("*.py")

@@ -15,10 +15,10 @@ from primacy.node.drill import attempts
 from rehearsal.errors import DeadEnd
 from rehearsal.lab import Lab
 
-# There is no package `failover_agent` on that host.
+# There is no package `primacy` on that host.
 _START = """\
 import sys, types
-for name in ("failover_agent", "primacy.node.drill", "primacy.node.drill.attempts"):
+for name in ("primacy", "primacy.node", "primacy.node.drill", "primacy.node.drill.attempts"):
     sys.modules[name] = types.ModuleType(name)
 exec({attempts!r}, vars(sys.modules["primacy.node.drill.attempts"]))
 exec({program!r})

@@ -61,7 +61,7 @@ class DummyAddresses:
             self._has_no_dummy = True
             return LOOPBACK
         if not done.ok and "File exists" not in done.err:
-            raise VipNotBound(f"{self._interface} cannot be created: {done.last_words()}", hint=_HINT)
+            raise VipNotBound(f"{self._interface} cannot be created: {done.error_line()}", hint=_HINT)
         self._ip("link", "set", self._interface, "up")
         return self._interface
 
@@ -99,7 +99,7 @@ class DummyAddresses:
         except (programs.TookTooLong, OSError) as error:
             raise VipNotBound(f"nft could not be run: {error}", hint=_NFT_HINT) from error
         if not done.ok:
-            raise VipNotBound(f"nft refused table {forwarding.TABLE}: {done.last_words()}", hint=_NFT_HINT)
+            raise VipNotBound(f"nft refused table {forwarding.TABLE}: {done.error_line()}", hint=_NFT_HINT)
         self._forwarding, self._forwarding_at = plans, now
 
     def _where(self) -> dict[str, list[str]]:
@@ -132,7 +132,7 @@ class DummyAddresses:
     def _ip(self, *args: str) -> None:
         done = self._run(*args)
         if not done.ok:
-            raise VipNotBound(f"ip {' '.join(args)}: {done.last_words()}", hint=_HINT)
+            raise VipNotBound(f"ip {' '.join(args)}: {done.error_line()}", hint=_HINT)
 
     def _run(self, *args: str) -> programs.Finished:
         try:

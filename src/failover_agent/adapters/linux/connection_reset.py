@@ -94,5 +94,5 @@ def _nft(*words: str, stdin: str = "") -> str:
     except (programs.TookTooLong, OSError) as error:
         raise ClientsNotTold(f"nft could not be run: {error}", hint=_NFT_HINT) from error
     if not done.ok:
-        raise ClientsNotTold(f"table {syn_copies.TABLE}: {done.last_words()}", hint=_NFT_HINT)
+        raise ClientsNotTold(f"table {syn_copies.TABLE}: {done.error_line()}", hint=_NFT_HINT)
     return done.out

@@ -169,7 +169,7 @@ class NftGate:
                 hint="Check that nftables is installed. If it is, this host stalled for too long.",
             ) from error
         if not done.ok:
-            raise GateFailed(f"nft refused the gate's table: {done.last_words()}", hint=_HINT_RELOAD)
+            raise GateFailed(f"nft refused the gate's table: {done.error_line()}", hint=_HINT_RELOAD)
 
 
 # The first needs no capability that the unit drops; the second is for kernels without user namespaces.

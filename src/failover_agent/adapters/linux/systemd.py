@@ -5,13 +5,13 @@ from __future__ import annotations
 import contextlib
 import os
 import socket
-import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Protocol
 
 from failover_agent.errors import PostgresFailed
 from primacy.common import programs
+from primacy.common.wait import poll
 
 CGROUP_ROOTS = (Path("/sys/fs/cgroup"), Path("/sys/fs/cgroup/unified"))
 SHOW_TIMEOUT_S = 5.0
@@ -95,7 +95,7 @@ class SystemdUnit:
                 (cgroup / "cgroup.kill").write_text("1")
             except OSError:  # a kernel before 5.14
                 self._systemctl("kill", "--signal=SIGKILL", timeout_s=SHOW_TIMEOUT_S, must=False)
-            for _look in looks(timeout_s):
+            for _ in poll(timeout_s):
                 if not self.processes():
                     break
             else:
@@ -160,20 +160,9 @@ class SystemdUnit:
             return
         if must and not done.ok:
             raise PostgresFailed(
-                f"systemctl {args[0]} {self._name}: {done.last_words()}",
+                f"systemctl {args[0]} {self._name}: {done.error_line()}",
                 hint=f"See `journalctl -u {self._name}`.",
             )
-
-
-def looks(timeout_s: float, every_s: float = 0.01) -> Iterator[float]:
-    """Yield the remaining time every `every_s`, for polling. The last value comes after the timeout."""
-    end = time.clock_gettime(time.CLOCK_BOOTTIME) + timeout_s
-    while True:
-        left = end - time.clock_gettime(time.CLOCK_BOOTTIME)
-        yield left
-        if left <= 0:
-            return
-        time.sleep(min(every_s, max(left, 0.0)))  # there is no event to wait for
 
 
 def _own_cgroup_root() -> str:

@@ -38,7 +38,7 @@ class PacemakerTools:
     def _run(self, about: str, argv: Sequence[str]) -> None:
         try:
             done = run(argv, timeout_s=TIMEOUT_S)
-            why = "" if done.ok else done.last_words()
+            why = "" if done.ok else done.error_line()
         except (OSError, TookTooLong) as error:
             why = str(error)
         if why:

@@ -61,7 +61,7 @@ def _run(argv: Sequence[str], also: int = 0) -> Finished | Unknown:
         done = run(argv, timeout_s=TIMEOUT_S)
     except (OSError, TookTooLong) as error:
         return Unknown(str(error))
-    return done if done.ok or done.status == also else Unknown(done.last_words())
+    return done if done.ok or done.status == also else Unknown(done.error_line())
 
 
 def _read(status: str, constraints: str) -> PacemakerSeen:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from primacy.cli.errors import Failure
 
-CHECKOUT = Path(__file__).resolve().parents[3]
+CHECKOUT = Path(__file__).resolve().parents[4]
 # Ours first, because host_list would take its source for a host name.
 INVENTORY_PLUGINS = "primacy.primacy.generation,amazon.aws.aws_ec2,host_list,script,auto,yaml,ini"
 Say = Callable[[str], None]

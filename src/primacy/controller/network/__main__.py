@@ -1,6 +1,7 @@
 """Run one step on a cluster's network, and print its result as JSON.
 
-Usage: python -m primacy.controller.network STEP, with {"cluster", "region", "vpc_id", "check", …} on standard input.
+Usage: python -m primacy.controller.network STEP, with {"cluster", "region", "vpc_id", "check", …} on standard
+input.
 With `check`, nothing is changed.
 """
 

@@ -1,6 +1,7 @@
 """Print, as JSON, the resources that have a cluster's names or tags, and whose they are.
 
-Usage: python -m primacy.controller.ownership list|tag, with the request of roles/ownership on standard input. `list`
+Usage: python -m primacy.controller.ownership list|tag, with the request of roles/ownership on standard input.
+`list`
 changes nothing. `tag` adds the missing tags to what is ours, unless something of a wanted name is foreign.
 """
 

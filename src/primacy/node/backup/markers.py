@@ -104,7 +104,7 @@ class RestoreMarkers:
         }
         try:
             done = programs.run(argv, timeout_s=SQL_S, env=env, user=self._settings.user)
-            why = "" if done.ok else done.last_words()
+            why = "" if done.ok else done.error_line()
         except (programs.TookTooLong, OSError) as error:
             why = str(error)
         if why:

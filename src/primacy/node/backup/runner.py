@@ -18,9 +18,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from failover_agent.adapters import archive
-from failover_agent.adapters.linux.systemd import SystemdUnit, looks
+from failover_agent.adapters.linux.systemd import SystemdUnit
 from failover_agent.errors import BackupFailed, BackupRuns
 from primacy.common import programs, session_options
+from primacy.common.wait import poll
 from primacy.node.backup.pacing import BackupThrottle
 from primacy.node.backup.schedule import CURED_BY_A_FULL_ONE
 from primacy.node.backup.settings import Settings
@@ -184,7 +185,7 @@ class BackupRunner:
         where = {"PGHOST": self._settings.postgres_socket, "PGPORT": str(self._settings.postgres_port)}
         env = {**where, "PGUSER": "postgres", "PGOPTIONS": SESSION}
         psql = ("psql", "-XAtq", "-d", "postgres")
-        for left in looks(CHECKPOINT_S, every_s=1.0):
+        for left in poll(CHECKPOINT_S, every_s=1.0):
             done = programs.run(
                 (*psql, "-c", SAME_TIMELINE), timeout_s=SQL_S, env=env, user=self._settings.user
             )
@@ -197,7 +198,7 @@ class BackupRunner:
             programs.run((*psql, *HURRY), timeout_s=SQL_S, env=env, user=self._settings.user)
         raise BackupFailed.about(
             "checkpoint after the promotion",
-            value=done.last_words() if not done.ok else f"not finished after {CHECKPOINT_S:.0f} s",
+            value=done.error_line() if not done.ok else f"not finished after {CHECKPOINT_S:.0f} s",
             expected="a control file that names the current timeline",
             hint="Check `journalctl -u primacy-postgresql` and the disk.",
         )

@@ -13,9 +13,9 @@ from typing import Any, get_args
 import click
 
 from failover_agent import config as configuration
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.core.model import Mode, Stack
 from failover_agent.version import own_version
+from primacy.common.wait import poll
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl import table
 from primacy.node.ctl.backup import backup
@@ -100,7 +100,7 @@ def config(path: Path, mode: str | None, as_json: bool) -> None:
 def _cluster_in(control: ControlClient, mode: str) -> dict[str, Any]:
     """Return the cluster's status once this node has read the new mode, or after READ_S without it."""
     cluster = control.cluster()
-    for _left in looks(READ_S, every_s=0.2):
+    for _ in poll(READ_S, every_s=0.2):
         if cluster["mode"] == mode:
             break
         cluster = control.cluster()

@@ -10,8 +10,8 @@ from typing import Any
 
 import click
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.errors import AgentError, ReinitFailed
+from primacy.common.wait import poll
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
 
@@ -70,7 +70,7 @@ def reinit(
             confirm(question, f"rebuilding {node}")
         answer = ask("begin")
     if not no_wait:
-        answer = follow(node, lambda: ask("look"), looks(math.inf if timeout is None else timeout, 1.0))
+        answer = follow(node, lambda: ask("look"), poll(math.inf if timeout is None else timeout, 1.0))
     done = answer["step"] == "streaming"
     if as_json:
         print_json({"ok": True, "node": node, "source": answer["source"], "done": done, "warnings": warnings})

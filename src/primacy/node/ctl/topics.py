@@ -43,7 +43,7 @@ def all_topics() -> Iterator[Topic]:
 
 def settings() -> list[dict[str, str]]:
     """Load each setting's name, default, meaning and effect of a change, as `python -m manual` wrote them."""
-    found: list[dict[str, str]] = json.loads(files("failover_agent").joinpath("settings.json").read_text())
+    found: list[dict[str, str]] = json.loads(files("primacy.node.ctl").joinpath("settings.json").read_text())
     return found
 
 

@@ -10,8 +10,8 @@ from typing import Any
 
 import click
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.errors import AgentError, UpgradeFailed
+from primacy.common.wait import poll
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
 
@@ -54,7 +54,7 @@ def upgrade(path: Path, yes: bool, no_wait: bool, undo_after: float, as_json: bo
         attempt, begun = last["attempt"], last["begun"]
     changed = begun or last["state"] != "done"
     if changed and not no_wait:
-        last = follow(attempt, control.cluster, looks(math.inf, LOOK_S), undo_after + LATE_S)
+        last = follow(attempt, control.cluster, poll(math.inf, LOOK_S), undo_after + LATE_S)
     if as_json:
         print_json({**last, "ok": True, "changed": changed})
     else:

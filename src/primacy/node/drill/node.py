@@ -14,12 +14,12 @@ import psycopg
 from psycopg import sql
 
 from failover_agent.adapters.aws.lease_store import open_store
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.access import session
 from failover_agent.config import Config
 from failover_agent.errors import DrillFailed, NoAgent
 from failover_agent.plans import postgres_plan
 from primacy.common import programs
+from primacy.common.wait import poll
 from primacy.node.control_client import ControlClient
 from primacy.node.drill.notes import Drill, Notes
 from primacy.node.drill.plan import Plan, plan, refused, unhealthy
@@ -33,7 +33,7 @@ LONGEST_S = 3600  # systemd ends a drill's processes after this time, and its lo
 
 def settled(read: Callable[[], dict[str, Any]], within_s: float = SETTLE_S) -> dict[str, Any]:
     """Return the first healthy status, or the last one: during a lease renewal, no sync set is in place."""
-    for _left in looks(within_s, every_s=0.3):
+    for _ in poll(within_s, every_s=0.3):
         status = read()
         if not any(unhealthy(status)):
             break
@@ -62,7 +62,7 @@ class Node:
         try:
             return dict(json.loads(done.out))
         except ValueError:
-            return {"message": done.last_words()}
+            return {"message": done.error_line()}
 
     def doctor(self) -> str:
         """Return the problems that `failoverctl doctor` finds; empty if it passes."""
@@ -87,7 +87,7 @@ class Node:
         part = (sys.executable, "-I", "-m", "failover_agent.drill", "take-part", drill_id)
         done = programs.run(("systemd-run", "--quiet", "--collect", *unit, *part), timeout_s=COMMAND_S)
         if not done.ok and "already" not in done.err:
-            raise DrillFailed(f"cannot start the drill's unit: {done.last_words()}", hint="See `journalctl`.")
+            raise DrillFailed(f"cannot start the drill's unit: {done.error_line()}", hint="See `journalctl`.")
 
     def create_login(self, drill: Drill) -> None:
         """Create the writer's login and table, replacing those of an earlier drill. Raises psycopg.Error."""

@@ -11,9 +11,9 @@ from typing import Any
 
 import psycopg
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.errors import DrillFailed
 from primacy.common.scram import scram_verifier
+from primacy.common.wait import poll
 from primacy.node.drill.node import Node
 from primacy.node.drill.notes import LOCK_S, Drill, Part
 from primacy.node.drill.plan import unhealthy
@@ -190,7 +190,7 @@ class Observer:
 
     def _wait(self, wrong: Callable[[], str], timeout_s: float, *, watch: bool = True) -> None:
         """Renew the lock until nothing is wrong. Raises DrillFailed; with `watch`, also if a host fails."""
-        for _left in looks(timeout_s, LOOK_S):
+        for _ in poll(timeout_s, LOOK_S):
             with contextlib.suppress(
                 DrillFailed
             ):  # the fault may affect DynamoDB, and the lock lasts a while

@@ -7,9 +7,9 @@ import time
 
 import psycopg
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.errors import AgentError, DrillFailed
 from primacy.common import programs
+from primacy.common.wait import poll
 from primacy.node.drill import faults, region
 from primacy.node.drill.node import COMMAND_S, LONGEST_S, Node, settled
 from primacy.node.drill.notes import Drill
@@ -19,7 +19,7 @@ from primacy.node.drill.plan import unhealthy
 
 def take_part(node: Node, drill_id: str) -> None:
     """Follow the drill until it ends or its lock expires. A node that rejoins repeats nothing."""
-    for _left in looks(LONGEST_S, LOOK_S):
+    for _ in poll(LONGEST_S, LOOK_S):
         with contextlib.suppress(DrillFailed):  # DynamoDB is unreachable, as it is for a victim
             drill, parts = node.notes.read()
             if drill is None or drill.id != drill_id:
@@ -75,11 +75,11 @@ def _cause(node: Node, drill: Drill) -> tuple[str, str]:
         done = programs.run(("sh", "-c", script), timeout_s=plan.hold_s + COMMAND_S)
     except (AgentError, programs.TookTooLong) as error:
         return "failed", f"{node.name}: {error.args[0]}"
-    return ("done", "") if done.ok else ("failed", f"{node.name}: the fault failed: {done.last_words()}")
+    return ("done", "") if done.ok else ("failed", f"{node.name}: the fault failed: {done.error_line()}")
 
 
 def _tell(node: Node, drill: Drill, state: str, why: str) -> None:
-    for _left in looks(COMMAND_S, LOOK_S):
+    for _ in poll(COMMAND_S, LOOK_S):
         with contextlib.suppress(DrillFailed):
             return node.notes.tell(node.name, drill, state, why)
     return None

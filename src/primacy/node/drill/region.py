@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.errors import DrillFailed
+from primacy.common.wait import poll
 from primacy.node.drill.node import Node
 from primacy.node.drill.plan import Json, Plan, unhealthy
 
@@ -37,7 +37,7 @@ def _not_following(status: Json | None) -> str:
 
 
 def _wait(wrong: Callable[[], str], consequence: str) -> None:
-    for _left in looks(LEG_S, AGAIN_S):
+    for _ in poll(LEG_S, AGAIN_S):
         if not (why := wrong()):
             return
     raise DrillFailed(f"{consequence}: {why}; see `failoverctl status`", hint=DrillFailed.remedy)

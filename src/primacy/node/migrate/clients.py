@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import secrets
 
-from failover_agent.adapters.linux.systemd import looks
+from primacy.common.wait import poll
 from primacy.node.migrate import roles
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.gate import Gate
@@ -62,7 +62,7 @@ def end_sessions(session: Session, databases: list[str], generation: bool, timeo
     """Return once no client is left in the databases. New clients must be refused already."""
     query = f"SELECT array_agg(usename::text) FILTER (WHERE pg_terminate_backend(pid)) {_SESSIONS}"
     arriving = set(session.value(_LOGGING_IN, databases) or ())
-    for _ in looks(timeout_s, POLL_S):
+    for _ in poll(timeout_s, POLL_S):
         arriving &= set((arriving and session.value(_LOGGING_IN, databases)) or ())
         if not (left := session.value(query, databases, own_roles(session, generation))) and not arriving:
             return

@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from failover_agent.adapters.linux.systemd import looks
+from primacy.common.wait import poll
 from primacy.node.migrate import check as checks
 from primacy.node.migrate import progress
 from primacy.node.migrate.errors import MigrationFailed
@@ -67,7 +67,7 @@ def _again(node: Node, target: Server, running: Migration, options: Options) -> 
         hint = "Run `primacy migrate start` without options to go on with it, or `abort` it first."
         raise MigrationFailed("Busy", "a migration with other options is under way", hint)
     request_id = Store(target).ask({"verb": "again"})
-    for _ in looks(AGAIN_S):
+    for _ in poll(AGAIN_S):
         if (answer := follow(node, request_id))["done"]:
             return {"findings": [], **answer["result"]}
     return {"findings": [], "id": request_id, "notes": ["The request waits for the current step to end."]}
@@ -98,7 +98,7 @@ def follow(node: Node, request_id: str) -> Json:
     """Wait briefly for the result of a request."""
     with _primary(node) as target:
         store = Store(target)
-        for _ in looks(FOLLOW_S, 0.05):
+        for _ in poll(FOLLOW_S, 0.05):
             waiting, result = store.request_and_result()
             if (result or {}).get("id") == request_id or (waiting or {}).get("id") != request_id:
                 break

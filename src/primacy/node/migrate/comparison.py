@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from failover_agent.adapters.linux.systemd import looks
+from primacy.common.wait import poll
 from primacy.node.migrate import (
     catalog,
     databases,
@@ -168,7 +168,7 @@ def require_slot(work: Work, database: Database) -> replication.Slot:
 def catch_up(work: Work, database: Database, within_s: float = 5.0) -> None:
     """Wait until a marker arrives within `within_s`."""
     publisher, subscriber = (server.session(database.name) for server in (work.publisher, work.subscriber))
-    for _ in looks(CATCH_UP_S):
+    for _ in poll(CATCH_UP_S):
         if replication.arrives(subscriber, replication.mark(publisher), within_s):
             return
     raise MigrationFailed("Lagging", f"{subscriber} stays more than {within_s:g} s behind", LAGGING)
@@ -226,7 +226,7 @@ def _sums(work: Work, database: Database, table: catalog.Table) -> tuple[dict[st
 
 def _mark_with_snapshot(publisher: Session, reader: Session, table: catalog.Table, token: int) -> bool:
     wait_ms = LOCK_WAIT_MS
-    for left_s in looks(LOCK_TRIES_S, 0.3):
+    for left_s in poll(LOCK_TRIES_S, 0.3):
         try:
             with publisher.transaction():
                 publisher.run(
@@ -252,7 +252,7 @@ def _wait_until_held(subscriber: Session, token: int) -> None:
     """Wait for the marker, for long if the apply worker keeps running: a transaction may be large."""
     subscription = Subscription(subscriber)
     first = subscription.worker()
-    for left_s in looks(LONGEST_LAG_S, POLL_S):
+    for left_s in poll(LONGEST_LAG_S, POLL_S):
         if subscriber.value(_HELD, token):
             return
         if LONGEST_LAG_S - left_s > CATCH_UP_S and (first is None or subscription.worker() != first):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 
-from failover_agent.adapters.linux.systemd import looks
+from primacy.common.wait import poll
 from primacy.node.migrate import catalog, clients, databases, owners_code, unreplicated
 from primacy.node.migrate.definitions import differences
 from primacy.node.migrate.errors import MigrationFailed
@@ -66,7 +66,7 @@ def _has_own_rows(source: Session, target: Session, table: catalog.Table, end: f
     lasting = _unmatched(source, target, table, end)
     if len(lasting) >= MOST_ROWS:
         return True
-    for _ in looks(WAIT_S, 0.5):
+    for _ in poll(WAIT_S, 0.5):
         if not lasting or not (lasting := lasting & _unmatched(source, target, table, end)):
             return False
     return True

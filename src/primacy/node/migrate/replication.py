@@ -12,7 +12,7 @@ from urllib.parse import quote, urlencode
 
 from psycopg.conninfo import conninfo_to_dict
 
-from failover_agent.adapters.linux.systemd import looks
+from primacy.common.wait import poll
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.server import POLL_S, Server, Session, literal, name
 
@@ -126,7 +126,7 @@ def mark(publisher: Session, token: int = 0) -> int:
 
 
 def arrives(subscriber: Session, token: int, timeout_s: float) -> bool:
-    return any(subscriber.value(f"SELECT token FROM {MARKER}") == token for _ in looks(timeout_s, POLL_S))
+    return any(subscriber.value(f"SELECT token FROM {MARKER}") == token for _ in poll(timeout_s, POLL_S))
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,7 +169,7 @@ def drop_slots(publisher: Session, slot_name: str) -> None:
     system_identifier = slot_name.split("_")[2]
     ours = f"""FROM pg_replication_slots WHERE database = current_database()
                 AND slot_name ~ '^({slot_name}(_new)?|pg_.*_{system_identifier})$'"""
-    for _ in looks(30, 0.02):
+    for _ in poll(30, 0.02):
         publisher.run(f"SELECT pg_terminate_backend(active_pid) {ours} AND active_pid <> pg_backend_pid()")
         try:
             return publisher.run(f"SELECT pg_drop_replication_slot(slot_name) {ours}")

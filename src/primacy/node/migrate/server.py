@@ -10,9 +10,9 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.access import session
 from primacy.common import session_options
+from primacy.common.wait import poll
 from primacy.node.migrate.errors import MigrationFailed
 
 Side = Literal["source", "target"]
@@ -163,7 +163,7 @@ class Session:
 
     def run_gently(self, statement: str, wait_ms: int = LOCK_WAIT_MS) -> None:
         """Run a statement whose lock blocks clients, without letting them queue behind it for long."""
-        for left_s in looks(LOCK_TRIES_S, 0.5):
+        for left_s in poll(LOCK_TRIES_S, 0.5):
             try:
                 return self.run(f"SET LOCAL lock_timeout = {wait_ms}; {statement}")
             except MigrationFailed as error:
@@ -224,7 +224,7 @@ class Server:
         query = """SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
                     WHERE application_name = $1 AND usename = session_user AND datname = ANY ($2)
                       AND backend_type = 'client backend' AND state <> 'idle' AND pid <> pg_backend_pid()"""
-        any(not self.session().value(query, APPLICATION, databases) for _ in looks(30, 0.05))
+        any(not self.session().value(query, APPLICATION, databases) for _ in poll(30, 0.05))
 
     def replication_command(self, database: str, command: str) -> list[Any]:
         sender = Session(self, database, replication="database")
@@ -245,4 +245,4 @@ def standbys_have_all(primary: Session, timeout_s: float) -> bool:
         SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND flush_lsn < $1::pg_lsn
            AND pid IN (SELECT pid FROM pg_stat_activity WHERE datid IS NULL)
            AND application_name <> 'pg_basebackup'"""
-    return any(not primary.value(behind, lsn) for _ in looks(timeout_s, POLL_S))
+    return any(not primary.value(behind, lsn) for _ in poll(timeout_s, POLL_S))

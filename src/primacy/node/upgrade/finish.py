@@ -18,9 +18,9 @@ from multiprocessing.pool import ThreadPool
 import psycopg
 from psycopg import sql
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import AgentError, BackupElsewhere, PostgresFailed
+from primacy.common.wait import poll
 from primacy.node.upgrade import databases, extensions, indexes, suspects
 from primacy.node.upgrade.findings import listed
 from primacy.node.upgrade.target import KEEPS_STATISTICS, Target
@@ -119,7 +119,7 @@ class Finish:
 
     def _back_up_when_permitted(self) -> None:
         """The agent permits a backup a moment after the promotion."""
-        for left in looks(PERMISSION_S, LOOK_S):
+        for left in poll(PERMISSION_S, LOOK_S):
             try:
                 self._back_up()
             except BackupElsewhere:

@@ -127,7 +127,7 @@ class Rehearsal:
         entries = re.split(r"^(?=pg_restore: |psql:)", done.err, flags=re.MULTILINE)
         errors = [entry for entry in entries if re.search(r": error: |\b(ERROR|FATAL): ", entry)]
         if not done.ok and not errors:
-            errors = [done.last_words()]
+            errors = [done.error_line()]
         for statement, said in list(_causes(errors, reported))[:ERRORS_SHOWN]:
             yield refusal(
                 "schema",

@@ -12,12 +12,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server.settings import give_to_postgres
 from failover_agent.adapters.postgres.upgrade.tools import EXPENDABLE, PORT
 from failover_agent.errors import PostgresFailed
 from primacy.common import programs
+from primacy.common.wait import poll
 from primacy.node.upgrade import databases
 from primacy.node.upgrade.findings import one_line
 from primacy.node.upgrade.target import Target
@@ -121,7 +121,7 @@ def serving(user: str, log: Path, data_dir: Path, *postgres: object) -> Iterator
     """Run a server on this data directory. Raises DidNotStart."""
     server = spawn(user, log, *postgres, "-D", data_dir)
     try:
-        for left in looks(START_S):
+        for left in poll(START_S):
             if server.poll() is not None or left <= 0:
                 said = complaints(log.read_text(errors="replace"), "LOG|FATAL|PANIC")
                 raise DidNotStart("; ".join(said) or "no answer", hint="")

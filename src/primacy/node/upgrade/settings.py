@@ -55,7 +55,7 @@ class Files:
     def _ask(self, name: str) -> tuple[str, list[str]]:
         options = self._scratch.options({"config_file": self._conf})
         done = self._scratch.run("postgres", "-C", name, "-D", self._scratch.plan.data_dir, *options)
-        return done.out.strip(), [] if done.ok else complaints(done.err, "LOG|FATAL") or [done.last_words()]
+        return done.out.strip(), [] if done.ok else complaints(done.err, "LOG|FATAL") or [done.error_line()]
 
     def _unusable(self, said: str) -> Finding:
         hint = "Correct postgresql_settings or postgresql_hba_entries, and run the upgrade again."

@@ -14,8 +14,8 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import count, zip_longest
 from typing import NamedTuple
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.plan import PostgresPlan
+from primacy.common.wait import poll
 from primacy.node.verify import catalog, files, findings, pages
 from primacy.node.verify.catalog import Relation
 from primacy.node.verify.files import Chunk
@@ -164,7 +164,7 @@ class Comparison:
 
     def _unlocked_relations(self, standby: Standby, paths: set[str]) -> dict[str, Relation]:
         """Wait for truncations and drops to end: a standby may replay one before the primary performs it."""
-        for _left in looks(self._nodes.timeout_s, LOCK_POLL_S):
+        for _ in poll(self._nodes.timeout_s, LOCK_POLL_S):
             locks = self._nodes.primary.exclusive_locks() if paths else set()
             known = self._relations(standby, paths)
             locked = [path for path, relation in known.items() if _is_locked(path, relation, locks)]

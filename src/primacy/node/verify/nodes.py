@@ -7,9 +7,9 @@ import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.core.replication.lsn import show
 from failover_agent.errors import AgentError
+from primacy.common.wait import poll
 from primacy.node.verify.findings import Difference
 from primacy.node.verify.server import Position, Server, Unreadable
 
@@ -77,7 +77,7 @@ class Nodes:
                 standby.is_current = standby.is_current and self._has_replayed(standby, end)
 
     def _has_replayed(self, standby: Standby, end: int) -> bool:
-        for look, _left in enumerate(looks(self.timeout_s, POLL_S)):
+        for look, _left in enumerate(poll(self.timeout_s, POLL_S)):
             position = self._of_standby(standby)
             if position.is_delayed or position.is_paused:
                 standby.why = "its replay is paused" if position.is_paused else ""
@@ -106,7 +106,7 @@ class Nodes:
 
     def _flush(self, server: Server, lsn: int) -> bool:
         why = "it is still running"
-        for _left in looks(self.timeout_s, RETRY_S):
+        for _ in poll(self.timeout_s, RETRY_S):
             try:
                 if not self._checkpoint(server.name):
                     return False

@@ -128,7 +128,7 @@ def _by_pg_controldata(plan: PostgresPlan, where: Path) -> ControlFile:
     if not done.ok or "WARNING" in done.err + done.out:
         raise DataDirectoryDamaged.about(
             f"the control file of {where}",
-            value=f"damaged: {done.last_words()}",
+            value=f"damaged: {done.error_line()}",
             expected="a valid checksum",
             hint=f"If another node is the primary, run `failoverctl reinit {plan.node}`.",
         )

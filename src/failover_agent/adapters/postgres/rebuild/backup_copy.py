@@ -116,7 +116,7 @@ class BackupCopies:
         except programs.TookTooLong as error:
             raise _failed(f"the repository does not answer within {CHOOSE_S:g} s") from error
         if not done.ok:
-            raise _failed(done.last_words())
+            raise _failed(done.error_line())
         chosen: dict[str, str] = json.loads(done.out)
         return chosen
 

@@ -235,7 +235,7 @@ class Executor:
             raise _failed(command, str(error)) from error
         if not done.ok and not (may_be_missing and done.status == 1):
             errors = [line.strip() for line in done.err.splitlines() if "ERROR" in line]
-            raise _failed(command, errors[0] if errors else done.last_words())
+            raise _failed(command, errors[0] if errors else done.error_line())
         return done
 
     def _short(self, why: str, position: Position) -> PostgresFailed:

@@ -1,6 +1,6 @@
 """The `restore_command` of a restore: fetches the planned WAL segments, and nothing else.
 
-Usage: python -m failover_agent.adapters.postgres.rebuild.fetch RANGES LOCAL_BEFORE TRIES NAME PATH PGBACKREST...
+Usage: fetch.py RANGES LOCAL_BEFORE TRIES NAME PATH PGBACKREST...
 
 PostgreSQL takes every exit status from 1 to 125 for "the archive ends here", and pgBackRest reports its
 errors in that range. So a planned segment is retried, and if it stays unavailable, recovery is aborted.

@@ -99,7 +99,7 @@ def single_user(
     wrong = [line for line in done.err.splitlines() if re.search(r"\b(ERROR|FATAL|PANIC):", line)]
     if not done.ok or wrong:
         raise PostgresFailed(
-            f"single-user PostgreSQL: {wrong[0] if wrong else done.last_words()}",
+            f"single-user PostgreSQL: {wrong[0] if wrong else done.error_line()}",
             hint="See the program's message above, and check the disk.",
         )
 
@@ -142,7 +142,7 @@ def clone(plan: PostgresPlan, upstream: str, progress: Progress) -> None:
         raise refused(REPLICATOR, upstream, plan.replication_secret, done.err)
     if not done.ok:
         raise PostgresFailed(
-            f"pg_basebackup from {upstream}: {done.last_words()}",
+            f"pg_basebackup from {upstream}: {done.error_line()}",
             hint=f"Check the free space next to {plan.data_dir}, and pg_hba.conf and the gate on {upstream}.",
         )
     settings.put_standby_signal(plan, place)
@@ -209,7 +209,7 @@ def _must(plan: PostgresPlan, argv: tuple[str, ...]) -> None:
     done = _run(plan, argv)
     if not done.ok:
         raise PostgresFailed(
-            f"{Path(argv[0]).name}: {done.last_words()}",
+            f"{Path(argv[0]).name}: {done.error_line()}",
             hint="See the program's message above, and check the disk.",
         )
 

@@ -20,7 +20,6 @@ import psycopg
 
 from failover_agent.adapters.archive import FOR_REWIND
 from failover_agent.adapters.bounded import CallTimedOut, TimeoutPool
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.access.logins import is_wrong_password, refused
 from failover_agent.adapters.postgres.data_dir import archive_status, on_disk, tablespaces
@@ -40,6 +39,7 @@ from failover_agent.errors import AgentError, LoginRefused, PostgresFailed, Rewi
 from failover_agent.killpoints import crash_point
 from failover_agent.ports import Progress
 from primacy.common import files, programs
+from primacy.common.wait import poll
 
 RECOVERY_TIMEOUT_S = 3600.0
 REWIND_TIMEOUT_S = 6 * 3600.0
@@ -154,7 +154,7 @@ def _await_checkpoint(plan: PostgresPlan, upstream: str, progress: Progress) -> 
         contextlib.suppress(psycopg.Error),  # the dry run reports it
         psycopg.connect(source, connect_timeout=SOURCE_TIMEOUT_S, autocommit=True) as connection,
     ):
-        for left in looks(CHECKPOINT_S, every_s=0.2):
+        for left in poll(CHECKPOINT_S, every_s=0.2):
             if connection.execute(_HAS_CHECKPOINT, (plan.version >= 16,)).fetchone() == (True,):
                 return
             if left <= 0:
@@ -246,7 +246,7 @@ def _recover(plan: PostgresPlan) -> None:
     done = _run(plan, argv, RECOVERY_TIMEOUT_S)
     if not done.ok:
         raise PostgresFailed(
-            f"crash recovery: {done.last_words()}", hint="Nothing to do: the agent clones instead."
+            f"crash recovery: {done.error_line()}", hint="Nothing to do: the agent clones instead."
         )
 
 
@@ -278,7 +278,7 @@ def _pg_rewind(plan: PostgresPlan, upstream: str, copied: Callable[[int], None],
         raise refused(REWINDER, upstream, plan.rewind_secret, done.err)
     if not done.ok:
         raise PostgresFailed(
-            f"pg_rewind against {upstream}: {done.last_words()}",
+            f"pg_rewind against {upstream}: {done.error_line()}",
             hint="Nothing to do: the agent clones instead.",
         )
 

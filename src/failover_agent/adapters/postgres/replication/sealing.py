@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from failover_agent.adapters.linux.block_peer import PeerBlock
-from failover_agent.adapters.linux.systemd import Unit, looks
+from failover_agent.adapters.linux.systemd import Unit
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.data_dir import local_wal
 from failover_agent.adapters.postgres.plan import PostgresPlan
@@ -24,6 +24,7 @@ from failover_agent.adapters.postgres.server import process, settings
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Unknown
 from failover_agent.errors import PostgresFailed
+from primacy.common.wait import poll
 
 COMMAND_TIMEOUT_S = 2.0
 RECEIVER_GONE_S = 2.0
@@ -91,7 +92,7 @@ class Sealing:
             self.keep_cut(name)
             settings.write_agent_config(self._plan, "")
         self._postmaster.reload()
-        for left in looks(SHOWN_S, POLL_S):
+        for left in poll(SHOWN_S, POLL_S):
             # Use a new connection each time; the one that shows the empty setting also reads the position.
             emptied, row = self._sql.together("seal", self._end_where_emptied, SEAL_TIMEOUT_S)
             if emptied:
@@ -112,7 +113,7 @@ class Sealing:
 
     def _end_receiver(self) -> None:
         """Terminate all WAL receivers, including one that has just started and cannot connect."""
-        for left in looks(RECEIVER_GONE_S, POLL_S):
+        for left in poll(RECEIVER_GONE_S, POLL_S):
             receivers = self._receivers()
             if not receivers:
                 return

@@ -21,7 +21,6 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.replication.standby_names import parsed, standby_names
@@ -30,6 +29,7 @@ from failover_agent.core.model import Unknown
 from failover_agent.core.replication.quorum import CommitQuorum, SyncSeen, waits
 from failover_agent.errors import AgentError, PostgresFailed
 from primacy.common import files
+from primacy.common.wait import poll
 
 COMMAND_TIMEOUT_S = 3.0
 SHOWN_S = 3.0  # from the reload until a new connection shows it
@@ -130,7 +130,7 @@ class Synchronous:
         settings.write_agent_config(self._plan, "", wait)
         self._sql.do("SELECT pg_reload_conf()", COMMAND_TIMEOUT_S)
         wanted, shown = standby_names(wait), ""
-        for left in looks(SHOWN_S, POLL_S):
+        for left in poll(SHOWN_S, POLL_S):
             row = self._sql.do(_SHOW, COMMAND_TIMEOUT_S)
             shown = str(row[0]) if row else ""
             if shown == wanted:
@@ -169,9 +169,9 @@ class Synchronous:
     def _prove_that_commits_wait(self) -> None:
         row = self._sql.do(_SINCE, COMMAND_TIMEOUT_S)
         self._write(waits([NO_SUCH_STANDBY], 1))
-        for left in looks(SHOWN_S, POLL_S):
+        for left in poll(SHOWN_S, POLL_S):
             with self._a_commit_under_way():
-                if any(self._a_commit_waits() for _look in looks(0.2, POLL_S)):
+                if any(self._a_commit_waits() for _ in poll(0.2, POLL_S)):
                     self._proved = None
                     files.write_durably(self._proof, str(row[0]) if row else "")
                     return
@@ -219,7 +219,7 @@ class Synchronous:
         late = self._behind(names, barrier)
         for _round in range(SENDERS_ROUNDS):
             before = late
-            for left in looks(SENDERS_S, POLL_S):
+            for left in poll(SENDERS_S, POLL_S):
                 if not late or left <= 0:
                     break
                 late = {pid: at for pid, at in self._behind(names, barrier).items() if pid in late}
@@ -241,7 +241,7 @@ class Synchronous:
     def _end(self, pids: set[int], names: set[str] | None, barrier: int) -> None:
         for pid in sorted(pids):
             self._sql.do(f"SELECT pg_terminate_backend({pid})", COMMAND_TIMEOUT_S)
-        for left in looks(GONE_S, POLL_S):
+        for left in poll(GONE_S, POLL_S):
             pids &= self._behind(names, barrier).keys()
             if not pids:
                 return

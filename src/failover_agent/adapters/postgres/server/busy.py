@@ -5,12 +5,12 @@ from __future__ import annotations
 import contextlib
 from dataclasses import dataclass
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.access.sql import LocalSql
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.core.replication.quorum import CommitQuorum
 from failover_agent.errors import PostgresFailed
+from primacy.common.wait import poll
 
 ASK_S = 3.0
 SYNC_SET_S = 10.0  # in async mode, or without a standby, none forms
@@ -72,7 +72,7 @@ def may_skip_checkpoint_for_rewind(plan: PostgresPlan, sql: LocalSql) -> bool:
     wal_bytes = _load(plan, sql).wal_bytes
     if wal_bytes > SPREAD_BYTES and plan.version >= 16:
         return True
-    for left in looks(SYNC_SET_S if wal_bytes > BUSY_BYTES else 0, POLL_S):
+    for left in poll(SYNC_SET_S if wal_bytes > BUSY_BYTES else 0, POLL_S):
         written = settings.written_waits(plan)
         if left <= 0 or (isinstance(written, CommitQuorum) and plan.members.keys() & written.members):
             break

@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager
 
-from failover_agent.adapters.linux.systemd import Unit, looks
+from failover_agent.adapters.linux.systemd import Unit
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.data_dir import archive_status, on_disk, tablespaces, timelines
 from failover_agent.adapters.postgres.data_dir.interrupted import refuse_half_rewound
@@ -20,6 +20,7 @@ from failover_agent.core.replication.quorum import NOBODY, at_start
 from failover_agent.errors import AgentError, PostgresFailed
 from failover_agent.killpoints import crash_point
 from primacy.common import files
+from primacy.common.wait import poll
 
 # Crash recovery replays at most what lies between two checkpoints.
 START_TIMEOUT_S = 300.0
@@ -161,7 +162,7 @@ class ServerControl:
         self._wait_for_connections()
 
     def _wait_for_connections(self) -> None:
-        for left in looks(START_TIMEOUT_S, POLL_S):
+        for left in poll(START_TIMEOUT_S, POLL_S):
             try:
                 self._sql.do("SELECT 1", COMMAND_TIMEOUT_S)
                 return
@@ -250,7 +251,7 @@ class ServerControl:
             return
         settings.write_agent_config(self._plan, "")
         ask("SELECT pg_reload_conf()")
-        for left in looks(COMMAND_TIMEOUT_S, POLL_S):
+        for left in poll(COMMAND_TIMEOUT_S, POLL_S):
             # Use a new connection each time: what an old one shows proves nothing about new ones.
             if (value := self._sql.do(show, COMMAND_TIMEOUT_S)) == ("",):
                 return
@@ -262,7 +263,7 @@ class ServerControl:
 
 
 def _wait_for_end_of_recovery(ask: Ask, timeout_s: float) -> None:
-    for left in looks(timeout_s, POLL_S):
+    for left in poll(timeout_s, POLL_S):
         if ask("SELECT pg_is_in_recovery()") == (False,):
             return
         if timeout_s - left > SLOT_SYNC_S:

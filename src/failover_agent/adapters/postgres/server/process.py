@@ -11,7 +11,8 @@ import threading
 from collections.abc import Callable
 from pathlib import Path
 
-from failover_agent.adapters.linux.systemd import Unit, looks
+from failover_agent.adapters.linux.systemd import Unit
+from primacy.common.wait import poll
 
 # The interval for finding a newly started postmaster. Its exit is then detected without polling.
 _LOOK_EVERY_S = 0.2
@@ -120,7 +121,7 @@ def watch_death(unit: Unit, postgres: str, died: Callable[[], None]) -> None:
     """Call `died` each time a postmaster ends, within milliseconds, for as long as this process lives."""
 
     def watch() -> None:
-        for _look in looks(_FOR_EVER_S, _LOOK_EVERY_S):
+        for _ in poll(_FOR_EVER_S, _LOOK_EVERY_S):
             pid = postmaster(unit, postgres)
             if pid is not None and wait_for_end(pid, None):
                 died()

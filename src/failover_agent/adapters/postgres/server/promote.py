@@ -42,4 +42,4 @@ def tell(plan: PostgresPlan, postmaster: int, deadline: float) -> None:
             hint="Nothing was changed; the next holder promotes. Find out why this host stalled.",
         )
     if not done.ok:
-        raise PostgresFailed(f"promotion: {done.last_words()}", hint="Is PostgreSQL running?")
+        raise PostgresFailed(f"promotion: {done.error_line()}", hint="Is PostgreSQL running?")

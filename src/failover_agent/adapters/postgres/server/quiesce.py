@@ -11,11 +11,12 @@ import signal
 
 from psycopg.sql import quote
 
-from failover_agent.adapters.linux.systemd import Unit, looks
+from failover_agent.adapters.linux.systemd import Unit
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.plan import REPLICATOR, PostgresPlan
 from failover_agent.adapters.postgres.server import process
 from failover_agent.errors import PostgresFailed
+from primacy.common.wait import poll
 
 SETTLE_S = 3.0  # for the sessions to end, and for the successor to flush the last WAL
 POLL_S = 0.005
@@ -40,13 +41,13 @@ def shut_down(plan: PostgresPlan, unit: Unit, sql: LocalSql, postmaster: int, su
 
     def steps(ask: Ask) -> bool:
         process.signals(postmaster, signal.SIGTERM)
-        if not any(_is_stopping(plan) for _look in looks(SETTLE_S, POLL_S)):
+        if not any(_is_stopping(plan) for _ in poll(SETTLE_S, POLL_S)):
             return False
         # Sessions that were admitted a moment ago are not in pg_stat_activity yet.
         arriving = process.forked(unit, postmaster) - set((ask(_KNOWN) or [()])[0])
         for pid in arriving:
             process.signals(pid, signal.SIGTERM)
-        for _look in looks(SETTLE_S, POLL_S):
+        for _ in poll(SETTLE_S, POLL_S):
             is_alone = arriving.isdisjoint(unit.processes()) and ask(_END_SESSIONS) == (0,)
             ask(_FLUSH)
             if is_alone and ask(_HAS_ALL.format(quote(successor))) == (True,):

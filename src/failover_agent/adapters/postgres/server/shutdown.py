@@ -6,12 +6,13 @@ import signal
 
 from psycopg.sql import quote
 
-from failover_agent.adapters.linux.systemd import Unit, looks
+from failover_agent.adapters.linux.systemd import Unit
 from failover_agent.adapters.postgres.access.sql import LocalSql
 from failover_agent.adapters.postgres.data_dir import on_disk
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import busy, process, quiesce
 from failover_agent.errors import PostgresFailed
+from primacy.common.wait import poll
 
 KILL_TIMEOUT_S = 10.0
 # After the shutdown checkpoint, PostgreSQL waits only for walsenders and the archiver, but forever if a
@@ -85,7 +86,7 @@ class Shutdown:
     def _ends_in_time(self, pid: int, timeout_s: float, archives: bool, may_linger: bool) -> bool:
         """True if the server ends in time. Gives up if it is held up after the shutdown checkpoint."""
         written_at: float | None = None  # the time left when the control file showed the shutdown
-        for left in looks(timeout_s, every_s=0.0):
+        for left in poll(timeout_s, every_s=0.0):
             if self._ends(pid, min(LOOK_AT_CONTROL_S, max(left, 0.0)), may_linger):
                 return True
             if written_at is None and on_disk.is_shut_down(self._plan):
@@ -105,5 +106,5 @@ class Shutdown:
         """
         if not may_linger:
             return process.wait_for_end(pid, timeout_s)
-        looking = looks(timeout_s, every_s=0.0)
+        looking = poll(timeout_s, every_s=0.0)
         return any(process.wait_for_end(pid, POLL_S) or self._unit.processes() == [pid] for _ in looking)

@@ -71,7 +71,7 @@ def run(plan: PostgresPlan, argv: Sequence[str], *, as_root: bool = False) -> st
     done = programs.run(argv, timeout_s=PROGRAM_TIMEOUT_S, user=None if as_root else plan.user)
     if not done.ok:
         raise UpgradeFailed(
-            f"{Path(argv[0]).name}: {done.last_words()}",
+            f"{Path(argv[0]).name}: {done.error_line()}",
             hint="Correct what the program reports, and run the upgrade again.",
         )
     return done.out

@@ -19,11 +19,11 @@ from dataclasses import asdict, dataclass, field
 from enum import StrEnum
 from pathlib import Path
 
-from failover_agent.adapters.linux.systemd import looks
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.adapters.postgres.server import process, settings
 from failover_agent.errors import UpgradeFailed
 from primacy.common import files, programs
+from primacy.common.wait import poll
 
 CONTROL, DISABLED_CONTROL = "global/pg_control", "global/pg_control.old"
 SHUTDOWN_S = 10.0  # for a leftover server's fast shutdown, before it is killed
@@ -140,7 +140,7 @@ class Workspace:
 
     def stop_programs(self) -> None:
         """Terminate pg_upgrade and what it started. Its servers detach, so they outlive it."""
-        for left in looks(SHUTDOWN_S + KILL_S):
+        for left in poll(SHUTDOWN_S + KILL_S):
             found = self._programs()
             if not found:
                 return

@@ -40,7 +40,7 @@ def _run(*argv: str) -> str:
     except (programs.TookTooLong, OSError) as error:
         raise _silent(argv, str(error)) from error
     if not done.ok:
-        raise _silent(argv, done.last_words())
+        raise _silent(argv, done.error_line())
     return done.out
 
 
