@@ -1,4 +1,4 @@
-"""Follows the systemd journal with one journalctl process, and resumes where the last monitor stopped."""
+"""Reads the systemd journal: decodes journalctl's JSON, and follows it from a saved cursor."""
 
 from __future__ import annotations
 
@@ -12,6 +12,15 @@ from pathlib import Path
 
 SAVE_EVERY_S = 10.0
 FIRST_START = "--since=-1h"
+
+
+def field_text(value: object) -> str:
+    """Decode a field of journalctl's JSON: binary data is a list of bytes, and repeats are a list."""
+    if not isinstance(value, list):
+        return str(value or "")
+    if all(isinstance(item, int) for item in value):
+        return bytes(value).decode(errors="backslashreplace")
+    return " ".join(map(field_text, value))
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,10 +82,7 @@ class Follower:
         if fields["__CURSOR"] == self._cursor:
             return
         self._cursor, self._last_us = fields["__CURSOR"], int(fields["__REALTIME_TIMESTAMP"])
-        message = fields.get("MESSAGE") or ""
-        if not isinstance(message, str):  # journalctl gives an array of bytes unless it is printable UTF-8
-            message = bytes(message).decode(errors="replace")
-        entry = Entry(self._last_us / 1e6, message, int(fields.get("_PID") or 0))
+        entry = Entry(self._last_us / 1e6, field_text(fields.get("MESSAGE")), int(fields.get("_PID") or 0))
         for on_entry in self._readers.get(fields.get("_SYSTEMD_UNIT"), ()):
             on_entry(entry)
         if time.monotonic() - self._saved_at >= SAVE_EVERY_S:

@@ -10,7 +10,7 @@ _ESCAPE = re.compile(r"\\(.)")
 
 
 def line(event: str, values: Mapping[str, object]) -> str:
-    return " ".join(f"{key}={_said(value)}" for key, value in {"event": event, **values}.items())
+    return " ".join(f"{key}={_quoted(value)}" for key, value in {"event": event, **values}.items())
 
 
 def parse(text: str) -> dict[str, str]:
@@ -23,7 +23,7 @@ def parse(text: str) -> dict[str, str]:
     }
 
 
-def _said(value: object) -> str:
+def _quoted(value: object) -> str:
     if value is None:
         return ""
     if isinstance(value, bool):
