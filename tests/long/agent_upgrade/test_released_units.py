@@ -1,0 +1,130 @@
+"""A released cluster is taken over by either playbook and may go back, and all its units keep running.
+
+upgrade_agent.yml leaves the released units of rotation and storage autoscaling, which then start this
+release's programs. Going back after site.yml does the opposite.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from rehearsal import frozen
+from rehearsal.cluster import ROOT, Cluster, ClusterSpec, without_speedups
+from rehearsal.lab import Lab
+from rehearsal.waiting import wait_for
+from tests.lab.judgement import assert_all_there, assert_one_writer
+from tests.lab.labs import LAB, fresh_lab, removed_afterwards, written_to
+from tests.lab.secrets.test_password_rotation import rotate, secret
+
+from .test_released_cluster import Checkout
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(7200)]
+
+FEATURES = {
+    "primacy_data_volume_max_gib": 64,
+    "primacy_secrets": "secrets-manager",
+    "postgresql_roles": [{"name": "app", "password_file": "app", "rotate_days": 30}],
+}
+SPECS = {
+    "345bc99b": ClusterSpec(nodes=2, stack="agents", variables=FEATURES),
+    "24e36fc": ClusterSpec(nodes=2, stack="agents"),
+}
+OF_FEATURES = {"failover-rotation.service", "failover-storage.service", "failover-prewarm.service"}
+NOT_UP = ("--state=failed,auto-restart", "failover-*", "primacy-*")
+
+
+@dataclass(frozen=True)
+class Release:
+    """A checkout of a release, kept between runs. Its playbooks run against this version's lab."""
+
+    commit: str
+
+    @property
+    def place(self) -> Path:
+        return ROOT / ".cache/releases" / self.commit
+
+    def install(self, lab: Lab) -> None:
+        if not (self.place / ".venv/project").exists():
+            shutil.rmtree(self.place, ignore_errors=True)
+            self.place.mkdir(parents=True)
+            Checkout(self.place, self.commit, lab).run("setup")
+
+    def play(self, lab: Lab, playbook: str) -> None:
+        program = self.place / ".venv/bin/ansible-playbook"
+        argv = (program, f"playbooks/{playbook}", "-i", "inventory/lab", *SPECS[self.commit].extra_vars())
+        environment = without_speedups(os.environ | lab.environment())
+        subprocess.run(argv, cwd=self.place, env=environment, stdin=subprocess.DEVNULL, check=True)
+
+    def built(self) -> str:
+        """Return the name of the frozen region with this release's cluster."""
+        spec = SPECS[self.commit]
+        self.install(Lab(LAB))
+        with frozen.reserved(spec, self.place) as name:
+            if not frozen.is_usable(name):
+                with fresh_lab(LAB) as lab:
+                    self.play(lab, "site.yml")
+                    frozen.freeze(Cluster(lab), spec, name, self.place)
+        return name
+
+
+@pytest.fixture
+def cluster(commit: str) -> Iterator[Cluster]:
+    name = Release(commit).built()
+    with removed_afterwards(LAB) as lab:
+        frozen.thaw(Cluster(lab), SPECS[commit], name)
+        yield Cluster(lab)
+
+
+def run_timers(cluster: Cluster, node: str) -> set[str]:
+    """Start the service of each of our timers, and return those that ran."""
+
+    def systemctl(*argv: str) -> list[str]:
+        return cluster.lab.execute(node, "systemctl", "--plain", "--no-legend", *argv, timeout_s=600).split()
+
+    timers = systemctl("list-units", "--state=active", "failover-*.timer", "primacy-*.timer")
+    ran = set()
+    for service in (word.replace(".timer", ".service") for word in timers if word.endswith(".timer")):
+        systemctl("start", service)
+        state = systemctl("show", "--property=ConditionResult,ExecMainStatus", service)
+        assert "ExecMainStatus=0" in state, (node, service)
+        ran |= {service} if "ConditionResult=yes" in state else set()
+    wait_for(f"the units of {node} to be up", lambda: not systemctl("list-units", *NOT_UP), 120)
+    return ran
+
+
+@pytest.mark.parametrize("playbook", ["upgrade_agent.yml", "site.yml"])
+@pytest.mark.parametrize("commit", SPECS)
+def test_every_unit_runs_after_the_upgrade_and_after_going_back(cluster, commit, playbook, tmp_path):
+    spec = SPECS[commit]
+    before = cluster.wait_until_healthy(spec.nodes)
+
+    def check() -> set[str]:
+        """Return the agents' versions."""
+        for node in cluster.nodes():
+            assert run_timers(cluster, node) >= (OF_FEATURES if spec.variables else set())
+        status = cluster.wait_until_healthy(spec.nodes)
+        assert status["holder"] == before["holder"]
+        return {member["version"] for member in status["members"]}
+
+    released = check()
+    with written_to(cluster, spec) as run:
+        cluster.play(playbook, spec, print, tmp_path / "upgrade.log")
+        assert len(check() - released) == 1
+        if spec.variables:
+            login = secret(cluster)
+            rotate(cluster, "--yes")
+            assert secret(cluster)["username"] != login["username"]
+
+        Release(commit).play(cluster.lab, "upgrade_agent.yml")
+        assert check() == released
+
+        assert len({(ack.node, ack.timeline) for ack in run.recorder.acks()}) == 1
+        assert_one_writer(run.recorder)
+        assert_all_there(run.recorder)
