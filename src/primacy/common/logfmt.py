@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from typing import TextIO
 
 _PAIR = re.compile(r'(\w+)=(?:"((?:[^"\\]|\\.)*)"|([^ ]*))')
 _ESCAPE = re.compile(r"\\(.)")
@@ -11,6 +12,11 @@ _ESCAPE = re.compile(r"\\(.)")
 
 def line(event: str, values: Mapping[str, object]) -> str:
     return " ".join(f"{key}={_quoted(value)}" for key, value in {"event": event, **values}.items())
+
+
+def log(event: str, *, file: TextIO | None = None, **values: object) -> None:
+    """Print an event at once, by default to standard output."""
+    print(line(event, values), file=file, flush=True)
 
 
 def parse(text: str) -> dict[str, str]:

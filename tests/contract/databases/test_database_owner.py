@@ -33,7 +33,7 @@ __all__ = ["owned", "planted"]
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
 Json = dict[str, Any]
-PERMITTED: Any = SimpleNamespace(why_stop=str, why_failed=str, term=0)
+PERMITTED: Any = SimpleNamespace(why_stop=lambda **_: "", term=0)
 EXTENSIONS = "SELECT extname, extnamespace::regnamespace::text FROM pg_extension"
 # It works for clients, whose search_path has its table.
 AUDIT = """

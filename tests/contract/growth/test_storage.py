@@ -15,6 +15,7 @@ import pytest
 from ec2_lab.api import moto_volumes
 from ec2_lab.hosts import disks
 from ec2_lab.model import Volume
+from primacy.common import records
 from primacy.hosts import filesystem
 from primacy.node.monitor.alerts import storage as alerts
 from primacy.node.storage.__main__ import run
@@ -168,7 +169,7 @@ def test_the_monitor_notices_a_timer_that_does_not_run(primary: Primary, tmp_pat
 
     last = primary.run()
     assert alerts.read(settings, state) == {"size_gib": 1, "max_gib": 100, "problems": {}}
-    replace(last, ran_at=time.monotonic() - alerts.TIMER_SILENT_S - 1).write(state)
+    records.save(state, replace(last, ran_at=time.monotonic() - alerts.TIMER_SILENT_S - 1))
     assert list(alerts.read(settings, state)["problems"]) == ["timer"]
 
 

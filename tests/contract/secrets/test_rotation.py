@@ -25,6 +25,7 @@ from typing import Any
 import psycopg
 import pytest
 
+from primacy.common import records
 from primacy.node.rotation.settings import Results
 from tests.contract.databases.test_declared_objects import module, settle
 from tests.contract.moto_server import REGION, administrator
@@ -252,13 +253,13 @@ def test_nothing_is_published_before_the_standby_has_it(app: Application) -> Non
     app.servers.sql("SELECT pg_wal_replay_pause()", server=1)
     try:
         assert (app.run("--now"), app.login()) == (1, before)
-        assert Results.read(app.place / "results.json").roles[app.name].failing_since >= began
+        assert records.load(Results, app.place / "results.json").roles[app.name].failing_since >= began
     finally:
         app.servers.sql("SELECT pg_wal_replay_resume()", server=1)
 
     assert app.run() == 0
     assert app.ask(app.login(), "SELECT session_user", server=1) == f"{app.name}_b"
-    assert Results.read(app.place / "results.json").roles[app.name].failing_since == 0
+    assert records.load(Results, app.place / "results.json").roles[app.name].failing_since == 0
 
 
 def test_a_login_that_is_refused_where_the_current_one_works_is_not_published(
@@ -353,7 +354,7 @@ def test_a_standby_cluster_publishes_no_password_that_it_has_not_replayed(
     try:
         new, app.servers.answer = app.rotated(), LEADS
         assert (far.run(), far.login()) == (0, before)
-        assert Results.read(far.place / "results.json").roles[app.name].failing_since
+        assert records.load(Results, far.place / "results.json").roles[app.name].failing_since
     finally:
         app.servers.sql("SELECT pg_wal_replay_resume()", 1)
 

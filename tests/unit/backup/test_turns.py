@@ -87,12 +87,12 @@ def test_a_backup_that_fails_because_postgresql_was_stopped_for_another_node_was
     referee: Referee, settings: Settings
 ) -> None:
     permission = Permission(settings.agent)
-    assert permission.why_failed() == ""
+    assert permission.why_stop(has_failed=True) == ""
 
     referee.serves = False
 
     assert permission.why_stop() == "", "nothing that still runs is killed for it"
-    assert permission.why_failed()
+    assert permission.why_stop(has_failed=True)
 
 
 def test_the_record_tells_of_failures_until_a_backup_is_made(tmp_path: Path) -> None:

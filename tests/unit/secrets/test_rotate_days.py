@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from primacy.common import records
 from primacy.inventory import Refused, hba, pooler_hba, rotation
 from primacy.node.monitor.alerts.rotations import Rotations
 from primacy.node.rotation.settings import Result, Results
@@ -72,7 +73,7 @@ def test_the_monitor_expects_the_timer_from_when_the_node_serves(tmp_path: Path)
         {"silent_s": s, "failing": {}} for s in (0, 60)
     ]
 
-    Results(105, {"app": Result(90, "why"), "fine": Result()}).write(tmp_path / "results")
+    records.save(tmp_path / "results", Results(105, {"app": Result(90, "why"), "fine": Result()}))
 
     assert rotations.read(serving, 110) == {"silent_s": 5, "failing": {"app": (90, "why")}}
     leading = {"primacy_serving": 0, "primacy_lease_held": 1, "primacy_postgres_standby": 1}

@@ -9,6 +9,21 @@ delayed standby (`by`) performs it. The primary then shuts clients out but keeps
 until that standby is ready, and then stops and hands over the lease (`handed`).
 
 A restore that cannot reach its target has `failed`. A standby with all the old data then takes over.
+
+| from                         | to       | when                                                             |
+|------------------------------|----------|------------------------------------------------------------------|
+| ordered                      | files    | clients are locked out, and all WAL is archived                  |
+| ordered                      | waits    | the same, and a delayed standby restores; it begins at `files`   |
+| ordered, waits               | refused  | the lease, the pause, the archive or that standby fails          |
+| waits                        | handed   | that standby is ready, and PostgreSQL has stopped here           |
+| files                        | replay   | the backup's files are restored                                  |
+| replay                       | ready    | recovery has reached the target, and the data is verified        |
+| files, replay                | failed   | the data is wrong, or the last attempt has failed                |
+| files, replay                | refused  | an attempt has failed on a delayed standby without the lease     |
+| files, replay, failed        | files    | another request replaces this one                                |
+| ready                        | files    | PostgreSQL has stopped, perhaps after its promotion              |
+| ready                        | done     | the lease names the new timeline                                 |
+| files, replay, ready, failed | given up | this node was cloned, or as a delayed standby follows again      |
 """
 
 from __future__ import annotations
@@ -20,6 +35,7 @@ from typing import Any, Literal
 Step = Literal[
     "ordered", "waits", "handed", "files", "replay", "ready", "failed", "done", "refused", "given up"
 ]
+OVER = ("done", "refused", "given up", "handed")
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +77,7 @@ class Restoring:
 
     @property
     def is_over(self) -> bool:
-        return self.step in ("done", "refused", "given up", "handed")
+        return self.step in OVER
 
     def but(self, **changes: Any) -> Restoring:
         return replace(self, **changes)

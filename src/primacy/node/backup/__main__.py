@@ -12,6 +12,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from failover_agent.errors import AgentError, BackupRuns
+from primacy.common.errors import Failure
+from primacy.common.logfmt import log
 from primacy.node.backup import checks, major_upgrade, restore_test, schedule, settings, stanza
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.checks import Check, Checks
@@ -44,7 +46,7 @@ def main() -> None:
         else:
             sys.exit(take_turn(known))
     except NotAllowed as why:
-        sys.exit(f"failover-backup: {why}")
+        sys.exit(str(Failure("BackupElsewhere", f"{why}.", "Run the command on the primary.")))
     except AgentError as error:
         sys.exit(str(error))
 
@@ -52,23 +54,23 @@ def main() -> None:
 def prepare(known: Settings) -> None:
     """Create the stanza and check archiving. Raises BackupFailed and NotAllowed."""
     making = BackupRunner(known, Permission(known.agent))
-    if not (system := Repository(known).system_identifier()):
+    if not (systems := Repository(known).systems()):
         making.stanza()
-        print("event=stanza-made", flush=True)
-    elif system != stanza.own_system(known):  # also after a restore of the version before an upgrade
+        log("stanza-made")
+    elif systems[0] != stanza.own_system(known):  # also after a restore of the version before an upgrade
         making.upgrade_stanza(or_back=True)
     making.check()
 
 
 def after_upgrade(known: Settings) -> None:
     """Upgrade the stanza, and take a full backup unless this version has one. Raises AgentError."""
-    print(f"event=backup-exists label={major_upgrade.finish(known)}", flush=True)
+    log("backup-exists", label=major_upgrade.finish(known))
 
 
 def verify(known: Settings) -> None:
-    """Verify all files in the repository. Raises BackupFailed and NotAllowed."""
+    """Verify all files in the repository. Raises AgentError and NotAllowed."""
     if wrong := _read_all(known, BackupRunner(known, Permission(known.agent)), lambda: None):
-        sys.exit(f"failover-backup: {wrong}")
+        raise Failure("BackupFailed", f"{wrong}.", "`failoverctl backup status` shows what can be restored.")
 
 
 def note(known: Settings) -> None:
@@ -108,10 +110,10 @@ def take_turn(known: Settings) -> int:
         _make_what_is_due(known, Permission(known.agent), record)
     except NotAllowed as why:
         if isinstance(why, NoLongerPrimary):
-            print(f"event=backup-left because={str(why)!r}", flush=True)
+            log("backup-left", because=why)
         record.is_for_another()
     except AgentError as error:
-        print(f"failover-backup: {error}", file=sys.stderr)
+        print(error, file=sys.stderr)
         return 1
     return 0
 
@@ -121,11 +123,8 @@ def _make_what_is_due(known: Settings, permission: Permission, record: Record) -
     making = BackupRunner(known, permission, paced=True)
     seen, checked = _look(known, permission, record)
     if stanza.is_upgraded_from(known, seen.system_identifier):
-        try:
+        with record.counting_failure():
             making.upgrade_stanza()
-        except AgentError as error:
-            record.failed(str(error.args[0]))
-            raise
         seen, checked = _look(known, permission, record)
     if _back_up_if_due(known, permission, record, seen):
         return
@@ -136,9 +135,8 @@ def _make_what_is_due(known: Settings, permission: Permission, record: Record) -
         nonlocal next_look
         if time.monotonic() >= next_look:
             with contextlib.suppress(AgentError):  # already in the record and the journal
-                _back_up_if_due(
-                    known, permission, record, _look(known, permission, record)[0], "--no-expire-auto"
-                )
+                current, _ = _look(known, permission, record)
+                _back_up_if_due(known, permission, record, current, "--no-expire-auto")
             next_look = time.monotonic() + LOOK_S
 
     if schedule.is_to_be_read(time.time(), seen.backups, checked.read, known.hours()):
@@ -153,18 +151,18 @@ def _back_up_if_due(
     due = seen.due(began, known.hours(), permission.went_back_at)
     if max(due.at, record.read().rests_until) > began:
         return due.at <= began
-    print(f"event=backup-begins kind={due.kind} because={due.why!r}", flush=True)
+    log("backup-begins", kind=due.kind, because=due.why)
     try:
         if not seen.has_stanza:
             making.stanza()
         made = making.backup(due.kind, *options, earlier=seen.all_backups())
     except BackupRuns:
-        print("event=backup-left because='a manual backup is running'", flush=True)
+        log("backup-left", because="a manual backup is running")
         return True
     except AgentError as error:
         record.failed(str(error.args[0]), time.time())
         raise
-    print(f"event=backup-made kind={made} took_s={time.time() - began:.0f}", flush=True)
+    log("backup-made", kind=made, took_s=round(time.time() - began))
     record.made()
     _look(known, permission, record)
     return True
@@ -173,10 +171,10 @@ def _back_up_if_due(
 def _read_all(known: Settings, making: BackupRunner, meanwhile: Callable[[], None]) -> str:
     """Verify the repository, store the result there, and return the faults. Raises like BackupRunner."""
     began, repository = time.time(), Repository(known)
-    print("event=verify-begins", flush=True)
+    log("verify-begins")
     wrong = making.read_all(meanwhile)
     check = Check(time.time(), time.time() - began, wrong)
-    print(f"event=verify-ended took_s={check.took_s:.0f} wrong={wrong!r}", flush=True)
+    log("verify-ended", took_s=round(check.took_s), wrong=wrong)
     repository.keep_check(checks.READ, check)
     Record(Path(known.state_dir)).knows(repository.checks())
     return wrong
@@ -184,12 +182,9 @@ def _read_all(known: Settings, making: BackupRunner, meanwhile: Callable[[], Non
 
 def _look(known: Settings, permission: Permission, record: Record) -> tuple[Catalog, Checks]:
     """Read the repository and update the record. Raises BackupFailed."""
-    try:
+    with record.counting_failure():
         repository = Repository(known)
         seen, checked = replace(repository.look(whole=False), term=permission.term), repository.checks()
-    except AgentError as error:
-        record.failed(str(error.args[0]))
-        raise
     record.saw(seen)
     record.knows(checked)
     return seen, checked

@@ -37,17 +37,7 @@ class Bucket:
     ) -> None:
         self._name = name
         self._encrypted = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": kms_key} if kms_key else {}
-        config = Config(
-            s3={"addressing_style": "path"} if style == "path" else None,
-            max_pool_connections=CONNECTIONS,
-            connect_timeout=10,
-            read_timeout=60,
-            retries={"mode": "standard", "max_attempts": 5},
-        )
-        with _reported(name):
-            self._s3: Any = botocore.session.get_session().create_client(
-                "s3", region, endpoint_url=endpoint or None, verify=ca_file or None, config=config
-            )
+        self._s3 = _client(name, region, endpoint, ca_file, style)
         # With this wildcard it runs before botocore's check for errors, which parses the whole listing, too.
         self._s3.meta.events.register("before-parse.*.ListObjectsV2", _parse_keys)
 
@@ -94,12 +84,26 @@ class Bucket:
             yield from self._s3.get_paginator("list_objects_v2").paginate(Bucket=self._name, **asked)
 
 
+def _client(bucket: str, region: str, endpoint: str = "", ca_file: str = "", style: str = "") -> Any:
+    """Create an S3 client. Unlike the agent's, it retries, and also runs on the controller."""
+    config = Config(
+        s3={"addressing_style": "path"} if style == "path" else None,
+        max_pool_connections=CONNECTIONS,
+        connect_timeout=10,
+        read_timeout=60,
+        retries={"mode": "standard", "max_attempts": 5},
+    )
+    with _reported(bucket):
+        return botocore.session.get_session().create_client(
+            "s3", region, endpoint_url=endpoint or None, verify=ca_file or None, config=config
+        )
+
+
 def region_of(bucket: str, guess: str) -> str:
     """Return the bucket's region, as pgBackRest follows no redirect; empty if none. Raises BackupFailed."""
     with _reported(bucket):
-        s3: Any = botocore.session.get_session().create_client("s3", guess)
         try:
-            answer = s3.head_bucket(Bucket=bucket)
+            answer = _client(bucket, guess).head_bucket(Bucket=bucket)
         except ClientError as error:
             if error.response["ResponseMetadata"]["HTTPStatusCode"] == 404:
                 return ""

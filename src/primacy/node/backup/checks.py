@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import json
-from dataclasses import asdict, dataclass, fields
+from dataclasses import dataclass
 
 READ = "verify"  # every file in the repository was read
 RESTORED = "proof"  # a point-in-time restore was compared with the cluster's restore markers
@@ -18,9 +17,6 @@ class Check:
     moment: float = 0.0  # the target time of a restore test
     compared: int = 0  # the number of restore markers
 
-    def told(self) -> str:
-        return json.dumps(asdict(self))
-
 
 @dataclass(frozen=True, slots=True)
 class Checks:
@@ -28,9 +24,3 @@ class Checks:
 
     read: Check | None = None
     restored: Check | None = None
-
-
-def parse(text: str) -> Check:
-    """Parse a stored result, ignoring the fields of later releases."""
-    plain, known = json.loads(text), {field.name for field in fields(Check)}
-    return Check(**{name: value for name, value in plain.items() if name in known})

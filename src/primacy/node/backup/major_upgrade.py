@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-import time
 from pathlib import Path
 
 from failover_agent.errors import BackupElsewhere, BackupFailed, BackupRuns, BackupsOff
+from primacy.common.wait import call_with_retry
 from primacy.node.backup import settings, stanza
+from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.record import Record
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.runner import BackupRunner, NotAllowed, Permission
 from primacy.node.backup.settings import Settings
 
-AGAIN_S = 5.0  # while another backup runs
+WAIT_S, AGAIN_S = 7 * 86400.0, 5.0  # while another backup runs
 
 
 def finish(known: Settings | None = None) -> str:
@@ -38,14 +39,16 @@ def _back_up(known: Settings, permission: Permission) -> str:
     runner, repository = BackupRunner(known, permission, paced=True), Repository(known)
     record = Record(Path(known.state_dir))
     runner.upgrade_stanza(or_back=True)
-    while not (seen := repository.look(whole=False)).backups:
-        try:
+
+    def with_backup() -> Catalog:
+        while not (seen := repository.look(whole=False)).backups:
             if not seen.has_stanza:
                 runner.stanza()
             runner.backup("full", earlier=seen.all_backups())
             record.made()
-        except BackupRuns:
-            time.sleep(AGAIN_S)
+        return seen
+
+    seen = call_with_retry(with_backup, lambda error: isinstance(error, BackupRuns), WAIT_S, AGAIN_S)
     if seen.system_identifier != (own := stanza.own_system(known)):
         raise BackupFailed.about(
             f"stanza {known.stanza}",

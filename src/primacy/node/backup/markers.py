@@ -9,24 +9,19 @@ standby. So an idle server gets only one marker every five minutes.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from failover_agent.core.replication import lsn
 from failover_agent.errors import LedgerFailed
-from primacy.common import programs, session_options
 from primacy.node.backup.settings import Settings
 
-SQL_S = 30.0
-SESSION = session_options.options(
-    {
-        **session_options.NO_TRIGGERS,
-        "synchronous_commit": "local",
-        "lock_timeout": "2s",
-        "statement_timeout": "20s",
-        "client_min_messages": "warning",
-    }
-)
+SESSION = {
+    "synchronous_commit": "local",
+    "lock_timeout": "2s",
+    "statement_timeout": "20s",
+    "client_min_messages": "warning",
+}
 KEPT_BEYOND_DAYS = 9  # a full backup stays until the next is as old as the retention
 IDLE_S = 290  # a little less than five timer intervals
 
@@ -37,6 +32,7 @@ IS_OURS = """exists (select from pg_namespace join pg_roles r on r.oid = nspowne
     where c.oid = to_regclass('primacy_backup.ledger') and not o.rolsuper))"""
 MAY_READ = f"select to_regclass('primacy_backup.ledger') is not null and {IS_OURS}"
 NOTE = """
+begin;
 do $$ begin
   if to_regnamespace('primacy_backup') is null then
     create schema primacy_backup;
@@ -54,7 +50,8 @@ with noted as (
     select from primacy_backup.ledger where at > now() - interval '{idle} s'
     and xid >= pg_snapshot_xmax(pg_current_snapshot())::text::bigint - 1)
   returning at)
-delete from primacy_backup.ledger where at < now() - interval '{kept} days' and exists (select from noted)
+delete from primacy_backup.ledger where at < now() - interval '{kept} days' and exists (select from noted);
+commit
 """
 DROP = "drop schema if exists primacy_backup cascade"
 # Also run on the restored copy. Returns microseconds since 1970, LSN and transaction ID.
@@ -95,22 +92,11 @@ class RestoreMarkers:
         self._ask(DROP)
 
     def _ask(self, statement: str) -> str:
-        argv = ("psql", "-XAtq", "-vON_ERROR_STOP=1", "-vVERBOSITY=terse", "-d", "postgres", "-c", statement)
-        env: Mapping[str, str] = {
-            "PGHOST": self._settings.postgres_socket,
-            "PGPORT": str(self._settings.postgres_port),
-            "PGUSER": "postgres",
-            "PGOPTIONS": SESSION,
-        }
-        try:
-            done = programs.run(argv, timeout_s=SQL_S, env=env, user=self._settings.user)
-            why = "" if done.ok else done.error_line()
-        except (programs.TookTooLong, OSError) as error:
-            why = str(error)
-        if why:
+        done = self._settings.sql(statement, **SESSION)
+        if not done.ok:
             raise LedgerFailed.about(
                 "restore markers",
-                value=why,
+                value=done.error_line(),
                 expected="a row in `primacy_backup.ledger` in the database postgres",
                 hint=LedgerFailed.remedy,
             )

@@ -16,6 +16,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from failover_agent.adapters.archive import RECHECK_S
+from primacy.common.logfmt import log
 
 MAY_COST = 0.03  # of PostgreSQL's work. Clients lose more: I/O in flight continues during a pause
 LEAST, MOST = 0.08, 0.9  # of a round: a backup must finish, and the comparison needs a pause
@@ -48,7 +49,7 @@ class BackupThrottle:
         """`used_s` returns PostgreSQL's CPU time so far. While that is unknown, there is no throttling."""
         self._used_s = used_s
         self._rounds = Rounds()
-        self._told = ""
+        self._logged: dict[str, str] = {}
 
     def one_round(self, leader: subprocess.Popen[bytes]) -> None:
         """Pause the process group of `leader`, then resume it. It is running when this returns."""
@@ -59,11 +60,13 @@ class BackupThrottle:
             beside = self._cores_after(signal.SIGCONT, leader, share)
         if alone is None or beside is None:
             self._rounds = Rounds(share=1.0)
-            self._tell("full because=cpu-time-of-postgresql-unknown")
+            self._log(pace="full", because="cpu-time-of-postgresql-unknown")
         elif leader.returncode is None:  # else the round was cut short
             self._rounds = self._rounds.after(alone, beside)
-            if self._rounds.share == share and share in (LEAST, MOST):
-                self._tell("full" if share == MOST else "slowest because=postgresql-is-busy")
+            if self._rounds.share == share == MOST:
+                self._log(pace="full")
+            elif self._rounds.share == share == LEAST:
+                self._log(pace="slowest", because="postgresql-is-busy")
 
     def _cores_after(
         self, number: signal.Signals, leader: subprocess.Popen[bytes], share: float
@@ -78,7 +81,7 @@ class BackupThrottle:
             return None
         return max(0.0, after_s - before_s) / (time.monotonic() - began)
 
-    def _tell(self, pace: str) -> None:
-        if pace != self._told:
-            self._told = pace
-            print(f"event=backup-pace pace={pace}", file=sys.stderr)
+    def _log(self, **fields: str) -> None:
+        if fields != self._logged:
+            self._logged = fields
+            log("backup-pace", file=sys.stderr, **fields)

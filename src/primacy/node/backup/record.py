@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-import json
+import contextlib
 import time
-from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from failover_agent.errors import AgentError
+from primacy.common import records
+from primacy.common.files import write_durably
 from primacy.node.backup import checks
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.checks import Checks
@@ -63,10 +66,7 @@ class Record:
         self._state, self._metrics = place / STATE_FILE, place / "backup.prom"
 
     def read(self) -> BackupState:
-        try:
-            return BackupState(**json.loads(self._state.read_text()))
-        except (OSError, ValueError, TypeError):
-            return BackupState()
+        return records.load_or_default(BackupState, self._state)
 
     def saw(self, seen: Catalog) -> None:
         """Record a successful read of the repository, which covers the WAL since the last backup."""
@@ -92,17 +92,27 @@ class Record:
         rests_until = known.rests_until if now is None else now + rest_s(failures)
         self._write(replace(known, failures=failures, rests_until=rests_until, why=why))
 
+    @contextlib.contextmanager
+    def counting_failure(self) -> Iterator[None]:
+        """Record an AgentError that the block raises, without delaying the next backup."""
+        try:
+            yield
+        except AgentError as error:
+            self.failed(str(error.args[0]))
+            raise
+
     def is_for_another(self) -> None:
         """Clear the record on a standby. The metrics file stays, or node_exporter would complain."""
         self._state.unlink(missing_ok=True)
-        _write(self._metrics, "")
+        write_durably(self._metrics, "", mode=0o644)
 
     def _write(self, known: BackupState) -> None:
-        _write(self._state, json.dumps(asdict(known)))
+        records.save(self._state, known, mode=0o644)
         text = TEXT.format(last=known.last, failures=known.failures, gap=int(known.gap))
         for kind, (ended, failed) in known.checked.items():
-            text += CHECKED.format(kind=kind, what=WHAT[kind], ended=ended, failed=int(failed))
-        _write(self._metrics, text)
+            if kind in WHAT:  # a later release may have recorded other kinds
+                text += CHECKED.format(kind=kind, what=WHAT[kind], ended=ended, failed=int(failed))
+        write_durably(self._metrics, text, mode=0o644)
 
 
 def _described(backup: Backup) -> dict[str, object]:
@@ -116,9 +126,3 @@ def _described(backup: Backup) -> dict[str, object]:
         "damaged": backup.damaged,
         "major_version": backup.major_version,
     }
-
-
-def _write(path: Path, text: str) -> None:
-    half = path.with_suffix(".half")
-    half.write_text(text)
-    half.replace(path)

@@ -5,17 +5,19 @@ from __future__ import annotations
 import contextlib
 import gzip
 import hashlib
+import json
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
+from dataclasses import asdict, replace
 from itertools import chain
 from pathlib import Path
 
 from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication.history import gone_back_from, parse_history, restored_timeline
 from failover_agent.errors import BackupFailed
+from primacy.common import records
 from primacy.node.backup import checks, wal_gaps
 from primacy.node.backup.catalog import BackupInfo, Catalog, parse_backup_info
 from primacy.node.backup.checks import Check, Checks
@@ -40,11 +42,6 @@ class Repository:
         self._stanza = settings.stanza
         self._storage, self._root = storage or open_storage(Path(settings.config))
         self.named = NamedBackups(self._storage, self._root, self._stanza)
-
-    def system_identifier(self) -> str:
-        """Return the system identifier that the stanza is bound to; empty without a stanza."""
-        info = self._backup_info()
-        return info.system_identifier if info else ""
 
     def systems(self) -> list[str]:
         """Return every system identifier that the stanza has been bound to, newest first."""
@@ -134,10 +131,10 @@ class Repository:
 
     def checks(self) -> Checks:
         found = (self._storage.read(self._check_path(kind)) for kind in (checks.READ, checks.RESTORED))
-        return Checks(*(checks.parse(text.decode()) if text else None for text in found))
+        return Checks(*(records.from_json(Check, json.loads(text)) if text else None for text in found))
 
     def keep_check(self, kind: str, check: Check) -> None:
-        self._storage.write(self._check_path(kind), check.told().encode())
+        self._storage.write(self._check_path(kind), json.dumps(asdict(check)).encode())
 
     def _check_path(self, kind: str) -> str:
         return f"{self._root}/checks/{self._stanza}/{kind}.json"
@@ -157,9 +154,8 @@ class Repository:
         """Read all history files, or only the newest. One without a parent only reserves a timeline ID."""
 
         def read(timeline: int) -> tuple[int, str]:
-            return timeline, (self._storage.read(f"{archive}/{timeline:08X}.history") or b"").decode(
-                errors="replace"
-            )
+            content = self._storage.read(f"{archive}/{timeline:08X}.history") or b""
+            return timeline, content.decode(errors="replace")
 
         found = {}
         with ThreadPoolExecutor(AT_ONCE) as pool:

@@ -21,6 +21,7 @@ from failover_agent.adapters import archive
 from failover_agent.adapters.linux.systemd import SystemdUnit
 from failover_agent.errors import BackupFailed, BackupRuns
 from primacy.common import programs, session_options
+from primacy.common.logfmt import log
 from primacy.common.wait import poll
 from primacy.node.backup.pacing import BackupThrottle
 from primacy.node.backup.schedule import CURED_BY_A_FULL_ONE
@@ -28,7 +29,6 @@ from primacy.node.backup.settings import Settings
 from primacy.node.backup.wal_gaps import Backup
 
 CHECKPOINT_S = 1800.0
-SQL_S = 60.0
 # After a promotion, the control file names the old timeline until a checkpoint has finished, and
 # pgBackRest would refuse to start.
 SAME_TIMELINE = (
@@ -36,7 +36,7 @@ SAME_TIMELINE = (
     " from pg_control_checkpoint()"
 )
 # That checkpoint is spread over minutes unless one is requested. The request outlasts the statement.
-HURRY = ("-c", "set statement_timeout = '1s'", "-c", "checkpoint")
+HURRY = "set statement_timeout = '1s'; checkpoint"
 SESSION = session_options.options(session_options.NO_TRIGGERS)
 QUIET = ("--log-level-console=off", "--log-level-stderr=warn")
 SHOWN_FAULTS = 3
@@ -66,20 +66,16 @@ class Permission:
         self.went_back_at = float(str(answer.get("went_back_at", 0)))
         self.term = int(str(answer.get("term", 0)))
 
-    def why_stop(self) -> str:
-        return self._why()[0]
+    def why_stop(self, *, has_failed: bool = False) -> str:
+        """Return why the work must stop; empty if it may continue.
 
-    def why_failed(self) -> str:
-        """Return why this node caused PostgreSQL to abort a backup; empty if it did not."""
-        why, serves = self._why()
-        return why or ("" if serves else "this node has stopped serving")
-
-    def _why(self) -> tuple[str, bool]:
-        """Return the reason to stop, if any, and whether this node serves."""
+        After a failure it also counts that this node has stopped serving, because that aborts a backup.
+        """
         why, answer = archive.ask(self._agent, "/backup")
         if not why and answer.get("epoch") != self._epoch:
             why = f"the lease of epoch {self._epoch} has ended, this is epoch {answer.get('epoch')}"
-        return why, answer.get("serves") is not False
+        is_aborted = has_failed and answer.get("serves") is False
+        return why or ("this node has stopped serving" if is_aborted else "")
 
 
 class BackupRunner:
@@ -92,21 +88,18 @@ class BackupRunner:
 
     def stanza(self) -> None:
         """Create the cluster's stanza, unless it exists. Raises BackupFailed."""
-        self._must("stanza-create")
+        _judge("stanza-create", self._run("stanza-create"))
 
     def upgrade_stanza(self, *, or_back: bool = False) -> None:
         """Run `backup.stanza`, which changes nothing unless the major version has. Raises BackupFailed."""
         known = self._settings
         words = shlex.join(("--of", known.stanza, known.config, *(["--or-back"] if or_back else [])))
         command = f"exec {shlex.join(programs.become(known.user))} {archive.UPGRADE_STANZA} {words}"
-        _judge(
-            "stanza-upgrade",
-            self._refuse_an_end("stanza-upgrade", archive.run(command, self._permission.why_stop)),
-        )
+        _judge("stanza-upgrade", self._supervise("stanza-upgrade", command, archive.let_work))
 
     def check(self) -> None:
         """Check that a WAL segment reaches the repository. Raises BackupFailed."""
-        self._must("check")
+        _judge("check", self._run("check"))
 
     def backup(self, kind: str, *options: str, earlier: Sequence[Backup] = ()) -> str:
         """Take a backup, and return the kind that was actually taken. Raises BackupFailed and NotAllowed."""
@@ -116,7 +109,7 @@ class BackupRunner:
             options = (*options, f"--annotation=term={term}")
         status = self._run("backup", f"--type={kind}", *options)
         if kind == "incr" and status in CURED_BY_A_FULL_ONE:
-            print(f"event=backup-again kind=full because=error-{status}", file=sys.stderr)
+            log("backup-again", kind="full", because=f"error-{status}", file=sys.stderr)
             kind, status = "full", self._run("backup", "--type=full", *options)
         _judge("backup", status)
         # A time can be restored once the archive has a later record. The check writes one, after the whole
@@ -139,63 +132,40 @@ class BackupRunner:
             self._meanwhile(process)
             meanwhile()
 
-        status = archive.run(command, self._permission.why_stop, one_round)
-        self._refuse_an_end("verify", status)
+        status = self._supervise("verify", command, one_round)
         text = said.read_text(errors="replace")
         print(text, end="", file=sys.stderr)
         return faults_in(text) if status == 0 else f"pgbackrest verify ended with error {status}"
 
-    def _must(self, command: str) -> None:
-        _judge(command, self._run(command))
-
     def _run(self, command: str, *options: str) -> int:
-        status = archive.run(self._command(command, *options), self._permission.why_stop, self._meanwhile)
-        return self._refuse_an_end(command, status)
+        return self._supervise(command, self._command(command, *options), self._meanwhile)
 
     def _command(self, command: str, *options: str, levels: Sequence[str] = QUIET) -> str:
         """Build the command with a clean environment: TZ would change labels, PGBACKREST_* any option."""
         known = self._settings
         env = ("env", "-i", f"PATH={os.environ['PATH']}", f"TZ={self._zone}", f"PGOPTIONS={SESSION}")
-        words = (
-            "pgbackrest",
-            f"--config={known.config}",
-            *levels,
-            f"--stanza={known.stanza}",
-            *options,
-            command,
-        )
-        return f"exec {shlex.join((*programs.become(known.user), *env, *words))}"
+        words = ("pgbackrest", f"--config={known.config}", *levels, f"--stanza={known.stanza}", *options)
+        return f"exec {shlex.join((*programs.become(known.user), *env, *words, command))}"
 
-    def _refuse_an_end(self, command: str, status: int | str) -> int:
-        """Return the exit status. Raises Ended if this node is no longer the primary."""
-        permission = self._permission
-        why = (
-            status
-            if isinstance(status, str)
-            else permission.why_failed()
-            if status
-            else permission.why_stop()
-        )
-        if why:
-            raise NoLongerPrimary(f"pgbackrest {command} was terminated: {why}")
-        assert isinstance(status, int)
-        return status
+    def _supervise(
+        self, name: str, command: str, meanwhile: Callable[[subprocess.Popen[bytes]], None]
+    ) -> int:
+        """Run a shell command under the lease, and return its exit status. Raises NoLongerPrimary."""
+        status = archive.run(command, self._permission.why_stop, meanwhile)
+        if why := status if isinstance(status, str) else self._permission.why_stop(has_failed=status != 0):
+            raise NoLongerPrimary(f"pgbackrest {name} was terminated: {why}")
+        return int(status)
 
     def _wait_for_checkpoint(self) -> None:
-        where = {"PGHOST": self._settings.postgres_socket, "PGPORT": str(self._settings.postgres_port)}
-        env = {**where, "PGUSER": "postgres", "PGOPTIONS": SESSION}
-        psql = ("psql", "-XAtq", "-d", "postgres")
         for left in poll(CHECKPOINT_S, every_s=1.0):
-            done = programs.run(
-                (*psql, "-c", SAME_TIMELINE), timeout_s=SQL_S, env=env, user=self._settings.user
-            )
+            done = self._settings.sql(SAME_TIMELINE)
             if done.out.strip() == "t":
                 return
-            if why := self._permission.why_failed() if not done.ok else self._permission.why_stop():
+            if why := self._permission.why_stop(has_failed=not done.ok):
                 raise NoLongerPrimary(why)
             if left <= 0 or not done.ok:
                 break
-            programs.run((*psql, *HURRY), timeout_s=SQL_S, env=env, user=self._settings.user)
+            self._settings.sql(HURRY)
         raise BackupFailed.about(
             "checkpoint after the promotion",
             value=done.error_line() if not done.ok else f"not finished after {CHECKPOINT_S:.0f} s",

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-import json
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 from pathlib import Path
 
 from failover_agent.errors import BackupsOff, ConfigRefused
+from primacy.common import programs, records, session_options
+from primacy.common.psql import psql
 from primacy.node.backup.window import Window, parse_window
 
 PATH = Path("/etc/primacy/backup.json")
+SQL_S = 60.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,14 +30,28 @@ class Settings:
     def hours(self) -> Window:
         return parse_window(self.window)
 
+    def sql(self, statements: str, database: str = "postgres", **session: object) -> programs.Finished:
+        """Run psql on this node's server. A timeout or a missing psql is returned as a failure, too."""
+        try:
+            return psql(
+                statements,
+                socket_dir=self.postgres_socket,
+                port=self.postgres_port,
+                database=database,
+                user=self.user,
+                timeout_s=SQL_S,
+                variables={"VERBOSITY": "terse"},
+                settings=session_options.NO_TRIGGERS | session,
+            )
+        except (programs.TookTooLong, OSError) as error:
+            return programs.Finished(1, "", str(error))
+
 
 def load(path: Path | None = None) -> Settings:
     """Read the settings file. Raises BackupsOff and ConfigRefused."""
     path = path or PATH
     try:
-        plain = json.loads(path.read_text())
-        known = {field.name for field in fields(Settings)}
-        found = Settings(**{name: value for name, value in plain.items() if name in known})
+        found = records.load(Settings, path)
         found.hours()
     except FileNotFoundError as error:
         raise BackupsOff.about(

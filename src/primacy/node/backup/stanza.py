@@ -25,6 +25,8 @@ from failover_agent.adapters.archive import UPGRADED_FROM
 from failover_agent.core.backup.archive import Unarchived, is_segment
 from failover_agent.core.replication.history import parse_history
 from failover_agent.errors import AgentError, BackupFailed
+from primacy.common.errors import Failure
+from primacy.common.logfmt import log
 from primacy.node.backup import settings, wal_gaps
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
@@ -68,14 +70,14 @@ def upgrade(known: Settings, *, or_back: bool = False) -> None:
         elif not or_back or own not in repository.systems() or own == catalog.system_identifier:
             return
         _pgbackrest(known, "--no-online", "stanza-upgrade")
-        print(f"event=stanza-upgraded from_version={catalog.major_version}", flush=True)
+        log("stanza-upgraded", from_version=catalog.major_version)
 
 
 def _archive_rest(known: Settings, catalog: Catalog, note: dict[str, str]) -> None:
     wal_dir, checkpoint = Path(note["data_dir"]) / "pg_wal", int(note["checkpoint"])
     last = _last_segment(wal_dir, checkpoint)
     if last is None:  # a node that was cloned: its old WAL may be incomplete, or not the primary's
-        print(f"event=old-wal-not-archived because='{wal_dir} lacks the shutdown checkpoint'", flush=True)
+        log("old-wal-not-archived", because=f"{wal_dir} lacks the shutdown checkpoint")
         return
     name, content = last
     with tempfile.TemporaryDirectory() as place:
@@ -117,23 +119,20 @@ def _before(wal_dir: Path, last: str, checkpoint: int, size: int, catalog: Catal
 def _pgbackrest(known: Settings, *words: str) -> None:
     """Run pgBackRest in this process group, so that it ends with the lease. Raises BackupFailed."""
     argv = ("pgbackrest", f"--config={known.config}", f"--stanza={known.stanza}", "--log-level-console=off")
+    env = {"PATH": os.environ.get("PATH", os.defpath)}
     try:
-        env = {"PATH": os.environ.get("PATH", os.defpath)}
         status = subprocess.run((*argv, *words), env=env, timeout=COMMAND_S).returncode
-        why = (
-            ""
-            if status in (0, DUPLICATE if "archive-push" in words else 0)
-            else f"error {status}; see its messages above"
-        )
+        if status == 0 or (status == DUPLICATE and "archive-push" in words):
+            return
+        why = f"error {status}; see its messages above"
     except subprocess.TimeoutExpired:
         why = f"not finished after {COMMAND_S:.0f} s"
-    if why:
-        raise BackupFailed.about(
-            f"pgbackrest {' '.join(words[1:])}",
-            value=why,
-            expected="exit status 0",
-            hint="Check access to S3. PostgreSQL keeps its WAL, and tries again within a minute.",
-        )
+    raise BackupFailed.about(
+        f"pgbackrest {' '.join(words[1:])}",
+        value=why,
+        expected="exit status 0",
+        hint="Check access to S3. PostgreSQL keeps its WAL, and tries again within a minute.",
+    )
 
 
 def main() -> None:
@@ -145,7 +144,7 @@ def main() -> None:
         known = Settings(asked.of[0], 0, config=asked.of[1]) if asked.of else settings.load()
         upgrade(known, or_back=asked.or_back)
     except (AgentError, OSError) as error:
-        sys.exit(f"upgrade of the stanza: {error}")
+        sys.exit(str(Failure("BackupFailed", f"upgrade of the stanza: {error}")))
 
 
 if __name__ == "__main__":

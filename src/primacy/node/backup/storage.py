@@ -10,7 +10,7 @@ from failover_agent.errors import ConfigRefused
 
 
 class Storage(Protocol):
-    """See `adapters.aws.bucket.Bucket`."""
+    """See `bucket.Bucket`."""
 
     def files(self, prefix: str) -> dict[str, int]: ...
 

@@ -132,7 +132,7 @@ def _between(ranges: Sequence[range], line: TimelineHistory, expected: int, size
 
 def is_closed_by(wal_gap: WalGap, backup: Backup) -> bool:
     """True if this backup starts after the gap, and so needs none of the missing WAL."""
-    return _position(backup.first_wal) > _position(wal_gap.last)
+    return backup.first_wal[8:] > wal_gap.last[8:]  # without the timelines
 
 
 def restorable(
@@ -157,10 +157,6 @@ def restorable(
     open_gaps = [gap.since for gap in gaps if gap.until is None]
     latest = open_gaps[0] if open_gaps else end_before(ranges[-1].stop if ranges else 0)
     return Restorable(usable[0].ended, latest, tuple(gaps))
-
-
-def _position(name: str) -> str:
-    return name[8:]
 
 
 def name_of(timeline: int, number: int, segment_bytes: int = USUAL_SEGMENT) -> str:

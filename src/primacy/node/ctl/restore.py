@@ -6,7 +6,7 @@ The command shows the plan and asks for confirmation. The agent executes it, eve
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -14,9 +14,11 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from failover_agent import config as configuration
-from failover_agent.core.backup.restoring import forward_command
+from failover_agent.core.backup.restoring import OVER, forward_command
 from failover_agent.core.replication import lsn
 from failover_agent.errors import AgentError, BackupElsewhere, NoAgent, RestoreFailed, RestoreRefused
+from primacy.common import programs
+from primacy.common.wait import call_with_retry
 from primacy.node.backup.restore import targets, times
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client
@@ -31,7 +33,7 @@ LOOK_S = 1.0
 SILENT_S = 120.0  # how long a restarting agent may be unreachable
 UNDO_S = 15.0  # until the agent has resumed failover after a failure, if a standby has the old data
 TRIES, AGAIN_S = 5, 0.3
-OVER = ("done", "refused", "given up", "handed")
+RESUMED = "given up: failover was resumed"
 
 
 @click.command()
@@ -74,10 +76,10 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     control = control_client(path)
     cluster = control.cluster()
     known = _settings(path, cluster, target.spelled(targets.OPTIONS))
-    standbys = (
-        [] if options["from_backup"] or options["base_backup"] else list(_delayed_standbys(control, cluster))
-    )
-    if (cluster.get("restore") or {}).get("step", OVER[0]) in OVER:
+    standbys: list[DelayedStandby] = []
+    if not (unfinished := _unfinished(cluster)):
+        if not (options["from_backup"] or options["base_backup"]):
+            standbys += _delayed_standbys(control, cluster)
         in_place.archive_until_now(known)
     plan, order = in_place.plan(known, cluster["system_identifier"], target, standbys, options["base_backup"])
     order["allow_invalid"] = options["allow_invalid_databases"]
@@ -88,7 +90,7 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
         _show(told, as_json)
     if dry_run:
         return
-    if not _is_under_way(cluster, order):
+    if not _is_under_way(unfinished, order):
         if not yes:
             confirm(f"Discard everything that was committed after {told['to']}?", f"restore to {told['to']}")
         control.order("restore", **order)
@@ -99,12 +101,16 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     _finish(ended, told, as_json)
 
 
+def _unfinished(cluster: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the state of the last restore; empty if there was none, or it is over."""
+    order = cluster.get("restore")
+    return order if order and order["step"] not in OVER else {}
+
+
 def _delayed_standbys(control: ControlClient, cluster: Mapping[str, Any]) -> Iterator[DelayedStandby]:
     """Yield the delayed standbys. An unreachable one is skipped with a warning, since a backup works too."""
     from primacy.node.backup.restore.plan import DelayedStandby
 
-    if (order := cluster.get("restore")) and order["step"] not in OVER:
-        return
     for member in cluster["members"]:
         name = member["name"]
         if member.get("replay_delay_min") and name != cluster["holder"]:
@@ -145,12 +151,11 @@ def _asked(control: ControlClient, name: str) -> Mapping[str, Any]:
     return control.order("go-back", by=name, look=True)
 
 
-def _is_under_way(cluster: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:
+def _is_under_way(order: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:
     """True if this restore is already running, so we only wait. Any other replaces an unverified restore."""
-    order = cluster.get("restore") or {"step": OVER[0]}
     same = all(order.get(word) == wanted[word] for word in ("end_lsn", "timeline", "allow_invalid"))
     same_base = bool(order.get("by")) or order.get("backup") == wanted.get("backup")
-    return order["step"] not in (*OVER, "failed") and same and same_base
+    return same and same_base and order["step"] != "failed"
 
 
 def _finish(ended: Mapping[str, Any], told: Mapping[str, Any], as_json: bool) -> None:
@@ -226,31 +231,22 @@ def _minutes(seconds: int) -> str:
 
 def _follow(control: ControlClient, quiet: bool) -> Mapping[str, Any]:
     """Show progress until clients can connect again. The agent continues if this command is killed."""
-    before, heard_at, stuck_at = "", time.monotonic(), time.monotonic() + UNDO_S
+    before, stuck_at = "", time.monotonic() + UNDO_S
     while True:
-        try:
-            cluster = control.cluster()
-        except NoAgent:
-            if time.monotonic() - heard_at > SILENT_S:
-                raise
-            time.sleep(LOOK_S)
-            continue
-        heard_at, order = time.monotonic(), cluster.get("restore") or {}
-        states = {member["name"]: member["state"] for member in cluster["members"]}
-        if order.get("step") != "failed" or not cluster.get("paused"):
-            stuck_at = heard_at + UNDO_S
-        if order.get("step") == "failed" or (order.get("step") == "given up" and order["why"]):
-            _raise_once_settled(order, states, is_stuck=heard_at > stuck_at)
-        elif order.get("step") in ("refused", "given up"):
-            raise _ended(order, order["why"] or "given up: failover was resumed")
-        elif order.get("step") != "done" and _serves_elsewhere(cluster, order):
-            handed = order.get("step") == "handed"
-            raise _ended(
-                order, f"{order['by']} did not take over" if handed else "given up: failover was resumed"
-            )
-        if order.get("step") == "done" and states.get(cluster["holder"]) == "running":
-            return dict(order)
-        if order.get("step") == "handed" and states.get(order["by"]) == "running":
+        cluster = call_with_retry(control.cluster, lambda error: isinstance(error, NoAgent), SILENT_S, LOOK_S)
+        now, order = time.monotonic(), cluster.get("restore") or {}
+        step, states = order.get("step"), {member["name"]: member["state"] for member in cluster["members"]}
+        running = [name for name, state in states.items() if state == "running"]
+        if step != "failed" or not cluster.get("paused"):
+            stuck_at = now + UNDO_S
+        if step == "failed" or (step == "given up" and order["why"]):
+            if running or now > stuck_at:  # a standby serves the old data, or it is clear that none will
+                raise _failed(order, running)
+        elif step in ("refused", "given up"):
+            raise _ended(order, order["why"] or RESUMED)
+        elif step not in (None, "ordered", "done") and set(running) - {order.get("by")}:
+            raise _ended(order, f"{order['by']} did not take over" if step == "handed" else RESUMED)
+        if (step == "done" and cluster["holder"] in running) or (step == "handed" and order["by"] in running):
             return dict(order)
         state = states.get(order.get("by") or cluster["holder"], "")
         if state != before and not quiet:
@@ -259,25 +255,16 @@ def _follow(control: ControlClient, quiet: bool) -> Mapping[str, Any]:
         time.sleep(LOOK_S)
 
 
-def _raise_once_settled(order: Mapping[str, Any], states: Mapping[str, str], is_stuck: bool) -> None:
-    """Raise RestoreFailed once a standby serves the old data, or it is clear that none will."""
-    serving = next((name for name, state in states.items() if state == "running"), "")
-    if serving or is_stuck:
-        raise RestoreFailed.about(
-            f"restore to {order['until']}",
-            value=order["why"],
-            expected="verified data",
-            hint=f"No commit is lost: {serving} is the primary now, with the old data. This node clones it."
-            if serving
-            else "No node serves clients, because no standby has all the old data. Run the command again with"
-            f" another target, or restore the old data: {_forward(order)}",
-        )
-
-
-def _serves_elsewhere(cluster: Mapping[str, Any], order: Mapping[str, Any]) -> bool:
-    """True if a node other than the chosen delayed standby is serving clients, this node included."""
-    running = {member["name"] for member in cluster["members"] if member["state"] == "running"}
-    return order.get("step") not in ("ordered", None) and bool(running - {order.get("by")})
+def _failed(order: Mapping[str, Any], running: Sequence[str]) -> RestoreFailed:
+    return RestoreFailed.about(
+        f"restore to {order['until']}",
+        value=order["why"],
+        expected="verified data",
+        hint=f"No commit is lost: {running[0]} is the primary now, with the old data. This node clones it."
+        if running
+        else "No node serves clients, because no standby has all the old data. Run the command again with"
+        f" another target, or restore the old data: {_forward(order)}",
+    )
 
 
 def _ended(order: Mapping[str, Any], why: str) -> RestoreRefused:
@@ -291,6 +278,4 @@ def _ended(order: Mapping[str, Any], why: str) -> RestoreRefused:
 
 def _back_up_now() -> None:
     """Start a full backup without waiting the few minutes for the timer."""
-    from primacy.common import programs
-
     programs.run(("systemctl", "start", "--no-block", "failover-backup.service"), timeout_s=10)

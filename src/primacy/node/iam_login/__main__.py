@@ -5,11 +5,14 @@ from __future__ import annotations
 import asyncio
 import logging
 import socket
-import time
+from functools import partial
 from pathlib import Path
 
 import click
 
+from primacy.common import records
+from primacy.common.errors import Failure
+from primacy.common.wait import call_with_retry
 from primacy.node.iam_login import ldap, tokens
 from primacy.node.iam_login.keys import KeyStore
 from primacy.node.iam_login.server import ADDRESS, Verifier
@@ -30,30 +33,30 @@ def main(settings: Path, keys: Path, port: int, within_s: float | None) -> None:
         logging.basicConfig(level=logging.INFO, format="%(message)s")
         asyncio.run(Verifier(settings, store).serve(port))
         return
-    deadline = time.monotonic() + within_s
-    while problem := _problem(Settings.read(settings), store, port):
-        if time.monotonic() > deadline:
-            raise click.ClickException(problem)
-        time.sleep(0.2)
+    try:
+        check = partial(_check, settings, store, port)
+        call_with_retry(check, lambda error: isinstance(error, Failure), within_s, 0.2)
+    except Failure as failure:
+        raise click.ClickException(str(failure)) from failure
 
 
-def _problem(settings: Settings, store: KeyStore, port: int) -> str:
+def _check(settings: Path, store: KeyStore, port: int) -> None:
+    """Raise Failure unless the service answers, and has the keys of every issuer."""
     try:
         with socket.create_connection((ADDRESS, port), timeout=5) as connection:
             connection.sendall(ldap.request("", b"check"))
             if tokens.NOT_A_TOKEN.encode() not in connection.recv(1024):
                 raise ConnectionError("unexpected response")
     except OSError as error:
-        return (
-            f"VerifierUnavailable: no verifier answers on {ADDRESS}:{port} ({error})."
-            " HINT: read `journalctl -u failover-iam-login`."
+        why = f"no verifier answers on {ADDRESS}:{port} ({error})."
+        raise Failure("VerifierUnavailable", why, "Read `journalctl -u failover-iam-login`.") from error
+    if missing := [issuer for issuer in records.load(Settings, settings).issuers if not store.stored(issuer)]:
+        raise Failure(
+            "IssuerKeysMissing",
+            f"this node has no keys of {', '.join(missing)}.",
+            "Check the URL, and that the node can reach it on port 443; `journalctl -u failover-iam-login`"
+            " has the error.",
         )
-    if missing := [issuer for issuer in settings.issuers if not store.stored(issuer)]:
-        return (
-            f"IssuerKeysMissing: this node has no keys of {', '.join(missing)}. HINT: check the URL, and that"
-            " the node can reach it on port 443; `journalctl -u failover-iam-login` has the error."
-        )
-    return ""
 
 
 if __name__ == "__main__":

@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 import json
 import logging
-import os
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -13,6 +12,7 @@ import jwt
 import urllib3
 
 from primacy.common import logfmt
+from primacy.common.files import write_durably
 from primacy.node.iam_login.settings import Settings
 
 log = logging.getLogger(__name__)
@@ -93,7 +93,8 @@ class KeyStore:
             try:
                 document = download(issuer, settings.keys_endpoint_url)
                 self._keys[issuer] = keys = parse(document)
-                self._store(issuer, document)
+                # A node that boots while AWS is unreachable has only this copy.
+                write_durably(self._file(issuer), json.dumps(json.loads(document)), mode=0o644)
             except (KeysUnavailable, OSError) as error:
                 self._current.discard(issuer)
                 log.warning(logfmt.line("keys_not_refreshed", {"issuer": issuer, "error": error}))
@@ -103,17 +104,3 @@ class KeyStore:
 
     def _file(self, issuer: str) -> Path:
         return self._directory / f"{hashlib.sha256(issuer.encode()).hexdigest()[:32]}.json"
-
-    def _store(self, issuer: str, document: bytes) -> None:
-        """Replace the file atomically: a node that boots while AWS is unreachable has only this copy."""
-        file = self._file(issuer)
-        with file.with_suffix(".new").open("wb") as new:
-            new.write(document)
-            new.flush()
-            os.fsync(new.fileno())
-        Path(new.name).replace(file)
-        directory = os.open(self._directory, os.O_RDONLY)
-        try:
-            os.fsync(directory)
-        finally:
-            os.close(directory)

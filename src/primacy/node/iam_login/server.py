@@ -11,7 +11,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from failover_agent.adapters.linux.systemd import NotifySupervisor
-from primacy.common import logfmt
+from primacy.common import logfmt, records
 from primacy.node.iam_login import ldap, tokens
 from primacy.node.iam_login.keys import KeyStore
 from primacy.node.iam_login.settings import Settings
@@ -34,7 +34,7 @@ class Verifier:
         """Log the login, and return the reason to refuse it, if any."""
         role, identity, reason = "", None, None
         try:
-            settings = Settings.read(self._settings_file)
+            settings = records.load(Settings, self._settings_file)
             role = bind.name if bind.name in settings.principals else ""  # any other name may be a secret
             identity = tokens.verify(bind.password, bind.name, settings, self._keys.find, time.time())
         except tokens.Refused as refused:
@@ -62,7 +62,7 @@ class Verifier:
 
     def _refresh(self) -> None:
         while True:
-            self._keys.refresh(Settings.read(self._settings_file), time.monotonic())
+            self._keys.refresh(records.load(Settings, self._settings_file), time.monotonic())
             time.sleep(TICK_S)
 
     async def _answer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -14,6 +14,7 @@ from failover_agent import config, plans
 from failover_agent.adapters.postgres.access import session
 from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.errors import AgentError
+from primacy.common.errors import Failure
 from primacy.common.files import write_durably
 from primacy.node.prewarm import blocks
 
@@ -73,7 +74,7 @@ def main() -> None:
         if read := run(plans.postgres_plan(config.load(config.DEFAULT_PATH)), pause_s):
             print(f"read {read / 1e6:.1f} MB into the page cache")
     except (psycopg.Error, OSError, AgentError) as error:
-        sys.exit(f"prewarming failed: {str(error).strip()}\nHINT: The timer tries again in five minutes.")
+        sys.exit(str(Failure("PrewarmFailed", str(error).strip(), "The timer tries again in five minutes.")))
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from failover_agent.adapters import archive
+from primacy.common.logfmt import log
 from primacy.node.rotation import settings
 from primacy.node.rotation.settings import RotationFailed, Settings
 
@@ -35,11 +36,6 @@ def is_standby_leader(agent: str) -> bool:
     return bool(answer.get("term") and answer.get("epoch") and answer.get("clients") is False)
 
 
-def log(event: str, **fields: str) -> None:
-    pairs = (f"{name}={json.dumps(value, ensure_ascii=False)}" for name, value in fields.items())
-    print(f"event={event}", *pairs, flush=True)
-
-
 def main(report: Callable[..., None] = log) -> None:
     """Repair the login roles and rotate the passwords that are due, if this node is the primary."""
     parser = argparse.ArgumentParser(prog="failover-rotation", description=main.__doc__)
@@ -52,8 +48,10 @@ def main(report: Callable[..., None] = log) -> None:
     asked = parser.parse_args()
     try:
         sys.exit(_act(settings.load(asked.settings), asked, report))
-    except (RotationFailed, OSError) as error:
-        sys.exit(f"failover-rotation: {error}")
+    except RotationFailed as error:
+        sys.exit(str(error))
+    except OSError as error:
+        sys.exit(str(RotationFailed(str(error))))
 
 
 def _act(known: Settings, asked: argparse.Namespace, report: Callable[..., None]) -> int:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Sequence
 from typing import Any
 
@@ -11,6 +10,7 @@ import psycopg
 from psycopg.sql import SQL, Composable, Identifier, Literal
 
 from primacy.common import scram, session_options
+from primacy.common.wait import poll
 from primacy.node.rotation.secret import Version
 from primacy.node.rotation.settings import Endpoint, Role, RotationFailed, Settings
 
@@ -91,13 +91,13 @@ class Logins:
         """Create the missing login roles, without passwords. Refuses to take over any other role."""
         name = self._role.name
         if not self._ask(ATTRIBUTES, name):
-            raise RotationFailed(f"the role {name} does not exist. Run site.yml")
+            raise RotationFailed(f"the role {name} does not exist.", "Run site.yml.")
         for login in self._role.logins:
             found = self._ask(
                 "SELECT shobj_description(oid, 'pg_authid') FROM pg_roles WHERE rolname = %s", login
             )
             if found and found != [(COMMENT + name,)]:
-                raise RotationFailed(f"the role {login} exists, and Primacy did not create it. Rename it")
+                raise RotationFailed(f"the role {login} exists, and Primacy did not create it.", "Rename it.")
             with self._connection.transaction():
                 if not found:
                     self._do("CREATE ROLE {} LOGIN", Identifier(login))
@@ -131,21 +131,17 @@ class Logins:
         """Set or remove a password, and return whether it differed. The server sees only its verifier."""
         if self.has_password(login, password):
             return False
-        self._do(
-            "ALTER ROLE {} PASSWORD {}",
-            Identifier(login),
-            Literal(password and scram.scram_verifier(password)),
-        )
+        verifier = password and scram.scram_verifier(password)
+        self._do("ALTER ROLE {} PASSWORD {}", Identifier(login), Literal(verifier))
         return True
 
     def wait_for_replay(self, standbys: Sequence[str], timeout_s: float) -> None:
         """Wait until those of `standbys` that are connected have replayed all that was committed."""
         ((position,),) = self._ask("SELECT pg_current_wal_flush_lsn()::text")
-        end = time.monotonic() + timeout_s
-        while behind := [name for (name,) in self._ask(BEHIND, list(standbys), position)]:
-            if time.monotonic() > end:
-                raise RotationFailed(f"the new password was not replayed on {', '.join(behind)}")
-            time.sleep(POLL_S)
+        for _ in poll(timeout_s, POLL_S):
+            if not (behind := [name for (name,) in self._ask(BEHIND, list(standbys), position)]):
+                return
+        raise RotationFailed(f"the new password was not replayed on {', '.join(behind)}")
 
     def _settings(self, role: str) -> dict[tuple[str | None, str], str]:
         """Return the role's settings by database and name."""

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import psycopg
 
+from primacy.common import records
 from primacy.node.rotation import secret
 from primacy.node.rotation.logins import Logins, connect
 from primacy.node.rotation.secret import CURRENT, PREVIOUS, Secret
@@ -42,7 +43,7 @@ def copy(
 def follow(settings: Settings, report: Callable[..., None]) -> None:
     """One run on the standby leader. The results tell the monitor of a failure."""
     path, client = Path(settings.results), secret.client(settings)
-    before, results = Results.read(path).roles, {}
+    before, results = records.load_or_default(Results, path).roles, {}
     for role in (role for role in settings.roles if role.partner_secret):
         try:
             with connect(settings) as connection:
@@ -52,4 +53,4 @@ def follow(settings: Settings, report: Callable[..., None]) -> None:
             report("rotation-failed", role=role.name, because=str(error))
             since = before.get(role.name, Result()).failing_since or time.time()
             results[role.name] = Result(since, str(error))
-    Results(time.time(), results).write(path)
+    records.save(path, Results(time.time(), results), mode=0o644)

@@ -12,6 +12,7 @@ from typing import Any
 
 import psycopg
 
+from primacy.common import records
 from primacy.node.rotation import logins, partner, secret, steps
 from primacy.node.rotation.secret import CURRENT, PREVIOUS, Secret
 from primacy.node.rotation.settings import Result, Results, Role, RotationFailed, Settings
@@ -27,7 +28,7 @@ def run(
 ) -> bool:
     """Return whether every role succeeded. The roles in `forced` are rotated even if they are not due."""
     path, client = Path(settings.results), secret.client(settings)
-    before = Results.read(path).roles
+    before = records.load_or_default(Results, path).roles
     results = {role.name: before.get(role.name, Result()) for role in settings.roles}
     for role in settings.roles:
         last, since = results[role.name], time.time()
@@ -56,13 +57,13 @@ def run(
             why = " ".join(str(error).split())
             report("rotation-failed", role=role.name, because=why)
             results[role.name] = replace(last, failing_since=min(last.failing_since or since, since), why=why)
-        Results(time.time(), results).write(path)
+        records.save(path, Results(time.time(), results), mode=0o644)
     return not any(result.why for result in results.values())
 
 
 def plan(settings: Settings, roles: Sequence[Role]) -> Iterator[dict[str, Any]]:
     """Describe what rotating each role would do. Changes nothing. Raises RotationFailed."""
-    client, results = secret.client(settings), Results.read(Path(settings.results)).roles
+    client, results = secret.client(settings), records.load_or_default(Results, Path(settings.results)).roles
     for role in roles:
         versions = Secret(client, role.secret).read()
         current, idle = versions[CURRENT], steps.idle_login(role, versions)

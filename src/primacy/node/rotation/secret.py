@@ -15,6 +15,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from primacy.node.rotation.settings import RotationFailed, Settings
 
 CURRENT, PENDING, PREVIOUS = "AWSCURRENT", "AWSPENDING", "AWSPREVIOUS"
+MOVE_BACK = "Move AWSCURRENT back to the version before."
 _ROTATED = ("username", "password", "rotated_at")
 
 
@@ -49,12 +50,11 @@ class Secret:
         """Return the versions by label. AWSCURRENT is always among them."""
         labels = self.labels()
         if CURRENT not in labels:
-            raise RotationFailed(f"the secret {self._name} has no current version. Run site.yml")
+            raise RotationFailed(f"the secret {self._name} has no current version.", "Run site.yml.")
         found = {label: self._get(labels[label]) for label in (CURRENT, PENDING, PREVIOUS) if label in labels}
         if found[CURRENT] is None:
             raise RotationFailed(
-                f"the secret {self._name} is not JSON with a username and an ASCII password."
-                " Move AWSCURRENT back to the version before"
+                f"the secret {self._name} is not JSON with a username and an ASCII password.", MOVE_BACK
             )
         return {label: version for label, version in found.items() if version}
 

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from pathlib import Path
 
-from primacy.common.files import write_durably
+from primacy.common import records
+from primacy.common.errors import Failure
 
 PATH = Path("/etc/primacy/rotation.json")
 RESULTS = Path("/var/lib/primacy-rotation/results.json")
 
 
-class RotationFailed(Exception):
+class RotationFailed(Failure):
     """A step failed. The current password still works, and the next run repeats the step."""
+
+    def __init__(self, message: str, hint: str = "") -> None:
+        super().__init__("RotationFailed", message, hint)
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,25 +68,10 @@ class Results:
     ran_at: float = 0.0
     roles: Mapping[str, Result] = field(default_factory=dict)
 
-    @classmethod
-    def read(cls, path: Path) -> Results:
-        """Return the saved results, which are empty if the file is missing or damaged."""
-        try:
-            plain = json.loads(path.read_text())
-            return cls(plain["ran_at"], {name: Result(**each) for name, each in plain["roles"].items()})
-        except (OSError, ValueError, TypeError, KeyError):
-            return cls()
-
-    def write(self, path: Path) -> None:
-        write_durably(path, json.dumps(asdict(self)), mode=0o644)
-
 
 def load(path: Path) -> Settings:
     """Read the settings file. Raises RotationFailed."""
     try:
-        plain = json.loads(path.read_text())
-        plain["roles"] = [Role(**role) for role in plain["roles"]]
-        plain["endpoints"] = [Endpoint(**endpoint) for endpoint in plain["endpoints"]]
-        return Settings(**plain)
-    except (OSError, ValueError, TypeError, KeyError) as error:
-        raise RotationFailed(f"cannot read {path}: {error}. Run site.yml") from error
+        return records.load(Settings, path)
+    except (OSError, ValueError) as error:
+        raise RotationFailed(f"cannot read {path}: {error}.", "Run site.yml.") from error

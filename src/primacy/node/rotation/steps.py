@@ -13,9 +13,10 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
+from primacy.common.wait import wait_until
 from primacy.node.rotation import logins
 from primacy.node.rotation.logins import Logins
-from primacy.node.rotation.secret import CURRENT, PENDING, PREVIOUS, Secret, Version
+from primacy.node.rotation.secret import CURRENT, MOVE_BACK, PENDING, PREVIOUS, Secret, Version
 from primacy.node.rotation.settings import Role, RotationFailed, Settings
 
 DAY_S = 86400.0
@@ -75,7 +76,8 @@ class Rotation:
         if current.username not in (self.role.name, *self.role.logins):
             raise RotationFailed(
                 f"the secret {self.role.secret} names the user {current.username},"
-                f" not {' or '.join(self.role.logins)}. Move AWSCURRENT back to the version before"
+                f" not {' or '.join(self.role.logins)}.",
+                MOVE_BACK,
             )
         self.logins.create()
         for login, password in passwords(self.role, versions, time.time()).items():
@@ -124,8 +126,6 @@ class Rotation:
 
     def _read_back(self, published: Version) -> None:
         """Wait until a read shows the new version: Secrets Manager is eventually consistent."""
-        end = time.monotonic() + READ_BACK_S
-        while published.id not in map(self.secret.labels().get, (CURRENT, PREVIOUS)):
-            if time.monotonic() > end:
-                raise RotationFailed(f"the secret {self.role.secret} does not show the new version")
-            time.sleep(1)
+        labels = (CURRENT, PREVIOUS)
+        if not wait_until(lambda: published.id in map(self.secret.labels().get, labels), READ_BACK_S, 1.0):
+            raise RotationFailed(f"the secret {self.role.secret} does not show the new version")

@@ -15,6 +15,8 @@ from typing import Any
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.errors import AgentError
+from primacy.common import records
+from primacy.common.logfmt import log
 from primacy.hosts import filesystem
 from primacy.node.control_client import ControlClient
 from primacy.node.storage import settings, volumes
@@ -35,7 +37,8 @@ def run(known: Settings, ec2: Any, primary: str, needs_bytes: int = 0) -> State:
         problems["ebs"] = str(error)
     size_gib = max(size_gib, sizes.get(own, 0))
     now = _sample(known, size_gib, is_standby=primary != known.node)  # without an agent, a restore may run
-    samples = [*(s for s in State.read(Path(known.state)).samples if now.at - s.at <= HOUR_S), now]
+    earlier = records.load_or_default(State, Path(known.state)).samples
+    samples = [*(s for s in earlier if now.at - s.at <= HOUR_S), now]
     primary_gib = sizes.get(known.volumes.get(primary, ""), 0)
     growth = decide(samples, size_gib, primary_gib, known.max_gib, needs_bytes)
     if growth and not problems:
@@ -44,16 +47,16 @@ def run(known: Settings, ec2: Any, primary: str, needs_bytes: int = 0) -> State:
         except AgentError as error:
             problems["ebs"] = str(error)
         else:
-            print(f'event=volume-modified from_gib={size_gib} to_gib={growth.size_gib} why="{growth.why}"')
+            log("volume-modified", from_gib=size_gib, to_gib=growth.size_gib, why=growth.why)
             size_gib = growth.size_gib
             filesystem.await_device(known.device, size_gib, DEVICE_TIMEOUT_S)
     try:
         if filesystem.grow(known.device, Path(known.marker)):
-            print(f"event=filesystem-grown to_gib={filesystem.filesystem_bytes(known.device) // GIB}")
+            log("filesystem-grown", to_gib=filesystem.filesystem_bytes(known.device) // GIB)
     except filesystem.CannotGrow as error:
         problems["filesystem"] = str(error)
     state = State(time.monotonic(), size_gib, known.max_gib, problems, samples)
-    state.write(Path(known.state))
+    records.save(Path(known.state), state, mode=0o644)
     return state
 
 

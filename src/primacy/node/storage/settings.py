@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from failover_agent.errors import ConfigRefused
-from primacy.common.files import write_durably
+from primacy.common import records
 from primacy.hosts import filesystem
 from primacy.node.storage.decision import Sample
 
@@ -40,22 +39,10 @@ class State:
     problems: Mapping[str, str] = field(default_factory=dict)  # by subject: `ebs` or `filesystem`
     samples: Sequence[Sample] = ()  # of the last hour
 
-    @classmethod
-    def read(cls, path: Path) -> State:
-        """Return the saved state, which is empty if the file is missing or damaged."""
-        try:
-            plain = json.loads(path.read_text())
-            return cls(**plain | {"samples": [Sample(**each) for each in plain["samples"]]})
-        except (OSError, ValueError, TypeError, KeyError):
-            return cls()
-
-    def write(self, path: Path) -> None:
-        write_durably(path, json.dumps(asdict(self)), mode=0o644)
-
 
 def load(path: Path) -> Settings:
     """Read the settings file. Raises ConfigRefused."""
     try:
-        return Settings(**json.loads(path.read_text()))
-    except (OSError, ValueError, TypeError) as error:
+        return records.load(Settings, path)
+    except (OSError, ValueError) as error:
         raise ConfigRefused(f"cannot read {path}: {error}", hint="Run site.yml.") from error

@@ -20,7 +20,8 @@ from psycopg import sql
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import AgentError, BackupElsewhere, PostgresFailed
-from primacy.common.wait import poll
+from primacy.common.logfmt import log
+from primacy.common.wait import call_with_retry
 from primacy.node.upgrade import databases, extensions, indexes, suspects
 from primacy.node.upgrade.findings import listed
 from primacy.node.upgrade.target import KEEPS_STATISTICS, Target
@@ -114,19 +115,16 @@ class Finish:
             work()
         except AgentError as error:
             state = f"{error.args[0]}. {error.hint}"
-        print(f"event=upgrade-step step={step} result={state!r}", file=sys.stderr, flush=True)
+        log("upgrade-step", step=step, result=state, file=sys.stderr)
         self._record(step, state)
 
     def _back_up_when_permitted(self) -> None:
         """The agent permits a backup a moment after the promotion."""
-        for left in poll(PERMISSION_S, LOOK_S):
-            try:
-                self._back_up()
-            except BackupElsewhere:
-                if left <= 0 or not databases.is_primary(self._plan):
-                    raise
-            else:
-                return
+
+        def is_too_early(error: Exception) -> bool:
+            return isinstance(error, BackupElsewhere) and databases.is_primary(self._plan)
+
+        call_with_retry(self._back_up, is_too_early, PERMISSION_S, LOOK_S)
 
     def _progress(self) -> dict[str, str]:
         pairs = (entry.partition("=") for (entry,) in databases.rows(self._plan, _PROGRESS))
@@ -172,7 +170,7 @@ class Finish:
                         if connection.broken:
                             raise
                         why = f'{table} in "{database}": {databases.reason(error)}'
-                        print(f"event=foreign-table-not-analyzed why={why!r}", file=sys.stderr, flush=True)
+                        log("foreign-table-not-analyzed", why=why, file=sys.stderr)
 
     def _update_extensions(self) -> None:
         failed = [one for one in extensions.update(self._plan, self._target.pinned_extensions) if one.error]

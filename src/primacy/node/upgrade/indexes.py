@@ -15,6 +15,7 @@ from psycopg import errors, sql
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import PostgresFailed
+from primacy.common import records
 from primacy.node.upgrade import databases, suspects
 from primacy.node.upgrade.catalogs import quoted
 from primacy.node.upgrade.findings import Finding, warning
@@ -77,7 +78,7 @@ class Suspicion:
 
     @staticmethod
     def parse(text: str) -> Suspicion:
-        return Suspicion(**json.loads(text))
+        return records.from_json(Suspicion, json.loads(text))
 
     def objects(self, plan: PostgresPlan) -> Iterator[tuple[str, list[suspects.Dependent]]]:
         """Yield each database with its affected objects. A newer one may be a copy of any other."""

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 from pathlib import Path
 
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import ConfigRefused
 from failover_agent.ports import Prepared
+from primacy.common import records
 from primacy.node.upgrade.extensions import Pinned
 
 KEEPS_STATISTICS = 18  # the oldest version whose pg_upgrade does
@@ -29,12 +30,9 @@ def load(plan: PostgresPlan) -> Target:
     path = folder(plan) / "plan.json"
     try:
         plain = json.loads(path.read_text())
-        known = {field.name: plain[field.name] for field in fields(Target) if field.name in plain}
-        return Target(
-            **known
-            | {name: int(plain[name]) for name in ("from_version", "to_version")}
-            | {name: Path(plain[name]) for name in ("bin_dir", "data_dir")}
-        )
+        plain |= {name: int(plain[name]) for name in ("from_version", "to_version")}
+        plain |= {name: Path(plain[name]) for name in ("bin_dir", "data_dir")}
+        return records.from_json(Target, plain)
     except (OSError, ValueError, TypeError, KeyError) as error:
         raise ConfigRefused.about(
             str(path),

@@ -9,6 +9,7 @@ from failover_agent.adapters.linux.state_files import JsonStateFiles
 from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import AgentError
 from failover_agent.ports import VERIFY_DUE
+from primacy.common.errors import Failure
 from primacy.node.control_client import ControlClient
 from primacy.node.verify.run import FOLLOWING, Agent, Request, plan_of, verify
 
@@ -39,7 +40,8 @@ def main() -> None:
         for line in after_rewind(plan_of(known), ControlClient(known.run_dir / "control.sock")):
             print(line)
     except AgentError as error:
-        sys.exit(f"the check after the rewind has to wait: {error.args[0]}\nHINT: The timer tries again.")
+        why = f"the check after the rewind has to wait: {error.args[0]}."
+        sys.exit(str(Failure("VerifyPostponed", why, "The timer tries again.")))
 
 
 if __name__ == "__main__":

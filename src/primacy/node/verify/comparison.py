@@ -195,13 +195,12 @@ class Comparison:
     def _difference(self, one: Mismatch, relation: Relation) -> findings.Difference:
         kind, on_primary = findings.classify(one.primary, one.standby, self._nodes.wal_end())
         is_file = one.number == THE_FILE
+        block = files.parse(one.path).segment * self._nodes.primary.segment_pages + one.number
         return findings.Difference(
             one.path,
             relation.database,
             relation.name,
-            None
-            if is_file
-            else files.parse(one.path).segment * self._nodes.primary.segment_pages + one.number,
+            None if is_file else block,
             "missing file" if is_file else kind,
             on_primary,
             findings.lsn_of(one.primary),

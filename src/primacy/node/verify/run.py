@@ -190,15 +190,11 @@ def _record(agent: Agent, report: Report, members: Mapping[str, Status]) -> None
         if node.name not in members:
             continue  # the partner's primary
         is_cleared = others <= equal if node is report.primary else node.name in equal
+        is_marked = members[node.name].get("differs")
         try:
             if node.state == "differs" and not _order(agent, node.name, "mark", why=node.why):
                 node.not_recorded = "its agent, or this node's, is too old"
-            elif (
-                node.state == "equal"
-                and is_cleared
-                and not report.quick
-                and members[node.name].get("differs")
-            ):
+            elif node.state == "equal" and is_cleared and is_marked and not report.quick:
                 _order(agent, node.name, "clear")
         except AgentError as error:
             node.not_recorded = error.args[0]

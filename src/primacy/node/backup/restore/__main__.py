@@ -7,6 +7,8 @@ import sys
 from pathlib import Path
 
 from failover_agent.errors import AgentError
+from primacy.common import records
+from primacy.common.errors import Failure
 from primacy.node.backup.restore.new_cluster import NewCluster, Request
 
 if __name__ == "__main__":
@@ -14,6 +16,8 @@ if __name__ == "__main__":
     result = request.with_name("result.json")
     result.unlink(missing_ok=True)
     try:
-        result.write_text(json.dumps(NewCluster(Request(**json.loads(request.read_text()))).run()))
-    except (AgentError, OSError) as error:
-        sys.exit(f"restore: {error}")
+        result.write_text(json.dumps(NewCluster(records.load(Request, request)).run()))
+    except AgentError as error:
+        sys.exit(str(error))
+    except OSError as error:
+        sys.exit(str(Failure("RestoreFailed", str(error))))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
+import json
 import re
 import sys
 import time
@@ -17,10 +17,10 @@ from primacy.common import programs
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.restore import planner, targets, versions
 from primacy.node.backup.restore.plan import DelayedStandby, Plan, Refusal
-from primacy.node.backup.runner import SESSION, BackupRunner, NotAllowed, Permission
+from primacy.node.backup.runner import BackupRunner, NotAllowed, Permission
 from primacy.node.backup.settings import Settings
 
-TELL_S, SQL_S, FIND_S = 5.0, 30.0, 3600.0
+TELL_S, FIND_S = 5.0, 3600.0
 SHOWN = 10
 DATABASES = "SELECT datname FROM pg_database WHERE datallowconn"
 UNLOGGED = "SELECT oid::regclass FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r'"
@@ -120,12 +120,8 @@ def _listed(what: str, names: Sequence[str]) -> list[str]:
 
 def _names(known: Settings, database: str, query: str) -> list[str]:
     """Run a query. Empty if PostgreSQL does not respond, as during a restore that is being replaced."""
-    env = {"PGHOST": known.postgres_socket, "PGPORT": str(known.postgres_port), "PGUSER": "postgres"}
-    env |= {"PGDATABASE": database, "PGOPTIONS": SESSION}
-    with contextlib.suppress(programs.TookTooLong, OSError):
-        done = programs.run(("psql", "-XAt0c", query), timeout_s=SQL_S, env=env, user=known.user)
-        return done.out.split("\0")[:-1]
-    return []
+    done = known.sql(f"SELECT json_agg(name) FROM ({query}) AS found (name)", database)  # noqa: S608
+    return list(json.loads(done.out.strip() or "[]")) if done.ok else []
 
 
 def archive_until_now(known: Settings) -> None:

@@ -233,14 +233,9 @@ class NewCluster:
             **needed,
             **executor.recovery_settings(),
         }
-        words = (word for name, value in settings.items() for word in ("-c", f"{name}={value}"))
-        argv = (
-            *programs.become(self._request.user),
-            str(self._bin / "postgres"),
-            "-D",
-            str(self._data),
-            *words,
-        )
+        options = (part for name, value in settings.items() for part in ("-c", f"{name}={value}"))
+        postgres = (str(self._bin / "postgres"), "-D", str(self._data), *options)
+        argv = (*programs.become(self._request.user), *postgres)
         with self._log.open("a") as log:
             env = {"PATH": os.environ["PATH"], "LC_ALL": "C.UTF-8"}
             server = subprocess.Popen(argv, stdout=log, stderr=log, cwd="/", env=env)
@@ -255,12 +250,11 @@ class NewCluster:
 
     def _created_location(self, reason: str) -> bool:
         """Create the directory that a replayed CREATE TABLESPACE needs. True if it was created."""
-        if found := re.search(r'directory "(/.+)" does not exist', reason):
-            argv = ("mkdir", "-p", "-m", "0700", "--", found[1])
-            return (
-                not Path(found[1]).exists() and programs.run(argv, timeout_s=60, user=self._request.user).ok
-            )
-        return False
+        found = re.search(r'directory "(/.+)" does not exist', reason)
+        if not found or Path(found[1]).exists():
+            return False
+        argv = ("mkdir", "-p", "-m", "0700", "--", found[1])
+        return programs.run(argv, timeout_s=60, user=self._request.user).ok
 
     def _refuse_running_server(self) -> None:
         with contextlib.suppress(OSError, IndexError):

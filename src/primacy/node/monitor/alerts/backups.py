@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
 
+from primacy.common.records import load
 from primacy.node.backup import checks
 from primacy.node.backup.record import STATE_FILE, BackupState
 from primacy.node.monitor.alerts.conditions import Json
@@ -24,10 +24,10 @@ def read(directory: Path) -> Json | None:
     """Return this node's record with the time it was written: empty if it has none, None if unreadable."""
     path = directory / STATE_FILE
     try:
-        return asdict(BackupState(**json.loads(path.read_text()))) | {"at": path.stat().st_mtime}
+        return asdict(load(BackupState, path)) | {"at": path.stat().st_mtime}
     except FileNotFoundError:
         return {}
-    except (OSError, ValueError, TypeError):
+    except (OSError, ValueError):
         return None
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
+from primacy.common import records
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import HOUR_S, Finding, Findings, Json, Seen, duration, needs
 from primacy.node.rotation import settings
@@ -25,7 +26,7 @@ class Rotations:
         if agent is None:
             return None
         self._expected_since = self._expected_since or now
-        results = settings.Results.read(self._results_file)
+        results = records.load_or_default(settings.Results, self._results_file)
         failing = {name: (each.failing_since, each.why) for name, each in results.roles.items() if each.why}
         return {"silent_s": now - max(results.ran_at, self._expected_since), "failing": failing}
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
+from primacy.common import records
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs
 from primacy.node.storage import settings
@@ -16,7 +17,7 @@ def read(settings_file: Path = settings.PATH, state_file: Path = settings.STATE)
     """Return the facts, which are empty without storage autoscaling."""
     if not settings_file.exists():
         return {}
-    state = settings.State.read(state_file)
+    state = records.load_or_default(settings.State, state_file)
     is_silent = not state.ran_at or time.monotonic() - state.ran_at > TIMER_SILENT_S
     problems = {"timer": "failover-storage does not run"} if is_silent else state.problems
     return {"size_gib": state.size_gib, "max_gib": state.max_gib, "problems": problems}
