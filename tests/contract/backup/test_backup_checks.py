@@ -26,12 +26,12 @@ from tests.unit.backup.test_turns import Referee
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[Server]:
-    with archived_server() as made:
-        yield made
+    with archived_server() as server:
+        yield server
 
 
 @pytest.fixture
-def known(server: Server, tmp_path: Path) -> Iterator[Settings]:
+def backups(server: Server, tmp_path: Path) -> Iterator[Settings]:
     """Of the primary."""
     listeners = HttpServers(App(Referee(), ["db1"], postgres_uid=os.getuid()))
     listeners.open_unix(tmp_path / "door")
@@ -43,13 +43,15 @@ def known(server: Server, tmp_path: Path) -> Iterator[Settings]:
 
 
 @pytest.fixture
-def status(known: Settings, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., dict[str, Any]]:
+def status(
+    backups: Settings, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Callable[..., dict[str, Any]]:
     names = ("stanza", "retention_days", "config")
-    (tmp_path / "backup.json").write_text(json.dumps({name: getattr(known, name) for name in names}))
+    (tmp_path / "backup.json").write_text(json.dumps({name: getattr(backups, name) for name in names}))
     monkeypatch.setattr(settings, "PATH", tmp_path / "backup.json")
 
-    def ask(*words: str) -> dict[str, Any]:
-        done = CliRunner().invoke(ctl.main, ["backup", "status", "--json", *words])
+    def ask(*args: str) -> dict[str, Any]:
+        done = CliRunner().invoke(ctl.main, ["backup", "status", "--json", *args])
         found: dict[str, Any] = json.loads(done.stdout)
         return found
 
@@ -60,19 +62,19 @@ def commit(server: Server) -> None:
     server.ask("select pg_current_xact_id()")
 
 
-def test_a_minute_is_noted_where_somebody_commits_and_waits_for_no_standby(
-    server: Server, known: Settings
+def test_a_marker_is_inserted_after_commits_and_waits_for_no_standby(
+    server: Server, backups: Settings
 ) -> None:
-    ledger = RestoreMarkers(known)
+    ledger = RestoreMarkers(backups)
     server.ask("alter system set synchronous_standby_names = 'nobody'")
     server.ask("select pg_reload_conf()")
     try:
         for _ in range(3):
-            program.note(known)
+            program.insert_marker(backups)
         assert len(ledger.rows()) == 1, "its own commits are no reason for another"
 
         server.ask("set synchronous_commit = local; select pg_current_xact_id()")
-        program.note(known)
+        program.insert_marker(backups)
     finally:
         server.ask("alter system reset synchronous_standby_names")
         server.ask("select pg_reload_conf()")
@@ -81,66 +83,66 @@ def test_a_minute_is_noted_where_somebody_commits_and_waits_for_no_standby(
     assert (first.at < second.at, first.lsn < second.lsn, first.xid < second.xid) == (True, True, True)
 
 
-def test_rows_beyond_what_can_be_restored_are_removed(server: Server, known: Settings) -> None:
+def test_rows_beyond_what_can_be_restored_are_removed(server: Server, backups: Settings) -> None:
     commit(server)
-    program.note(known)
+    program.insert_marker(backups)
     server.ask("update primacy_backup.ledger set at = at - interval '17 days'")
-    program.note(known)
+    program.insert_marker(backups)
 
-    assert [time.time() - row.at < 3600 for row in RestoreMarkers(known).rows()] == [True]
+    assert [time.time() - row.at < 3600 for row in RestoreMarkers(backups).rows()] == [True]
 
 
-def test_nothing_of_it_is_left_where_backups_are_switched_off(server: Server, known: Settings) -> None:
-    program.note(known)
-    program.drop_markers(known)
+def test_the_markers_are_dropped_when_backups_are_switched_off(server: Server, backups: Settings) -> None:
+    program.insert_marker(backups)
+    program.drop_markers(backups)
 
     assert server.ask("select count(*) from pg_namespace where nspname = 'primacy_backup'") == "0"
-    assert RestoreMarkers(known).rows() == []
+    assert RestoreMarkers(backups).rows() == []
 
 
 def test_the_cost_is_that_of_backups_and_wal(status: Callable[..., dict[str, Any]]) -> None:
-    told = status("--usd-per-gib", "1000000")
+    result = status("--usd-per-gib", "1000000")
 
-    assert told["wal_bytes"] > 0
-    stored = told["stored_bytes"] + told["wal_bytes"]
-    assert told["usd_per_month"] == pytest.approx(stored / 2**30 * 1e6, abs=0.01)
+    assert result["wal_bytes"] > 0
+    stored = result["stored_bytes"] + result["wal_bytes"]
+    assert result["usd_per_month"] == pytest.approx(stored / 2**30 * 1e6, abs=0.01)
 
 
-def test_a_file_that_is_lost_from_the_repository_is_found_and_told_everywhere(
-    server: Server, known: Settings, status: Callable[..., dict[str, Any]], tmp_path: Path
+def test_a_missing_repository_file_is_found_and_reported(
+    server: Server, backups: Settings, status: Callable[..., dict[str, Any]], tmp_path: Path
 ) -> None:
     assert status()["verified"] is None
-    program.verify(known)
+    program.verify(backups)
     assert status()["verified"]["wrong"] == ""
 
     lost = next((server.place / "repo/backup").rglob("PG_VERSION*"))
     aside = lost.rename(server.place / "aside")
     with pytest.raises(SystemExit):
-        program.verify(known)
+        program.verify(backups)
     aside.rename(lost)
 
     assert lost.name in status()["verified"]["wrong"]
     assert "\nprimacy_backup_verify_failed 1\n" in (tmp_path / "backup.prom").read_text()
 
 
-def test_a_random_moment_is_named_and_a_copy_judged(server: Server, known: Settings) -> None:
+def test_a_random_target_time_is_chosen_and_the_copy_is_evaluated(server: Server, backups: Settings) -> None:
     """The copy of an honest restore, then one that lacks a row."""
-    ledger = RestoreMarkers(known)
+    ledger = RestoreMarkers(backups)
     for _ in range(5):
         commit(server)
-        program.note(known)
+        program.insert_marker(backups)
         time.sleep(1.1)  # moments are whole seconds
     server.ask("select pg_switch_wal()")
     as_postgres("pgbackrest", f"--config={server.config}", f"--stanza={CLUSTER}", "check")
 
-    asked = restore_test.begin(known, "")
+    chosen = restore_test.begin(backups, "")
     commit(server)  # the latest second may be drawn, and a marker must follow it
-    program.note(known)
-    at = times.parse(asked["moment"], 0) / 1e6
-    rows = server.ask(asked["ledger"]).splitlines()
+    program.insert_marker(backups)
+    at = times.parse(chosen["moment"], 0) / 1e6
+    rows = server.ask(chosen["ledger"]).splitlines()
     then = [row for row in rows if int(row.split()[0]) / 1e6 <= at]
     assert 1 < len(then) < len(ledger.rows())
 
-    told = {"moment": asked["moment"], "is_random": True, "began": time.time(), "wrong": ""}
-    assert restore_test.end(known, {**told, "ledger": "\n".join(then)})["wrong"] == ""
-    assert "missing" in str(restore_test.end(known, {**told, "ledger": "\n".join(then[1:])})["wrong"])
+    result = {"moment": chosen["moment"], "is_random": True, "began": time.time(), "wrong": ""}
+    assert restore_test.end(backups, {**result, "ledger": "\n".join(then)})["wrong"] == ""
+    assert "missing" in str(restore_test.end(backups, {**result, "ledger": "\n".join(then[1:])})["wrong"])

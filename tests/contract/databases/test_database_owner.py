@@ -213,7 +213,7 @@ def test_backups_and_restores(owned: Owned) -> None:
     runner.check()
     runner.backup("incr")
     owned.sql(AUDIT)
-    markers.note()
+    markers.insert()
     owned.sql(NO_AUDIT)
 
     assert len(markers.rows()) == 1
@@ -235,13 +235,13 @@ def test_markers_stay_out_of_a_schema_that_the_owner_created_first(owned: Owned)
     markers = RestoreMarkers(backups(owned))
 
     with pytest.raises(LedgerFailed, match="does not belong to a superuser"):
-        markers.note()
+        markers.insert()
     assert markers.rows() == []
     with pytest.raises(RestoreFailed, match="that a superuser owns"):
         restore_test(owned, "planted")
     owned.sql("ALTER SCHEMA primacy_backup OWNER TO postgres")
     with pytest.raises(LedgerFailed, match="does not belong to a superuser"):
-        markers.note()
+        markers.insert()
 
 
 def test_the_agent_rotation_and_migration(owned: Owned) -> None:

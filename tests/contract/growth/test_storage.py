@@ -35,19 +35,19 @@ class Primary:
     """A node with a mounted volume of 1 GiB."""
 
     lab: Lab
-    known: Settings
+    settings: Settings
     ec2: Any
 
     @property
     def volume(self) -> str:
-        return self.known.volumes["db1"]
+        return self.settings.volumes["db1"]
 
     def run(self) -> State:
-        return run(self.known, self.ec2, "db1")
+        return run(self.settings, self.ec2, "db1")
 
     def fill_quickly(self) -> None:
         self.run()
-        subprocess.run(["fallocate", "-l", "900M", f"{self.known.mount}/filler"], check=True)
+        subprocess.run(["fallocate", "-l", "900M", f"{self.settings.mount}/filler"], check=True)
 
     def requests(self) -> list[object]:
         return [
@@ -75,8 +75,8 @@ def primary(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Primary
         try:
             subprocess.run(["mkfs.ext4", "-q", device], check=True)
             subprocess.run(["mount", "--mkdir", device, mount], check=True)
-            known = Settings("db1", {"db1": volume}, device, str(mount), 100, "eu-central-1", **files)
-            yield Primary(lab, known, node.client("ec2"))
+            settings = Settings("db1", {"db1": volume}, device, str(mount), 100, "eu-central-1", **files)
+            yield Primary(lab, settings, node.client("ec2"))
         finally:
             subprocess.run(["umount", "-q", mount], check=False)
             disks.detach_loop(image)
@@ -89,14 +89,14 @@ def test_the_mounted_file_system_grows_in_the_same_run(primary: Primary) -> None
     primary.fill_quickly()
 
     assert primary.run().problems == {}
-    assert filesystem.filesystem_bytes(primary.known.device) == 11 * GIB
+    assert filesystem.filesystem_bytes(primary.settings.device) == 11 * GIB
 
 
 @pytest.mark.skipif(GROWS_MOUNTED, reason="this machine's kernel does not refuse")
 def test_a_file_system_that_cannot_grow_is_reported_grows_the_volume_once_and_grows_at_boot(
     primary: Primary,
 ) -> None:
-    device, marker = primary.known.device, Path(primary.known.marker)
+    device, marker = primary.settings.device, Path(primary.settings.marker)
     primary.fill_quickly()
 
     states = [primary.run()]
@@ -130,7 +130,7 @@ def test_a_run_that_dies_after_its_request_is_not_followed_by_another(
 def test_a_restore_without_an_agent_is_not_taken_for_growth(primary: Primary) -> None:
     primary.fill_quickly()
 
-    run(primary.known, primary.ec2, "")
+    run(primary.settings, primary.ec2, "")
 
     assert primary.requests() == []
 
@@ -162,7 +162,7 @@ def test_a_node_may_grow_only_the_data_volumes_of_its_cluster(primary: Primary, 
 
 
 def test_the_monitor_notices_a_timer_that_does_not_run(primary: Primary, tmp_path: Path) -> None:
-    settings, state = tmp_path / "settings", Path(primary.known.state)
+    settings, state = tmp_path / "settings", Path(primary.settings.state)
     assert alerts.read(settings, state) == {}
     settings.touch()
     assert list(alerts.read(settings, state)["problems"]) == ["timer"]

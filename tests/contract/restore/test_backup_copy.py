@@ -105,7 +105,7 @@ def test_old_data_is_kept_and_no_backup_is_copied_twice(cluster: Cluster) -> Non
     follow(cluster)
 
 
-def test_an_agent_that_dies_over_it_begins_anew(cluster: Cluster) -> None:
+def test_a_copy_starts_again_after_the_agent_crashes(cluster: Cluster) -> None:
     def die() -> None:
         raise Died
 
@@ -122,7 +122,7 @@ def test_an_agent_that_dies_over_it_begins_anew(cluster: Cluster) -> None:
     follow(cluster)
 
 
-def test_a_repository_that_is_away_changes_nothing(cluster: Cluster) -> None:
+def test_an_unreachable_repository_changes_nothing(cluster: Cluster) -> None:
     settings = settings_file(cluster)
     repository = Path(cluster.settings.config).with_name("repository")
     repository.rename(repository.with_name("away"))

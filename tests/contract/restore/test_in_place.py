@@ -37,24 +37,26 @@ class Cluster:
     db2: Node
     settings: Settings
 
-    def pgbackrest(self, *words: str) -> None:
+    def pgbackrest(self, *args: str) -> None:
         argv = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", "pgbackrest")
         where = (f"--config={self.settings.config}", f"--stanza={self.settings.stanza}")
-        done = subprocess.run((*argv, *where, *words), cwd="/", text=True, capture_output=True, check=False)
+        done = subprocess.run((*argv, *where, *args), cwd="/", text=True, capture_output=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
 
     def catalog(self):
-        return Repository(self.settings).look(whole=True, named=True)
+        return Repository(self.settings).catalog(all_wal=True, named=True)
 
     def order(self, typed, *standbys) -> Restoring:
         """As `failoverctl restore` makes it. Raises RestoreRefused."""
-        catalog, known = self.catalog(), self.settings
+        catalog, settings = self.catalog(), self.settings
         target = targets.parse(typed, times.from_seconds(time.time()), targets.OPTIONS)
-        plan = planner.plan(catalog, target, Repository(known).reader(catalog), standbys)
+        plan = planner.plan(catalog, target, Repository(settings).reader(catalog), standbys)
         if isinstance(plan, Refusal):
             raise plan.error(targets.OPTIONS)
         fields = {"backup": "", **plan.fields()}
-        return Restoring(known.stanza, known.config, highest_timeline=catalog.highest_timeline, **fields)
+        return Restoring(
+            settings.stanza, settings.config, highest_timeline=catalog.highest_timeline, **fields
+        )
 
     def go_back(self, order: Restoring) -> int:
         """The new timeline."""
@@ -79,8 +81,8 @@ class Cluster:
 
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
-    with in_place_cluster() as made:
-        yield made
+    with in_place_cluster() as cluster:
+        yield cluster
 
 
 @contextmanager
@@ -104,14 +106,14 @@ def in_place_cluster() -> Iterator[Cluster]:
             for node in (db1, db2):
                 with node.plan.config_file.open("a") as file:
                     file.write(f"archive_mode=on\narchive_command='{push}'\n")
-            made = Cluster(db1, db2, Settings("c", 7, config=str(config), user=USER))
+            cluster = Cluster(db1, db2, Settings("c", 7, config=str(config), user=USER))
             db1.postgres.init(lambda _: None)
             db1.postgres.start_primary()
-            made.pgbackrest("stanza-create")
+            cluster.pgbackrest("stanza-create")
             db1.sql("CREATE TABLE rows (what text)")
             db1.sql("INSERT INTO rows VALUES ('1 in the backup')")
-            made.pgbackrest("--type=full", "backup")
-            yield made
+            cluster.pgbackrest("--type=full", "backup")
+            yield cluster
 
 
 def test_back_to_a_time_and_forward_again_with_a_tablespace_that_is_younger_than_the_backup(cluster):
@@ -147,15 +149,15 @@ def test_back_to_a_time_and_forward_again_with_a_tablespace_that_is_younger_than
 
 
 def test_what_a_restore_loses_besides_commits_is_named_and_a_file_of_root_is_refused(cluster):
-    db1, known = cluster.db1, replace(cluster.settings, postgres_socket=str(cluster.db1.plan.socket_dir))
-    assert in_place.warnings(known) == []
+    db1, settings = cluster.db1, replace(cluster.settings, postgres_socket=str(cluster.db1.plan.socket_dir))
+    assert in_place.warnings(settings) == []
     in_place.refuse_foreign_files(db1.plan.data_dir, USER)
 
     db1.sql("CREATE UNLOGGED TABLE cache (n int)")
     db1.sql("CREATE SUBSCRIPTION feed CONNECTION 'host=/nowhere' PUBLICATION news WITH (connect = false)")
     (db1.plan.data_dir / "notes.txt").touch()
 
-    assert [line.rpartition(": ")[2] for line in in_place.warnings(known)] == ["postgres.cache", "feed"]
+    assert [line.rpartition(": ")[2] for line in in_place.warnings(settings)] == ["postgres.cache", "feed"]
     with pytest.raises(RestoreRefused, match=r"notes\.txt"):
         in_place.refuse_foreign_files(db1.plan.data_dir, USER)
 
@@ -226,8 +228,8 @@ def test_a_restore_that_ends_early_never_starts_and_one_that_release_24e36fc_ord
     db1, target = cluster.db1, cluster.now()
     db1.sql("INSERT INTO rows VALUES ('3 thrown away')")
     db1.postgres.archive_all(60)
-    known, until_then = cluster.settings, times.show(times.parse(target["time"], 0))
-    order = Restoring(known.stanza, known.config, cluster.catalog().backups[0].label, until_then, 1)
+    settings, until_then = cluster.settings, times.show(times.parse(target["time"], 0))
+    order = Restoring(settings.stanza, settings.config, cluster.catalog().backups[0].label, until_then, 1)
     db1.postgres.kill()
     assert (db1.plan.data_dir / "postmaster.pid").exists(), "as a lost host leaves it"
 

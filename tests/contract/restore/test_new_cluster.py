@@ -40,11 +40,11 @@ end loop; end $$
 
 @pytest.fixture(scope="module")
 def server():
-    with archived_server(bundles=True) as made:
-        made.ask(SUBSCRIPTION)
-        made.ask(EVENT_TRIGGER)
-        made.ask("alter system set shared_preload_libraries = 'not_installed_yet'")  # in the second backup
-        yield made
+    with archived_server(bundles=True) as server:
+        server.ask(SUBSCRIPTION)
+        server.ask(EVENT_TRIGGER)
+        server.ask("alter system set shared_preload_libraries = 'not_installed_yet'")  # in the second backup
+        yield server
 
 
 @pytest.fixture(scope="module")
@@ -68,7 +68,7 @@ def restore(server, name, target, **more):
     return NewCluster(request(server, name, target, **more)).run()
 
 
-def asked(server, name, statement="select string_agg(n::text, ' ' order by n) from rows"):
+def query(server, name, statement="select string_agg(n::text, ' ' order by n) from rows"):
     """What the restored server says, beside the old one."""
     data = server.place / name
     (data / "postgresql.auto.conf").write_text("port = 5499\n")
@@ -87,7 +87,7 @@ def now(server):
 def test_a_target_before_the_last_backup_gives_what_was_committed_by_then(server, marks, kind):
     restore(server, "copy", {kind: marks[kind]})
 
-    assert asked(server, "copy") == "1 2"
+    assert query(server, "copy") == "1 2"
 
 
 def test_the_program_restores_the_latest_and_leaves_subscriptions_to_the_old_cluster(server, marks):
@@ -99,7 +99,7 @@ def test_the_program_restores_the_latest_and_leaves_subscriptions_to_the_old_clu
 
     assert json.loads(path.with_name("result.json").read_text())["system_identifier"].isdigit()
     assert server.ask("select subenabled from pg_subscription") == "t"
-    assert asked(server, "latest", "select max(n), bool_or(subenabled) from rows, pg_subscription") == "4|f"
+    assert query(server, "latest", "select max(n), bool_or(subenabled) from rows, pg_subscription") == "4|f"
 
 
 def test_a_time_that_the_archive_does_not_reach_is_refused_and_status_names_one_that_works(server, marks):
@@ -109,7 +109,7 @@ def test_a_time_that_the_archive_does_not_reach_is_refused_and_status_names_one_
     assert not (server.place / "unarchived").exists()
 
     repository = Repository(Settings(CLUSTER, 7, config=str(server.config)))
-    found = repository.restorable(repository.look(whole=True))
+    found = repository.restorable(repository.catalog(all_wal=True))
 
     restore(server, "copy", {"time": restore_check.show(found.earliest)})
     assert found.latest < times.parse(now(server)["time"], 0) / 1e6
@@ -119,7 +119,7 @@ def test_a_fetch_that_fails_is_retried_and_is_never_the_end_of_the_wal(server, m
     with failing_fetches(server.place, monkeypatch) as fail:
         fail(2)
         restore(server, "copy", {"time": marks["time"]})
-        assert asked(server, "copy") == "1 2"
+        assert query(server, "copy") == "1 2"
 
         monkeypatch.setattr(executor, "FETCH_TRIES", 1)
         fail(1000)
@@ -130,7 +130,7 @@ def test_a_fetch_that_fails_is_retried_and_is_never_the_end_of_the_wal(server, m
     assert not (server.place / "copy.restoring/result.json").exists()
 
 
-def test_what_was_cut_short_is_taken_up_again_until_a_cluster_has_started_from_it(server, marks):
+def test_an_interrupted_restore_resumes_until_a_cluster_has_started_from_it(server, marks):
     data, target = server.place / "copy", {"time": marks["time"]}
     restore(server, "copy", {"name": marks["name"]})
     (server.place / "copy.restoring/result.json").unlink()
@@ -139,7 +139,7 @@ def test_what_was_cut_short_is_taken_up_again_until_a_cluster_has_started_from_i
 
     restore(server, "copy", target)
 
-    assert asked(server, "copy") == "1 2"
+    assert query(server, "copy") == "1 2"
     with pytest.raises(RestoreRefused, match="no backup"):  # and not the result of the other cluster
         NewCluster(replace(request(server, "copy", target), cluster="another")).run()
     (data / "standby.signal").touch()  # as the agent does when it adopts the data
@@ -161,19 +161,21 @@ def test_data_that_it_did_not_bring_is_left_alone(server, marks):
 
 
 def test_a_restore_test_has_the_markers_as_they_were_and_reads_every_row(server, marks):
-    notes = RestoreMarkers(Settings(CLUSTER, 7, postgres_socket=str(server.place)))
+    restore_markers = RestoreMarkers(Settings(CLUSTER, 7, postgres_socket=str(server.place)))
     for _ in range(3):
-        notes.note()
+        restore_markers.insert()
         then = now(server)
         server.ask("select pg_current_xact_id()")
-    notes.note()
+    restore_markers.insert()
     server.pgbackrest("check")
 
-    told = restore(server, "copy", then, proof={"ledger": markers.READ, "limit_s": 60})
+    result = restore(server, "copy", then, proof={"ledger": markers.READ, "limit_s": 60})
 
-    restored = markers.parse(told["ledger"])
-    assert (told["unread"], len(restored)) == ([], 3)
-    assert restore_check.differences(notes.rows(), restored, times.parse(then["time"], 0) / 1e6) == ""
+    restored = markers.parse(result["ledger"])
+    assert (result["unread"], len(restored)) == ([], 3)
+    assert (
+        restore_check.differences(restore_markers.rows(), restored, times.parse(then["time"], 0) / 1e6) == ""
+    )
 
 
 def test_an_earlier_backup_stands_in_for_one_that_lacks_a_file_and_the_first_has_none(server, marks):
@@ -184,7 +186,7 @@ def test_an_earlier_backup_stands_in_for_one_that_lacks_a_file_and_the_first_has
         try:
             if backup == second:
                 restore(server, name, {"time": "latest"})
-                assert asked(server, name) == "1 2 3 4"
+                assert query(server, name) == "1 2 3 4"
             else:
                 with pytest.raises(PostgresFailed, match=f"bundle/{lost.name}"):
                     restore(server, name, {"time": marks["time"]})
@@ -200,7 +202,7 @@ def test_a_database_that_was_dropped_right_after_the_target_is_back(server, mark
 
     restore(server, "copy", before)
 
-    assert asked(server, "copy", "select datconnlimit from pg_database where datname = 'doomed'") == "-1"
+    assert query(server, "copy", "select datconnlimit from pg_database where datname = 'doomed'") == "-1"
 
 
 def test_a_database_that_is_invalid_at_the_target_fails_the_restore_unless_that_is_allowed(server, marks):
@@ -226,7 +228,7 @@ def test_a_named_backup_continues_after_the_highest_timeline_of_the_archive(serv
     with server.session() as open_transaction:
         open_transaction.execute(OVERFLOW)
         server.pgbackrest("--type=full", "--archive-copy", "backup")
-    repository.named.keep("eve", {"label": repository.look(whole=False).backups[-1].label})
+    repository.named.keep("eve", {"label": repository.catalog(all_wal=False).backups[-1].label})
     (archive,) = (path for path in (server.place / "repo/archive/shop").iterdir() if path.is_dir())
     history = archive / "00000003.history"
     history.write_text("1\tF/0\tno recovery target specified\n")
@@ -237,7 +239,7 @@ def test_a_named_backup_continues_after_the_highest_timeline_of_the_archive(serv
         history.unlink()
 
     assert (
-        asked(server, "copy", "select timeline_id, max(n) from pg_control_checkpoint(), rows group by 1")
+        query(server, "copy", "select timeline_id, max(n) from pg_control_checkpoint(), rows group by 1")
         == "4|4"
     )
 
@@ -254,7 +256,7 @@ def test_files_that_are_older_than_the_restore_in_a_later_tablespace_fail_it(ser
     location.rmdir()
 
     restore(server, "copy", then)
-    assert asked(server, "copy", "select n from there") == "1"
+    assert query(server, "copy", "select n from there") == "1"
 
     shutil.rmtree(server.place / "copy")  # and its tablespace stays behind
     as_postgres("touch", next(location.glob("PG_*/*")) / "99999")

@@ -35,7 +35,7 @@ def test_records_times_and_transactions_are_those_of_pg_waldump():
         waldump = ("env", "TZ=UTC", server.bin_dir / "pg_waldump", "-p", server.place / "old/pg_wal")
         dumped = DUMPED.findall(as_postgres(*waldump, "-s", first, "-e", last))
         repository = Repository(Settings(CLUSTER, 7, config=str(server.config)))
-        catalog = repository.look(whole=True)
+        catalog = repository.catalog(all_wal=True)
         wal = ArchivedWal(catalog, catalog.line, repository.reader(catalog))
         found = [r for r in wal.forward(wal.numbers) if lsn.parse(first) <= r.lsn < lsn.parse(last)]
 

@@ -59,8 +59,8 @@ class Servers:
     answer: dict[str, object] = field(default_factory=dict)  # the agent's
 
     def superuser(self, server: int = 0) -> psycopg.Connection[Any]:
-        way = f"host={self.place} port={self.ports[server]} user={USER} dbname=postgres"
-        return psycopg.connect(way, autocommit=True)
+        conninfo = f"host={self.place} port={self.ports[server]} user={USER} dbname=postgres"
+        return psycopg.connect(conninfo, autocommit=True)
 
     def sql(self, statement: str, server: int = 0) -> list[tuple[Any, ...]]:
         with self.superuser(server) as session:
@@ -74,9 +74,9 @@ def start(stack: ExitStack, place: Path, name: str, port: int) -> None:
     stack.callback(as_postgres, "pg_ctl", "-D", place / name, "-m", "immediate", "stop")
 
 
-def as_postgres(program: str, *words: object) -> None:
+def as_postgres(program: str, *args: object) -> None:
     become = ("setpriv", f"--reuid={USER}", f"--regid={pwd.getpwnam(USER).pw_gid}", "--init-groups")
-    command = (*become, str(newest_bin_dir() / program), *map(str, words))
+    command = (*become, str(newest_bin_dir() / program), *map(str, args))
     subprocess.run(command, check=True, cwd="/", stdout=subprocess.DEVNULL)
 
 
@@ -90,7 +90,7 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
     with ExitStack() as stack:
         place = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="pg-rotation-")))
         lab = stack.enter_context(fresh_lab(tmp_path_factory.mktemp("lab")))
-        made = Servers(place, [free_port(), free_port()], f"http://127.0.0.1:{lab.port}")
+        cluster = Servers(place, [free_port(), free_port()], f"http://127.0.0.1:{lab.port}")
         certificate, key = Authority(place).certificate("db", "127.0.0.1")
         for path in (place, key):
             shutil.chown(path, USER)
@@ -100,19 +100,19 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
             f"listen_addresses='127.0.0.1'\nunix_socket_directories='{place}'\nfsync=off\nlog_statement=all\n"
             f"ssl=on\nssl_cert_file='{certificate}'\nssl_key_file='{key}'\n"
         )
-        start(stack, place, "db1", made.ports[0])
-        as_postgres("pg_basebackup", "-h", place, "-p", made.ports[0], "-RNc", "fast", "-D", place / "db2")
-        start(stack, place, "db2", made.ports[1])
+        start(stack, place, "db1", cluster.ports[0])
+        as_postgres("pg_basebackup", "-h", place, "-p", cluster.ports[0], "-RNc", "fast", "-D", place / "db2")
+        start(stack, place, "db2", cluster.ports[1])
 
         class Agent(socketserver.StreamRequestHandler):
             def handle(self) -> None:
                 self.request.recv(4096)
-                self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + json.dumps(made.answer).encode())
+                self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + json.dumps(cluster.answer).encode())
 
         agent = stack.enter_context(socketserver.UnixStreamServer(str(place / "agent"), Agent))
         threading.Thread(target=agent.serve_forever, args=(0.01,), daemon=True).start()
         stack.callback(agent.shutdown)
-        yield made
+        yield cluster
 
 
 class Application:
@@ -163,9 +163,9 @@ class Application:
 
     def ask(self, login: dict[str, str], query: str = "SELECT current_user", server: int = 0) -> Any:
         """Return the query's first value, or None if the login is refused."""
-        way = f"host=127.0.0.1 port={self.servers.ports[server]} dbname=postgres"
+        conninfo = f"host=127.0.0.1 port={self.servers.ports[server]} dbname=postgres"
         try:
-            with psycopg.connect(way, user=login["username"], password=login["password"]) as session:
+            with psycopg.connect(conninfo, user=login["username"], password=login["password"]) as session:
                 return session.execute(query.encode()).fetchall()[0][0]
         except psycopg.OperationalError:
             return None

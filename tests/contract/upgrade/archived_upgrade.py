@@ -36,7 +36,7 @@ class Upgrade:
     old: Server
     new: Server
     agent: Agent
-    known: Settings
+    settings: Settings
     checkpoint: int = 0
 
     @property
@@ -45,7 +45,7 @@ class Upgrade:
         return old, new
 
     def catalog(self) -> Catalog:
-        return Repository(self.known).look(whole=True, named=True)
+        return Repository(self.settings).catalog(all_wal=True, named=True)
 
     def start(self, server: Server, name: str, timeline: int, archive_command: str) -> None:
         """Start as a standby, and promote to this timeline."""
@@ -94,7 +94,7 @@ class Upgrade:
     def archive_command(self) -> str:
         push = f"pgbackrest --config={self.new.config} --stanza={CLUSTER} archive-push %p"
         stanza = f"{archive.UPGRADE_STANZA} --of {CLUSTER} {self.new.config}"
-        return shlex.join((sys.executable, "-c", ARCHIVE, self.known.agent, "%f", push, stanza))
+        return shlex.join((sys.executable, "-c", ARCHIVE, self.settings.agent, "%f", push, stanza))
 
     def serve(self) -> None:
         """Start the new version, and wait until it has archived a segment."""
@@ -119,9 +119,9 @@ def upgrade_of_archived_server() -> Iterator[Upgrade]:
         listeners = HttpServers(App(agent, ["db1"], postgres_uid=pwd.getpwnam("postgres").pw_uid))
         listeners.open_unix(place / "door", "postgres")
         here = {"state_dir": str(place), "postgres_socket": str(place), "agent": str(place / "door")}
-        known = replace(Settings(CLUSTER, 7, config=str(old.config)), **here)  # type: ignore[arg-type]
+        settings = replace(Settings(CLUSTER, 7, config=str(old.config)), **here)  # type: ignore[arg-type]
         try:
-            yield Upgrade(old, Server(place, new_bin), agent, known)
+            yield Upgrade(old, Server(place, new_bin), agent, settings)
         finally:
             for running in place.glob("*/postmaster.pid"):
                 as_postgres(new_bin / "pg_ctl", "-D", running.parent, "-m", "immediate", "stop")

@@ -56,9 +56,9 @@ def planted() -> Iterator[Report]:
 
 @pytest.fixture
 def primary() -> Iterator[Node]:
-    with node(17, 18) as made:
-        create(made, "--encoding=UTF8")
-        yield made
+    with node(17, 18) as server:
+        create(server, "--encoding=UTF8")
+        yield server
 
 
 def test_slots_and_origins_of_other_tools_are_named(planted: Report) -> None:

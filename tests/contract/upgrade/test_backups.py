@@ -44,7 +44,7 @@ class Story:
         self.marks[str(row)] = {"time": time, "name": f"after {row}", "xid": xid, "lsn": lsn}
 
     def plan(self, typed, catalog=None, **more):
-        catalog, repository = catalog or self.cluster.catalog(), Repository(self.cluster.known)
+        catalog, repository = catalog or self.cluster.catalog(), Repository(self.cluster.settings)
         return versions.plan(catalog, target_of(typed), repository.reader, **more)
 
     def restored_rows(self, server, typed) -> str:
@@ -68,22 +68,22 @@ def target_of(typed):
 @pytest.fixture(scope="module")
 def story():
     with upgrade_of_archived_server() as cluster:
-        told = Story(cluster)
+        story = Story(cluster)
         cluster.old.pgbackrest("--type=full", "--archive-copy", "backup")
-        Repository(cluster.known).named.keep("kept", {"label": cluster.catalog().backups[-1].label})
+        Repository(cluster.settings).named.keep("kept", {"label": cluster.catalog().backups[-1].label})
         cluster.stop_archiving()
-        told.write(2)
+        story.write(2)
         cluster.old.ask("select pg_switch_wal()")
-        told.write(3)
+        story.write(3)
         cluster.upgrade()
         cluster.serve()
-        told.write(4)
+        story.write(4)
         cluster.archive_all()
-        told.before_backup = cluster.catalog()
-        told.label = major_upgrade.finish(cluster.known)
-        told.write(5)
+        story.before_backup = cluster.catalog()
+        story.label = major_upgrade.finish(cluster.settings)
+        story.write(5)
         cluster.archive_all()
-        yield told
+        yield story
 
 
 def test_the_first_archive_command_upgrades_the_stanza_without_a_failure(story):
@@ -96,7 +96,7 @@ def test_the_first_archive_command_upgrades_the_stanza_without_a_failure(story):
 
 def test_until_the_first_backup_one_is_due_and_the_old_ones_count_but_are_not_cloned(story, tmp_path):
     catalog = story.before_backup
-    Record(tmp_path).saw(catalog)
+    Record(tmp_path).record_catalog(catalog)
     state: BackupState = Record(tmp_path).read()
 
     due = catalog.due(state.last, Window())
@@ -106,13 +106,13 @@ def test_until_the_first_backup_one_is_due_and_the_old_ones_count_but_are_not_cl
 
 
 def test_finishing_again_takes_no_second_backup(story):
-    assert major_upgrade.finish(story.cluster.known) == story.label
+    assert major_upgrade.finish(story.cluster.settings) == story.label
     old, new = story.cluster.versions
     assert [backup.major_version for backup in story.cluster.catalog().all_backups()] == [old, old, new]
 
 
 def test_the_old_version_is_restored_up_to_its_last_commit(story):
-    repository = Repository(story.cluster.known)
+    repository = Repository(story.cluster.settings)
     latest = repository.restorable(story.cluster.catalog().earlier[0]).latest
 
     assert story.restored_rows(story.cluster.old, {"time": times.show(times.from_seconds(latest))}) == "1 2 3"
@@ -124,7 +124,7 @@ def test_either_side_is_restored_to_a_time(story):
 
 
 def test_a_named_backup_from_before_is_listed_with_its_version_and_restored(story):
-    (kept,) = Repository(story.cluster.known).named.all()
+    (kept,) = Repository(story.cluster.settings).named.all()
 
     assert kept["major_version"] == story.cluster.versions[0]
     assert story.restored_rows(story.cluster.old, {"backup": "kept"}) == "1"
@@ -176,28 +176,26 @@ def test_programs_of_the_other_version_are_refused_before_a_file_is_restored(sto
 def test_in_place_only_the_running_version_is_restored(story):
     def planned(typed):
         system = story.cluster.catalog().system_identifier
-        return in_place.plan(story.cluster.known, system, target_of(typed), (), "")[1]
+        return in_place.plan(story.cluster.settings, system, target_of(typed), (), "")[1]
 
     assert planned({"name": "after 5"})["backup"] == story.label
-    for typed, words in (
+    for typed, args in (
         ({"name": "after 3"}, "-e \"restore_to_name='after 3'\""),
         ({"backup": "kept"}, "-e restore_snapshot=kept"),
     ):
         with pytest.raises(RestoreRefused) as refused:
             planned(typed)
-        assert refused.value.hint.endswith(f"-e restore_cluster={CLUSTER} {words}")
+        assert refused.value.hint.endswith(f"-e restore_cluster={CLUSTER} {args}")
 
 
 def test_status_and_list_show_both_versions(story, tmp_path, monkeypatch):
     monkeypatch.setattr(settings, "PATH", tmp_path / "backup.json")
-    settings.PATH.write_text(json.dumps(asdict(story.cluster.known)))
+    settings.PATH.write_text(json.dumps(asdict(story.cluster.settings)))
     old, new = story.cluster.versions
 
     status, listed, text = (
-        CliRunner()
-        .invoke(backup_command, words, obj=tmp_path / "no-agent.yml", catch_exceptions=False)
-        .stdout
-        for words in ("status --json", "list --json", "status")
+        CliRunner().invoke(backup_command, args, obj=tmp_path / "no-agent.yml", catch_exceptions=False).stdout
+        for args in ("status --json", "list --json", "status")
     )
 
     (earlier,) = json.loads(status)["earlier_versions"]
@@ -209,7 +207,7 @@ def test_status_and_list_show_both_versions(story, tmp_path, monkeypatch):
 
 def test_the_controller_refuses_an_inventory_of_the_other_version(story, monkeypatch):
     monkeypatch.setattr(preview, "region_of", lambda _bucket, region: region)
-    monkeypatch.setattr(preview, "_repository", lambda *_: Repository(story.cluster.known))
+    monkeypatch.setattr(preview, "_repository", lambda *_: Repository(story.cluster.settings))
     (old, new), typed = story.cluster.versions, {"time": story.marks["3"]["time"]}
 
     found = preview.preview("region", ["bucket"], CLUSTER, typed, old, generation=1)
@@ -221,9 +219,9 @@ def test_the_controller_refuses_an_inventory_of_the_other_version(story, monkeyp
 
 
 def test_verification_finds_no_fault_in_two_versions(story):
-    known = story.cluster.known
+    backups = story.cluster.settings
 
-    assert BackupRunner(known, Permission(known.agent)).read_all() == ""
+    assert BackupRunner(backups, Permission(backups.agent)).verify() == ""
 
 
 def test_the_old_version_stays_for_the_retention_and_then_goes(story):

@@ -84,7 +84,7 @@ def obstructed() -> Iterator[Report]:
     with node(15, 18) as primary:
         create(primary)
         primary.sql(SUBSCRIBE + OBSTACLES)
-        staged = target.folder(primary.plan) / "files" / primary.plan.config_file.relative_to("/")
+        staged = target.directory(primary.plan) / "files" / primary.plan.config_file.relative_to("/")
         staged.parent.mkdir(parents=True)
         staged.write_text(primary.plan.config_file.read_text() + STAGED)
         yield check(primary)
@@ -93,9 +93,9 @@ def obstructed() -> Iterator[Report]:
 
 @pytest.fixture
 def primary() -> Iterator[Node]:
-    with node(17, 18) as made:
-        create(made)
-        yield made
+    with node(17, 18) as server:
+        create(server)
+        yield server
 
 
 @pytest.mark.parametrize(
@@ -191,8 +191,8 @@ def test_from_17_a_slot_is_refused_only_without_a_consumer(primary: Node) -> Non
         "SELECT pg_create_logical_replication_slot(n, 'test_decoding') FROM unnest('{idle,read}'::text[]) n"
     )
     primary.sql(f"{slots}; {SUBSCRIBE}")
-    words = ("-h", primary.place, "-U", "postgres", "-d", "postgres", "--slot=read", "--start", "--file=-")
-    with subprocess.Popen((primary.plan.program("pg_recvlogical"), *words)) as consumer:
+    args = ("-h", primary.place, "-U", "postgres", "-d", "postgres", "--slot=read", "--start", "--file=-")
+    with subprocess.Popen((primary.plan.program("pg_recvlogical"), *args)) as consumer:
         try:
             primary.wait_for("bool_or(active) FROM pg_replication_slots")
             report = check(primary)
@@ -229,7 +229,7 @@ def test_a_replica_needs_room_for_its_clone(primary, monkeypatch, is_replica, fr
     assert len(list(catalogs.room_for_clone(plan))) == refused
 
 
-def test_no_scratch_server_is_made_without_programs_or_room(primary: Node, tmp_path: Path) -> None:
+def test_no_scratch_server_is_created_without_programs_or_space(primary: Node, tmp_path: Path) -> None:
     small = Path(tempfile.mkdtemp(dir=primary.place))
     subprocess.run(("mount", "-t", "tmpfs", "-o", "size=1m,mode=700", "tmpfs", small), check=True)
     try:

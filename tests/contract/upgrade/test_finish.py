@@ -178,13 +178,13 @@ def test_foreign_tables_are_analyzed_and_a_broken_one_fails_nothing(
         assert "public.broken" in capsys.readouterr().err
 
 
-def command(server: Node, *words: str) -> tuple[int, dict[str, Any]]:
+def command(server: Node, *args: str) -> tuple[int, dict[str, Any]]:
     """Run the command as the playbook does, with this server in the agent's settings."""
     paths = ("bin_dir", "data_dir", "config_file", "agent_config_file", "socket_dir")
     postgres = {"version": server.plan.version, **{name: str(getattr(server.plan, name)) for name in paths}}
     config = server.place / "agent.yml"
     config.write_text(json.dumps(GOOD | {"postgres": postgres, "state_dir": str(server.plan.state_dir)}))
-    argv = (sys.executable, "-m", "failover_agent.upgrade", *words, "--json", f"--config={config}")
+    argv = (sys.executable, "-m", "failover_agent.upgrade", *args, "--json", f"--config={config}")
     done = subprocess.run(argv, stdout=subprocess.PIPE, check=False)
     return done.returncode, json.loads(done.stdout)
 

@@ -11,7 +11,7 @@ import pytest
 from failover_agent.adapters import archive
 from failover_agent.errors import BackupFailed
 from primacy.node.backup import major_upgrade
-from primacy.node.backup.__main__ import take_turn
+from primacy.node.backup.__main__ import run_scheduled
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.runner import BackupRunner, Permission
 from tests.contract.archived_server import CLUSTER, as_postgres
@@ -48,7 +48,7 @@ def cluster(upgraded):
 
 
 def upgrade_stanza(cluster, **how) -> None:
-    BackupRunner(cluster.known, Permission(cluster.known.agent)).upgrade_stanza(**how)
+    BackupRunner(cluster.settings, Permission(cluster.settings.agent)).upgrade_stanza(**how)
 
 
 def has_all_old_wal(cluster) -> bool:
@@ -81,7 +81,7 @@ def test_the_timer_completes_a_stanza_upgrade_that_wrote_only_one_of_its_files(c
     for path, content in infos.items():
         path.write_bytes(content)
 
-    assert take_turn(cluster.known) == 0
+    assert run_scheduled(cluster.settings) == 0
 
     assert [backup.major_version for backup in cluster.catalog().all_backups()] == list(cluster.versions)
     assert has_all_old_wal(cluster)
@@ -102,26 +102,26 @@ def test_the_stanza_of_another_system_is_left_alone(cluster):
     note.write_text(note.read_text().replace(before.system_identifier, "1"))
 
     with pytest.raises(BackupFailed) as failed:
-        major_upgrade.finish(cluster.known)
+        major_upgrade.finish(cluster.settings)
 
     assert before.system_identifier in str(failed.value)
     assert cluster.catalog() == before
 
 
-def test_the_stanza_goes_back_to_the_old_version_only_when_told(cluster):
+def test_the_stanza_returns_to_the_old_version_only_on_request(cluster):
     upgrade_stanza(cluster)
-    new, old = Repository(cluster.known).systems()
+    new, old = Repository(cluster.settings).systems()
     control = cluster.old.place / "old/global/pg_control"
     Path(f"{control}.old").rename(control)
     cluster.use("old")
 
     upgrade_stanza(cluster)
-    assert Repository(cluster.known).systems() == [new, old]
+    assert Repository(cluster.settings).systems() == [new, old]
 
     push = f"pgbackrest --config={cluster.old.config} --stanza={CLUSTER} archive-push %p"
     upgrade_stanza(cluster, or_back=True)
     cluster.start(cluster.old, "old", 4, push)
-    label = major_upgrade.finish(cluster.known)
+    label = major_upgrade.finish(cluster.settings)
 
-    assert Repository(cluster.known).systems() == [old, new, old]
+    assert Repository(cluster.settings).systems() == [old, new, old]
     assert [backup.label for backup in cluster.catalog().backups] == [label]

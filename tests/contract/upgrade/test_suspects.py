@@ -148,7 +148,7 @@ def test_a_warning_of_pg_upgrade_includes_its_report(upgraded: Upgraded) -> None
 
 def test_a_node_without_the_old_versions_answers_suspects_all_that_could_change(upgraded: Upgraded) -> None:
     server = upgraded.server
-    (target.folder(server.plan) / "answers.json").unlink()
+    (target.directory(server.plan) / "answers.json").unlink()
     found = {"libc": suspects.dependents(server.plan, "libc")}
 
     [(_, affected)] = suspects.compare(server.plan, target_of(server), found)

@@ -54,15 +54,15 @@ class Servers:
         ]
         return {"holder": self.holder, "epoch": self.epoch, "members": members}
 
-    def order(self, kind: str, **words: Any) -> dict[str, Any]:
+    def order(self, kind: str, **fields: Any) -> dict[str, Any]:
         assert kind == "verify"
-        if words["step"] == "checkpoint":
+        if fields["step"] == "checkpoint":
             self.checkpoints += 1
-            self.nodes[words["name"]].attempt("psql", "-Xc", "CHECKPOINT")
-        elif words["step"] == "mark":
-            self.marks[words["name"]] = words["why"]
+            self.nodes[fields["name"]].attempt("psql", "-Xc", "CHECKPOINT")
+        elif fields["step"] == "mark":
+            self.marks[fields["name"]] = fields["why"]
         else:
-            del self.marks[words["name"]]
+            del self.marks[fields["name"]]
         return {"ok": True}
 
     def plan(self, on: str) -> PostgresPlan:
@@ -109,15 +109,15 @@ def found(report: Report) -> list[tuple[str, str, str, int | None]]:
 def servers(count: int, *initdb: str, settings: str = "") -> Iterator[Servers]:
     """Yield running servers with the tablespace `fast`."""
     with contextlib.ExitStack() as stack:
-        made = Servers({f"db{n + 1}": stack.enter_context(node(VERSION, VERSION)) for n in range(count)})
-        for one in made.nodes.values():
+        cluster = Servers({f"db{n + 1}": stack.enter_context(node(VERSION, VERSION)) for n in range(count)})
+        for one in cluster.nodes.values():
             with one.plan.config_file.open("a") as config:
                 config.write(f"wal_keep_size = 1GB\n{settings}\n")
-        primary, *standbys = made.nodes.values()
+        primary, *standbys = cluster.nodes.values()
         create(primary, *initdb)
         let_rewinder_read(primary)
         folder(primary.place / "fast")
         primary.sql(f"CREATE TABLESPACE fast LOCATION '{primary.place}/fast'")
         for standby in standbys:
             clone(standby, primary, f"-T{primary.place}/fast={standby.place}/fast")
-        yield made
+        yield cluster

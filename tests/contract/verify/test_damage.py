@@ -28,8 +28,8 @@ ALL_EQUAL = dict.fromkeys(("db1", "db2", "db3"), "equal")
 
 @pytest.fixture(scope="module")
 def running() -> Iterator[Servers]:
-    with servers(3, settings="autovacuum = off") as made:
-        yield made
+    with servers(3, settings="autovacuum = off") as cluster:
+        yield cluster
 
 
 @pytest.fixture

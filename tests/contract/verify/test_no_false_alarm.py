@@ -73,9 +73,9 @@ def load(primary: Node) -> Iterator[list[int]]:
                     stop.wait(0.03)
                 rounds.append(len(rounds))
 
-    words = ("-h", str(primary.place), "-n", "-c4", "-R100", "-T3600", "postgres")
+    args = ("-h", str(primary.place), "-n", "-c4", "-R100", "-T3600", "postgres")
     pgbench = subprocess.Popen(
-        (*programs.become("postgres"), primary.plan.program("pgbench"), *words), cwd="/"
+        (*programs.become("postgres"), primary.plan.program("pgbench"), *args), cwd="/"
     )
     thread = threading.Thread(target=churn)
     thread.start()
@@ -108,8 +108,8 @@ def test_runs_under_pgbench_with_vacuums_and_truncates_find_nothing(initdb: list
 
 @pytest.fixture(scope="module")
 def two() -> Iterator[Servers]:
-    with servers(2, settings="autovacuum = off") as made:
-        yield made
+    with servers(2, settings="autovacuum = off") as cluster:
+        yield cluster
 
 
 def test_a_page_whose_lsn_alone_differs_is_no_difference(two: Servers) -> None:

@@ -25,16 +25,16 @@ __all__ = ["world"]
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
 
-def ctl(world: World, name: str, *words: str) -> subprocess.CompletedProcess[str]:
-    argv = (sys.executable, "-m", "primacy.node.ctl.main", "--config", str(world.configs[name]), *words)
+def ctl(world: World, name: str, *args: str) -> subprocess.CompletedProcess[str]:
+    argv = (sys.executable, "-m", "primacy.node.ctl.main", "--config", str(world.configs[name]), *args)
     with entered(world.nodes[name].namespace):
         done = subprocess.run(argv, capture_output=True, text=True, check=False)
     print(done.stderr, done.stdout)
     return done
 
 
-def verify(world: World, name: str, *words: str) -> tuple[int, dict[str, Any]]:
-    done = ctl(world, name, "verify", "--json", *words)
+def verify(world: World, name: str, *args: str) -> tuple[int, dict[str, Any]]:
+    done = ctl(world, name, "verify", "--json", *args)
     return done.returncode, json.loads(done.stdout)
 
 
@@ -85,8 +85,8 @@ def test_a_rewound_node_is_checked(world: World) -> None:
     assert notes.load(VERIFY_DUE)
 
     with entered(db1.namespace):
-        said = after_rewind(
+        lines = after_rewind(
             plan_of(load(world.configs["db1"])), ControlClient(db1.plan.run_dir / "control.sock")
         )
 
-    assert (said, notes.load(VERIFY_DUE)) == (["db2: equal", "db1: equal"], None)
+    assert (lines, notes.load(VERIFY_DUE)) == (["db2: equal", "db1: equal"], None)

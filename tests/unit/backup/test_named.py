@@ -39,10 +39,10 @@ pg1-path=/srv/postgresql/17/main
 
 @pytest.fixture(scope="module")
 def s3(tmp_path_factory: pytest.TempPathFactory) -> Iterator[S3Lab]:
-    with fresh_s3(tmp_path_factory.mktemp("s3")) as made:
-        made.make_bucket(BUCKET)
-        made.controller().put_bucket_versioning(Bucket=BUCKET, VersioningConfiguration={"Status": "Enabled"})
-        yield made
+    with fresh_s3(tmp_path_factory.mktemp("s3")) as lab:
+        lab.make_bucket(BUCKET)
+        lab.controller().put_bucket_versioning(Bucket=BUCKET, VersioningConfiguration={"Status": "Enabled"})
+        yield lab
 
 
 @pytest.fixture(scope="module")
@@ -75,7 +75,7 @@ def keys(s3: S3Lab, below: str) -> set[str]:
     return {one["Key"].removeprefix(below) for one in found.get("Contents", ())}
 
 
-def test_a_snapshot_is_a_repository_with_one_backup(s3: S3Lab, place: Path) -> None:
+def test_a_named_backup_is_a_repository_with_one_backup(s3: S3Lab, place: Path) -> None:
     snapshots = named(place)
 
     snapshots.keep("before", ABOUT)
@@ -88,7 +88,7 @@ def test_a_snapshot_is_a_repository_with_one_backup(s3: S3Lab, place: Path) -> N
     assert snapshots.all() == [ABOUT]
 
 
-def test_its_deletion_takes_it_away_and_nothing_else(s3: S3Lab, place: Path) -> None:
+def test_deleting_a_named_backup_removes_nothing_else(s3: S3Lab, place: Path) -> None:
     snapshots = named(place)
     snapshots.keep("before", ABOUT)
     snapshots.keep("before-2", {**ABOUT, "name": "before-2"})
@@ -101,7 +101,7 @@ def test_its_deletion_takes_it_away_and_nothing_else(s3: S3Lab, place: Path) -> 
     assert keys(s3, "primacy/named/") == set()
 
 
-def test_one_that_was_never_ended_has_only_a_name(s3: S3Lab, place: Path) -> None:
+def test_an_incomplete_named_backup_has_only_a_name(s3: S3Lab, place: Path) -> None:
     s3.controller().put_object(Bucket=BUCKET, Key="primacy/named/c/half/backup/c/backup.info", Body=b"")
 
     assert named(place).all() == [{"name": "half"}]

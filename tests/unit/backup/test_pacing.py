@@ -45,7 +45,7 @@ def test_a_busy_server_counts_as_idle_after_two_still_rounds_and_not_after_one()
     assert (stalled.share, stalled.after(0, 0).share) == (LEAST, MOST)
 
 
-def test_workers_rest_too_and_end_with_the_lease(tmp_path: Path) -> None:
+def test_workers_are_paused_too_and_end_with_the_lease(tmp_path: Path) -> None:
     worker = tmp_path / "worker"
 
     def is_in(states: str) -> bool:
@@ -65,6 +65,8 @@ def test_workers_rest_too_and_end_with_the_lease(tmp_path: Path) -> None:
     wait_for("the worker's end", lambda: not is_in("RST"), 60)
 
 
-def test_a_backup_that_cannot_watch_the_server_ends_and_says_so(capsys: pytest.CaptureFixture[str]) -> None:
+def test_without_the_servers_cpu_time_a_backup_runs_unthrottled_and_logs_it(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     assert archive.run("sleep 0.2; exit 3", lambda: "", BackupThrottle(lambda: None).one_round) == 3
     assert "because=cpu-time-of-postgresql-unknown" in capsys.readouterr().err

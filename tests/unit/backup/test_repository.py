@@ -42,7 +42,7 @@ def test_the_current_timeline_is_the_highest_that_is_not_only_reserved(tmp_path,
     histories = {2: b"1\t0/A001000\tafter LSN 0/A000FD0\n", 3: b"# reserved\n"}
     files = {f"archive/c/17-2/{number:08X}.history": text for number, text in histories.items()}
 
-    found = local(tmp_path, files | {segment(name_of(1, 5)): b""}).look(whole=whole)
+    found = local(tmp_path, files | {segment(name_of(1, 5)): b""}).catalog(all_wal=whole)
 
     assert (found.line, found.highest_timeline) == (TimelineHistory(2, ((1, 0xA001000),)), 3)
     assert (found.restored, found.gone_back_from) == ({2}, 1)
@@ -53,14 +53,14 @@ def test_the_segment_size_comes_from_a_segment_where_the_backups_fit_several(tmp
     info = BACKUP_INFO.replace(name_of(1, 5), name).replace("0/5000", "1/0000").encode()
     files = {"backup/c/backup.info": info, f"{segment(name, content)}.zst": zstandard.compress(content)}
 
-    assert local(tmp_path, files).look(whole=True).segment_bytes == 4 << 20
+    assert local(tmp_path, files).catalog(all_wal=True).segment_bytes == 4 << 20
 
 
 def test_a_segment_with_a_wrong_checksum_is_an_error_and_no_end_of_the_wal(tmp_path):
     repository = local(tmp_path, {segment(name_of(1, 5)): bytes(8192)})
 
     with pytest.raises(BackupFailed) as failed:
-        repository.restorable(repository.look(whole=True))
+        repository.restorable(repository.catalog(all_wal=True))
 
     assert name_of(1, 5) in failed.value.object
 
@@ -70,7 +70,9 @@ def test_a_segment_that_is_there_twice_with_different_content_is_missing(tmp_pat
         segment(name_of(1, number), content): content for number, content in ((5, b"a"), (5, b"b"), (6, b""))
     }
 
-    assert local(tmp_path, files).look(whole=True).gaps_in_wal() == [WalGap(name_of(1, 5), name_of(1, 5))]
+    assert local(tmp_path, files).catalog(all_wal=True).gaps_in_wal() == [
+        WalGap(name_of(1, 5), name_of(1, 5))
+    ]
 
 
 def test_a_large_archive_is_listed_in_full_pages_and_its_gaps_are_found(monkeypatch):
@@ -81,7 +83,7 @@ def test_a_large_archive_is_listed_in_full_pages_and_its_gaps_are_found(monkeypa
 
     with served(objects) as (endpoint, requests):
         bucket = Bucket("backups", "eu-central-1", endpoint, style="path")
-        found = Repository(Settings("c", 7), (bucket, Path("/primacy"))).look(whole=True)
+        found = Repository(Settings("c", 7), (bucket, Path("/primacy"))).catalog(all_wal=True)
 
     assert (len(found.archived), found.gaps_in_wal()) == (count - 1, [WalGap(missing, missing)])
     assert len(requests) < 2 * math.ceil(count / 1000), "pgBackRest needs one for every 256 segments"

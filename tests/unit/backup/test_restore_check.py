@@ -18,7 +18,7 @@ from primacy.node.backup.restore_check import (
     span,
 )
 from primacy.node.backup.runner import faults_in
-from primacy.node.backup.schedule import is_to_be_read
+from primacy.node.backup.schedule import is_verification_due
 from primacy.node.backup.wal_gaps import Backup, Restorable, UnrecoverablePeriod, WalGap, name_of
 from primacy.node.backup.window import DAY_S, Window, parse_window
 
@@ -33,11 +33,11 @@ def seen(*gaps: UnrecoverablePeriod, latest: float = 840) -> Restorable:
     return Restorable(BACKUP.ended, latest, gaps)
 
 
-def test_a_moment_has_a_row_before_it_that_the_copy_must_have_and_a_commit_after_it() -> None:
+def test_a_target_time_has_a_marker_before_it_and_a_commit_after_it() -> None:
     assert span(seen(), ROWS) == (181, 840)
 
 
-def test_a_cluster_that_has_only_begun_is_asked_for_patience() -> None:
+def test_a_restore_test_of_a_new_cluster_is_refused() -> None:
     for some in (ROWS[:2], []):
         with pytest.raises(ProofRefused, match="first backup ended"):
             span(seen(latest=150), some)
@@ -46,12 +46,12 @@ def test_a_cluster_that_has_only_begun_is_asked_for_patience() -> None:
 
 
 @pytest.mark.parametrize("at", [150.0, 900.0])
-def test_a_moment_that_cannot_be_compared_is_refused_with_those_that_can(at: float) -> None:
+def test_an_untestable_time_is_refused_with_the_testable_range(at: float) -> None:
     with pytest.raises(ProofRefused, match="1970-01-01T00:03:01Z to 1970-01-01T00:14:00Z"):
         refuse_what_cannot_be_compared(seen(), ROWS, at)
 
 
-def test_a_moment_before_a_major_upgrade_is_not_asked_for_patience() -> None:
+def test_a_target_time_before_a_major_upgrade_has_its_own_refusal() -> None:
     earlier = (Catalog(True, major_version="17"),)
     upgraded = Catalog(True, (BACKUP,), major_version="18", earlier=earlier)
 
@@ -62,7 +62,7 @@ def test_a_moment_before_a_major_upgrade_is_not_asked_for_patience() -> None:
     assert "restore.yml" in refused.value.hint
 
 
-def test_the_random_moment_lies_in_no_gap_and_the_planner_accepts_it() -> None:
+def test_the_random_target_time_is_in_no_gap_and_the_planner_accepts_it() -> None:
     gap = UnrecoverablePeriod(480, 700, WalGap(FIRST, FIRST))
     chances = (random.Random(seed) for seed in range(200))  # noqa: S311  # no secret
 
@@ -85,25 +85,25 @@ def test_the_copy_has_what_was_committed_by_then_and_nothing_later() -> None:
     assert "no restore marker" in differences(ROWS, [], 60.0)
 
 
-def test_a_row_is_read_as_it_is_told() -> None:
+def test_a_marker_is_parsed() -> None:
     assert parse("1798130817123456 0/5000028 731\n") == [Row(1798130817.123456, 0x5000028, 731)]
 
 
-def test_all_files_are_read_every_week_in_the_window_and_again_soon_after_something_was_wrong() -> None:
+def test_verification_is_weekly_in_the_window_and_sooner_after_a_fault() -> None:
     week, noon = 7 * DAY_S, 20_000 * DAY_S + DAY_S / 2
     old = Backup("b", "full", noon - week - 60, noon - week, FIRST, FIRST, 1, 2, 1, 1)
 
     def due(ended_ago: float | None, wrong: str = "", window: Window | None = None) -> bool:
         last = None if ended_ago is None else Check(noon - ended_ago, 1, wrong)
-        return is_to_be_read(noon, [old], last, window or Window())
+        return is_verification_due(noon, [old], last, window or Window())
 
     assert (due(None), due(week), due(week - 60)) == (True, True, False)
     assert (due(DAY_S, "lost"), due(DAY_S - 60, "lost")) == (True, False)
     assert not due(None, window=parse_window("02:00-04:00"))
-    assert not is_to_be_read(noon, [], None, Window())
+    assert not is_verification_due(noon, [], None, Window())
 
 
-def test_of_what_verify_found_the_first_files_are_named() -> None:
+def test_the_first_faults_of_a_verification_are_named() -> None:
     """As pgBackRest 2.45 says it; 2.55 says nothing where all is well."""
     files = [f"file missing '20261224-202533F/pg_data/{n}.gz'" for n in range(5)]
     begin = "2026-12-24 20:25:42.917 P00   INFO: verify command begin 2.45: --output=text --stanza=shop\n"

@@ -18,7 +18,7 @@ NIGHT = parse_window("02:00-04:00")
 LINE = TimelineHistory(1, ())
 
 
-def made(hours_ago: float, kind: str = "full", number: int = 5, timeline: int = 1) -> Backup:
+def backup_at(hours_ago: float, kind: str = "full", number: int = 5, timeline: int = 1) -> Backup:
     began, wal = NOW - hours_ago * HOUR, name_of(timeline, number)
     return Backup(
         f"{kind}{hours_ago}", kind, began, began + 60, wal, wal, number << 24, (number << 24) + 1, 1, 1
@@ -31,10 +31,10 @@ def test_a_new_cluster_is_backed_up_at_once_whatever_the_window() -> None:
 
 
 def test_changes_follow_every_six_hours() -> None:
-    found = due(NOW, [made(2)], LINE, [], ALL_DAY)
+    found = due(NOW, [backup_at(2)], LINE, [], ALL_DAY)
 
     assert (found.kind, found.at) == ("incr", NOW + 4 * HOUR)
-    assert due(NOW, [made(30), made(7, "incr")], LINE, [], ALL_DAY).at == NOW
+    assert due(NOW, [backup_at(30), backup_at(7, "incr")], LINE, [], ALL_DAY).at == NOW
 
 
 def test_each_week_begins_with_a_full_one() -> None:
@@ -43,7 +43,7 @@ def test_each_week_begins_with_a_full_one() -> None:
     for moment in range(0, 30 * DAY_S, 300):
         found = due(NOW + moment, backups, LINE, [], ALL_DAY)
         if found.at <= NOW + moment:
-            backups.append(made(-moment / HOUR, found.kind))
+            backups.append(backup_at(-moment / HOUR, found.kind))
 
     full = [b.began for b in backups if b.kind == "full"]
     assert {later - sooner for sooner, later in pairwise(full)} == {FULL_EVERY_S}
@@ -51,11 +51,11 @@ def test_each_week_begins_with_a_full_one() -> None:
 
 
 def test_a_window_has_one_backup_each_night_and_a_full_one_each_week() -> None:
-    backups = [made(0)]
+    backups = [backup_at(0)]
     for moment in range(0, 30 * DAY_S, 300):
         found = due(NOW + moment, backups, LINE, [], NIGHT)
         if found.at <= NOW + moment:
-            backups.append(made(-moment / HOUR, found.kind))
+            backups.append(backup_at(-moment / HOUR, found.kind))
 
     nights = backups[1:]
     assert {(b.began % DAY_S) // HOUR for b in nights} == {2}
@@ -64,22 +64,22 @@ def test_a_window_has_one_backup_each_night_and_a_full_one_each_week() -> None:
 
 
 @pytest.mark.parametrize("window", [ALL_DAY, NIGHT])
-def test_what_makes_the_present_unrestorable_is_mended_at_once(window: Window) -> None:
+def test_a_full_backup_is_due_at_once_if_the_present_cannot_be_restored(window: Window) -> None:
     forked = TimelineHistory(2, ((1, 5 << 24),))
     wal_gap = WalGap(name_of(1, 6), name_of(1, 7))
 
-    abandoned = due(NOW, [made(1, number=9)], forked, [], window)
-    missing = due(NOW, [made(1)], LINE, [wal_gap], window)
+    abandoned = due(NOW, [backup_at(1, number=9)], forked, [], window)
+    missing = due(NOW, [backup_at(1)], LINE, [wal_gap], window)
 
     assert (abandoned.kind, abandoned.at) == (missing.kind, missing.at) == ("full", NOW)
     assert "timeline 1" in abandoned.why
     assert wal_gap.first in missing.why
 
 
-def test_a_hole_before_the_last_backup_is_no_reason_for_another() -> None:
+def test_a_wal_gap_before_the_last_backup_makes_no_backup_due() -> None:
     wal_gap = WalGap(name_of(1, 3), name_of(1, 4))
 
-    assert due(NOW, [made(1)], LINE, [wal_gap], ALL_DAY).at > NOW
+    assert due(NOW, [backup_at(1)], LINE, [wal_gap], ALL_DAY).at > NOW
 
 
 def test_a_window_may_span_midnight() -> None:
@@ -97,7 +97,7 @@ def test_a_window_that_cannot_be_met_is_refused(text: str) -> None:
         parse_window(text)
 
 
-def test_a_backup_that_fails_again_and_again_is_tried_ever_more_seldom() -> None:
+def test_the_delay_grows_with_every_failed_backup() -> None:
     rests = [rest_s(failures) for failures in range(8)]
 
     assert rests[0] == 0

@@ -18,7 +18,7 @@ from failover_agent.adapters.http.server import HttpServers
 from failover_agent.core.backup.archive import TimelineHistory
 from failover_agent.core.replication.history import gone_back_from
 from failover_agent.errors import LedgerFailed
-from primacy.node.backup.__main__ import note, take_turn
+from primacy.node.backup.__main__ import insert_marker, run_scheduled
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.checks import Check, Checks
 from primacy.node.backup.record import Record
@@ -55,18 +55,18 @@ def settings(referee: Referee, tmp_path: Path) -> Iterator[Settings]:
     listeners.close()
 
 
-def test_a_standby_does_nothing_and_tells_nothing(
+def test_a_standby_takes_no_backup_and_exports_no_metrics(
     referee: Referee, settings: Settings, tmp_path: Path
 ) -> None:
-    Record(tmp_path).failed("when it was primary")
+    Record(tmp_path).record_failure("when it was primary")
     referee.why = "this node does not hold the lease"
 
-    assert take_turn(settings) == 0
+    assert run_scheduled(settings) == 0
     assert (tmp_path / "backup.prom").read_text() == ""
     assert Record(tmp_path).read().failures == 0
 
 
-def test_an_agent_that_is_silent_allows_nothing(tmp_path: Path) -> None:
+def test_an_unreachable_agent_permits_nothing(tmp_path: Path) -> None:
     with pytest.raises(NotAllowed, match="does not answer"):
         Permission(str(tmp_path / "nobody"))
 
@@ -83,9 +83,7 @@ def test_a_lease_that_was_lost_and_won_again_ends_what_runs(referee: Referee, se
     assert time.monotonic() - began < 60
 
 
-def test_a_backup_that_fails_because_postgresql_was_stopped_for_another_node_was_ended(
-    referee: Referee, settings: Settings
-) -> None:
+def test_a_failure_during_a_switchover_counts_as_a_lost_lease(referee: Referee, settings: Settings) -> None:
     permission = Permission(settings.agent)
     assert permission.why_stop(has_failed=True) == ""
 
@@ -95,28 +93,28 @@ def test_a_backup_that_fails_because_postgresql_was_stopped_for_another_node_was
     assert permission.why_stop(has_failed=True)
 
 
-def test_the_record_tells_of_failures_until_a_backup_is_made(tmp_path: Path) -> None:
+def test_failures_are_counted_until_a_backup_succeeds(tmp_path: Path) -> None:
     record, wal = Record(tmp_path), name_of(1, 2)
-    made = Backup("b", "full", 100, 200, wal, wal, 2 << 24, (2 << 24) + 9, 1, 1)
-    seen = Catalog(True, (made,), TimelineHistory(1, ()), wal, {wal: "", name_of(1, 5): ""})
+    backup = Backup("b", "full", 100, 200, wal, wal, 2 << 24, (2 << 24) + 9, 1, 1)
+    catalog = Catalog(True, (backup,), TimelineHistory(1, ()), wal, {wal: "", name_of(1, 5): ""})
 
-    record.failed("S3 is away")
+    record.record_failure("S3 is away")
     assert record.read().rests_until == 0, "the next look is no burden"
-    record.saw(seen)
+    record.record_catalog(catalog)
     assert record.read().failures == 0
-    record.failed("no space", now=1000)
-    record.saw(seen)
-    told = (tmp_path / "backup.prom").read_text()
+    record.record_failure("no space", now=1000)
+    record.record_catalog(catalog)
+    metrics = (tmp_path / "backup.prom").read_text()
 
     assert record.read().rests_until > 1000
-    assert "\nprimacy_backup_failures 1\n" in told
-    assert "\nprimacy_backup_last_timestamp_seconds 200\n" in told
-    assert "\nprimacy_backup_gap 1\n" in told
-    record.made()
+    assert "\nprimacy_backup_failures 1\n" in metrics
+    assert "\nprimacy_backup_last_timestamp_seconds 200\n" in metrics
+    assert "\nprimacy_backup_gap 1\n" in metrics
+    record.record_success()
     assert record.read().failures == 0
 
 
-def test_reading_all_files_goes_on_while_backups_are_taken(settings, tmp_path, monkeypatch):
+def test_verification_continues_while_backups_are_taken(settings, tmp_path, monkeypatch):
     """It lasts until the second backup. pgBackRest inherits nothing from the shell."""
     (tmp_path / "pgbackrest").write_text(
         f'#!/bin/sh\ncd {tmp_path}\necho "$TZ$PGBACKREST_TYPE" >> zones\n'
@@ -133,9 +131,9 @@ def test_reading_all_files_goes_on_while_backups_are_taken(settings, tmp_path, m
     ):
         monkeypatch.setenv(name, value)
     mine = replace(settings, user=pwd.getpwuid(os.getuid()).pw_name)
-    making = BackupRunner(mine, Permission(mine.agent))
+    runner = BackupRunner(mine, Permission(mine.agent))
 
-    assert making.read_all(meanwhile=lambda: making.backup("incr")) == ""
+    assert runner.verify(meanwhile=lambda: runner.backup("incr")) == ""
 
     zones = (tmp_path / "zones").read_text().split()
     assert (len(zones) >= 5, set(zones)) == (True, {"UTC"})
@@ -147,9 +145,9 @@ def test_reading_all_files_goes_on_while_backups_are_taken(settings, tmp_path, m
     ids=["in UTC", "in Tokyo, by release 24e36fc"],
 )
 def test_the_next_label_is_in_utc_unless_that_would_be_before_the_last(label, zone):
-    made = Backup(label, "full", 0, 0, "", "", 0, 0, 1, 1)
+    backup = Backup(label, "full", 0, 0, "", "", 0, 0, 1, 1)
 
-    assert label_zone([made], 1_798_113_600) == zone
+    assert label_zone([backup], 1_798_113_600) == zone
 
 
 def test_a_full_backup_follows_a_restore_at_once_and_only_one():
@@ -165,29 +163,29 @@ def test_a_full_backup_follows_a_restore_at_once_and_only_one():
     )
 
 
-def test_checks_are_told_once_there_was_one(tmp_path: Path) -> None:
+def test_a_check_has_metrics_only_after_it_has_run(tmp_path: Path) -> None:
     record = Record(tmp_path)
-    record.made()
+    record.record_success()
     assert "proof" not in (tmp_path / "backup.prom").read_text()
 
-    record.knows(Checks(restored=Check(1000, 60, "a row is missing")))
-    record.made()
-    told = (tmp_path / "backup.prom").read_text()
+    record.record_checks(Checks(restored=Check(1000, 60, "a row is missing")))
+    record.record_success()
+    metrics = (tmp_path / "backup.prom").read_text()
 
-    assert "\nprimacy_backup_proof_timestamp_seconds 1000\n" in told
-    assert "\nprimacy_backup_proof_failed 1\n" in told
-    assert "verify" not in told
+    assert "\nprimacy_backup_proof_timestamp_seconds 1000\n" in metrics
+    assert "\nprimacy_backup_proof_failed 1\n" in metrics
+    assert "verify" not in metrics
 
 
-def test_a_standby_notes_nothing(referee: Referee, settings: Settings, tmp_path: Path) -> None:
+def test_a_standby_inserts_no_marker(referee: Referee, settings: Settings, tmp_path: Path) -> None:
     """PostgreSQL, which is not there, is not even asked."""
     nowhere = replace(settings, postgres_socket=str(tmp_path))
     referee.why = "this node does not hold the lease"
-    note(nowhere)
+    insert_marker(nowhere)
 
     referee.why = ""
     with pytest.raises(LedgerFailed):
-        note(nowhere)
+        insert_marker(nowhere)
 
 
 @pytest.mark.parametrize(
@@ -198,17 +196,17 @@ def test_a_standby_notes_nothing(referee: Referee, settings: Settings, tmp_path:
         ("no recovery target specified", 1, "incr"),
     ],
 )
-def test_a_later_primary_knows_that_a_in_place_restore_calls_for_a_full_backup(
+def test_a_later_primary_takes_the_full_backup_after_an_in_place_restore(
     reason: str, backed_up_on: int, kind: str
 ) -> None:
     history = f"1\t0/5000000\t{reason}\n\n2\t0/9000000\tno recovery target specified\n"
     wal = name_of(backed_up_on, 2)
-    made = Backup("b", "full", 100, 200, wal, wal, 2 << 24, (2 << 24) + 9, 1, 1)
-    seen = Catalog(
+    backup = Backup("b", "full", 100, 200, wal, wal, 2 << 24, (2 << 24) + 9, 1, 1)
+    catalog = Catalog(
         True,
-        (made,),
+        (backup,),
         TimelineHistory(3, ((1, 5 << 24), (2, 9 << 24))),
         gone_back_from=gone_back_from(history),
     )
 
-    assert seen.due(300, Window()).kind == kind
+    assert catalog.due(300, Window()).kind == kind

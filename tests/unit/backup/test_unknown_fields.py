@@ -80,7 +80,7 @@ def test_a_file_with_unknown_fields_keeps_its_known_values(tmp_path, name, conte
 def test_an_unknown_kind_of_check_is_left_out_of_the_metrics(tmp_path):
     (tmp_path / "state.json").write_text(json.dumps({"checked": {"later": [1, False], "verify": [7, False]}}))
 
-    Record(tmp_path).failed("no space")
+    Record(tmp_path).record_failure("no space")
 
     metrics = (tmp_path / "backup.prom").read_text()
     assert "\nprimacy_backup_verify_timestamp_seconds 7\n" in metrics

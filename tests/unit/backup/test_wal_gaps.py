@@ -43,7 +43,7 @@ def backup(number: int, timeline: int = 1, kind: str = "full") -> Backup:
 
 
 @given(st.sets(st.integers(3, 18)), st.sampled_from([USUAL_SEGMENT, 1 << 20, 1 << 30]))
-def test_exactly_what_is_gone_is_missing(gone: set[int], size: int) -> None:
+def test_exactly_the_deleted_segments_are_gaps(gone: set[int], size: int) -> None:
     line = TimelineHistory(2, ((1, 10 * size + 5),))
     whole = [name_of(1 if number < 10 else 2, number, size) for number in range(2, 20)]
     left = {name for name in whole if number_of(name, size) not in gone}
@@ -73,7 +73,7 @@ def test_exactly_what_is_gone_is_missing(gone: set[int], size: int) -> None:
         (set(), ONE, []),
     ],
 )
-def test_a_line_is_followed_over_its_forks(
+def test_a_timeline_history_is_followed_over_its_forks(
     names: set[str], line: TimelineHistory, missing: list[WalGap]
 ) -> None:
     assert gaps_in_wal(names, line, name_of(1, 2)) == missing
@@ -101,7 +101,7 @@ def test_the_length_of_segments_is_learned_from_a_backup(size: int) -> None:
     assert segment_bytes([]) == USUAL_SEGMENT
 
 
-def test_a_backup_in_the_first_segment_of_4_gib_says_nothing_of_the_length():
+def test_a_backup_in_the_first_segment_of_4_gib_fits_every_segment_size():
     assert segment_bytes([backup(256)]) == segment_bytes([backup(256), backup(300)]) == USUAL_SEGMENT
 
 
@@ -124,7 +124,7 @@ def test_nothing_later_than_a_gap_can_be_restored_before_the_next_backup() -> No
     assert [gap.until for gap in found.gaps] == [None]
 
 
-def test_without_a_backup_of_the_line_nothing_can_be_restored() -> None:
+def test_without_a_backup_in_the_timeline_history_nothing_can_be_restored() -> None:
     names = wal(1, range(2, 8)) | wal(2, range(10, 20))
 
     for backups in ([], [backup(11)]):

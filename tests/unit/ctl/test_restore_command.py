@@ -31,10 +31,10 @@ def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[OneAgent]
     """The primary's agent, with MODEL as its backup repository."""
     (tmp_path / "pgbackrest.conf").write_text("[global]\nrepo1-path=/nowhere\n")
     monkeypatch.setattr(settings, "load", lambda: Settings("c", 7, config=f"{tmp_path}/pgbackrest.conf"))
-    monkeypatch.setattr(Repository, "look", lambda *_, **__: MODEL.catalog())
+    monkeypatch.setattr(Repository, "catalog", lambda *_, **__: MODEL.catalog())
     monkeypatch.setattr(Repository, "reader", lambda *_: MODEL.read)
     monkeypatch.setattr(time, "time", lambda: NOON_US / 1e6 + 407)
-    monkeypatch.setattr(restore, "LOOK_S", 0.0)
+    monkeypatch.setattr(restore, "POLL_S", 0.0)
     monkeypatch.setattr(in_place, "archive_until_now", lambda _: None)
     monkeypatch.setattr(Executor, "tablespaces", lambda _: {"16384": str(tmp_path)})
     monkeypatch.setattr(restore, "_back_up_now", lambda: None)
@@ -55,10 +55,10 @@ def cluster(state: str, order: dict[str, Any] | None, holder: str = "db1") -> di
 
 
 def test_a_dry_run_names_backup_wal_time_and_loss_and_orders_nothing(agent: OneAgent) -> None:
-    told = json.loads(agent.hears(*TO, "--dry-run", "--json").stdout)
+    result = json.loads(agent.hears(*TO, "--dry-run", "--json").stdout)
 
-    assert (told["backup"], told["wal_files"], told["thrown_away_s"]) == (BACKUP.label, 4, 400)
-    assert told["takes_about_s"] > 0
+    assert (result["backup"], result["wal_files"], result["thrown_away_s"]) == (BACKUP.label, 4, 400)
+    assert result["takes_about_s"] > 0
     assert [path for path, _ in agent.asked] == ["/cluster"]
 
 
@@ -70,7 +70,7 @@ def test_without_a_yes_nothing_is_ordered(agent: OneAgent) -> None:
     assert "/restore" not in [path for path, _ in agent.asked]
 
 
-def test_it_follows_the_agent_until_clients_are_let_in_and_names_the_way_forward(agent: OneAgent) -> None:
+def test_it_waits_until_clients_are_admitted_and_prints_the_undo_command(agent: OneAgent) -> None:
     states = iter(
         [
             cluster("running", None),
@@ -87,9 +87,9 @@ def test_it_follows_the_agent_until_clients_are_let_in_and_names_the_way_forward
     assert ended.exit_code == 0, ended.stderr
     assert "restore 40 %" in ended.stderr
     assert ended.stdout.endswith("failoverctl restore --to 2026-12-24T12:09:59.123Z --timeline 1\n")
-    words = next(body for path, body in agent.asked if path == "/restore")
-    assert (words["backup"], words["until"], words["timeline"]) == (BACKUP.label, TO[2], 1)
-    assert (words["last_lsn"], words["end_lsn"]) == (COMMITS[2].lsn, COMMITS[2].end_lsn)
+    request = next(body for path, body in agent.asked if path == "/restore")
+    assert (request["backup"], request["until"], request["timeline"]) == (BACKUP.label, TO[2], 1)
+    assert (request["last_lsn"], request["end_lsn"]) == (COMMITS[2].lsn, COMMITS[2].end_lsn)
 
 
 @pytest.fixture
@@ -98,27 +98,27 @@ def late(agent: OneAgent) -> OneAgent:
     members = [{"name": "db1", "state": "running"}, {"name": "db3", "state": "streaming"}]
     members[1]["replay_delay_min"] = 8  # type: ignore[assignment]  # as in JSON
     agent.answers["/cluster"] = lambda _: cluster("running", None) | {"members": members}
-    told = {
+    result = {
         "ok": True,
         "replayed_lsn": COMMITS[1].end_lsn,
         "received_lsn": MODEL.position,
         "left_bytes": 60_000_000,
     }
-    agent.answers["/go-back"] = lambda words: told if words == {"by": "db3", "look": True} else {}
+    agent.answers["/go-back"] = lambda request: result if request == {"by": "db3", "look": True} else {}
     return agent
 
 
 def test_a_delayed_standby_is_used_if_the_target_is_still_ahead_of_it(late: OneAgent) -> None:
     ahead = json.loads(late.hears(*TO, "--dry-run", "--json").stdout)
     behind = json.loads(late.hears("restore", "--to", "2026-12-24T12:00:03Z", "--dry-run", "--json").stdout)
-    by_wish = json.loads(late.hears(*TO, "--dry-run", "--json", "--from-backup").stdout)
+    on_request = json.loads(late.hears(*TO, "--dry-run", "--json", "--from-backup").stdout)
 
     assert (ahead["by"], ahead["backup"], ahead["wal_bytes"]) == ("db3", None, 60_000_000)
-    assert behind["backup"] == by_wish["backup"] == BACKUP.label
+    assert behind["backup"] == on_request["backup"] == BACKUP.label
     assert "the delayed standby db3" in late.hears(*TO, "--dry-run").stderr
 
 
-def test_the_way_forward_begins_on_the_standby_that_is_primary_now(late: OneAgent) -> None:
+def test_the_undo_command_names_the_new_primary(late: OneAgent) -> None:
     waits, handed = (ORDER | {"step": step, "by": "db3"} for step in ("waits", "handed"))
     states = iter(
         [
@@ -135,29 +135,29 @@ def test_the_way_forward_begins_on_the_standby_that_is_primary_now(late: OneAgen
 
     assert ended.exit_code == 0, ended.stderr
     assert "on db3, failoverctl restore --to 2026-12-24T12:09:59.123Z --timeline 1" in ended.stdout
-    words = next(body for path, body in late.asked if path == "/restore")
-    assert (words["by"], words["timeline"]) == ("db3", 1)
-    assert "backup" not in words
+    request = next(body for path, body in late.asked if path == "/restore")
+    assert (request["by"], request["timeline"]) == ("db3", 1)
+    assert "backup" not in request
 
 
 def test_on_a_standby_it_says_what_to_type_on_the_primary(agent: OneAgent) -> None:
     agent.answers["/cluster"] = lambda _: cluster("streaming", None, holder="db2")
 
-    told = json.loads(agent.hears(*TO, "--yes", "--json").stdout)
+    result = json.loads(agent.hears(*TO, "--yes", "--json").stdout)
 
-    assert told["error"] == "BackupElsewhere"
-    assert f"On db2, as root, type: failoverctl restore --to {TO[2]}" in told["remedy"]
+    assert result["error"] == "BackupElsewhere"
+    assert f"On db2, as root, type: failoverctl restore --to {TO[2]}" in result["remedy"]
 
 
 def test_a_target_that_cannot_be_restored_orders_nothing(agent):
-    told = json.loads(agent.hears("restore", "--to-name", "typo", "--yes", "--json").stdout)
+    result = json.loads(agent.hears("restore", "--to-name", "typo", "--yes", "--json").stdout)
 
-    assert told["error"] == "RestoreRefused"
+    assert result["error"] == "RestoreRefused"
     assert [path for path, _ in agent.asked] == ["/cluster"]
 
 
 @pytest.mark.parametrize("is_undone", [True, False])
-def test_a_failure_is_told_with_who_serves_or_with_the_way_to_the_old_data(agent, monkeypatch, is_undone):
+def test_a_failure_names_the_new_primary_or_the_undo_command(agent, monkeypatch, is_undone):
     monkeypatch.setattr(restore, "UNDO_S", 0.0)
     failed = cluster("stopped", ORDER | {"step": "failed", "why": "it reached 0/5"}) | {
         "paused": not is_undone
@@ -167,10 +167,10 @@ def test_a_failure_is_told_with_who_serves_or_with_the_way_to_the_old_data(agent
     agent.answers["/cluster"] = lambda _: next(states)
     agent.answers["/restore"] = lambda _: {"ok": True, "begun": True}
 
-    told = json.loads(agent.hears(*TO, "--yes", "--json").stdout)
+    result = json.loads(agent.hears(*TO, "--yes", "--json").stdout)
 
-    assert (told["error"], told["value"]) == ("RestoreFailed", "it reached 0/5")
-    assert ("db2" if is_undone else f"--to {ORDER['left']} --timeline 1") in told["remedy"]
+    assert (result["error"], result["value"]) == ("RestoreFailed", "it reached 0/5")
+    assert ("db2" if is_undone else f"--to {ORDER['left']} --timeline 1") in result["remedy"]
 
 
 @pytest.mark.parametrize(("end_lsn", "orders"), [(COMMITS[2].end_lsn, 0), (COMMITS[0].end_lsn, 1)])
@@ -196,6 +196,6 @@ def test_a_missing_tablespace_location_or_base_backup_is_refused_beforehand(
 ):
     monkeypatch.setattr(Executor, "tablespaces", lambda _: {"16384": location})
 
-    told = json.loads(agent.hears(*TO, "--base-backup", label, "--yes", "--json").stdout)
+    result = json.loads(agent.hears(*TO, "--base-backup", label, "--yes", "--json").stdout)
 
-    assert (told["error"], [path for path, _ in agent.asked]) == ("RestoreRefused", ["/cluster"])
+    assert (result["error"], [path for path, _ in agent.asked]) == ("RestoreRefused", ["/cluster"])

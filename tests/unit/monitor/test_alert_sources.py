@@ -61,7 +61,7 @@ def names(of: Watcher) -> list[tuple[str, bool]]:
 def test_a_damaged_file_is_reported_and_leaves_the_other_metrics_intact(
     tmp_path: Path, damage: bytes
 ) -> None:
-    Record(tmp_path).failed("S3 refused")
+    Record(tmp_path).record_failure("S3 refused")
     (tmp_path / "pool.prom").write_bytes(damage)
 
     scraped = scrape(watcher(tmp_path))
@@ -120,7 +120,7 @@ def test_backups_are_described_from_the_newest_record_and_the_archivers_progress
     made = [
         Backup(f"b{at}", "full", at - 1, at, name_of(1, 2), name_of(1, 2), 0, 0, 9, 1) for at in (100, 200)
     ]
-    Record(tmp_path).saw(Catalog(True, tuple(made), TimelineHistory(1, ())))
+    Record(tmp_path).record_catalog(Catalog(True, tuple(made), TimelineHistory(1, ())))
     record = backups.read(tmp_path)
     assert record
     records = {"db1": {**record, "at": 0, "failures": 3}, "db2": record, "db3": None}

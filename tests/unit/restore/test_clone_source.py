@@ -71,7 +71,7 @@ def test_no_backup_is_copied_that_could_not_follow_the_primary(
     assert why in chosen.because
 
 
-def test_no_backup_is_copied_of_a_line_that_the_cluster_has_left() -> None:
+def test_no_backup_of_an_abandoned_timeline_is_copied() -> None:
     """Timeline 1 was left at segment 10; the backup at 12 has what only the old primary wrote."""
     line = TimelineHistory(2, ((1, 10 * SEGMENT),))
 

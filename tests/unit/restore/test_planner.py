@@ -14,9 +14,9 @@ from primacy.node.backup.restore.targets import OPTIONS, VARIABLES, Target
 
 @pytest.fixture
 def model():
-    made = Model()
-    made.backup()
-    return made
+    model = Model()
+    model.backup()
+    return model
 
 
 def archived(model, kind="commit", name=""):

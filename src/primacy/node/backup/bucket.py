@@ -79,9 +79,9 @@ class Bucket:
         with _reported(self._name):
             self._s3.delete_object(Bucket=self._name, Key=path[1:])
 
-    def _pages(self, **asked: str) -> Iterator[dict[str, Any]]:
+    def _pages(self, **parameters: str) -> Iterator[dict[str, Any]]:
         with _reported(self._name):
-            yield from self._s3.get_paginator("list_objects_v2").paginate(Bucket=self._name, **asked)
+            yield from self._s3.get_paginator("list_objects_v2").paginate(Bucket=self._name, **parameters)
 
 
 def _client(bucket: str, region: str, endpoint: str = "", ca_file: str = "", style: str = "") -> Any:
@@ -103,12 +103,12 @@ def region_of(bucket: str, guess: str) -> str:
     """Return the bucket's region, as pgBackRest follows no redirect; empty if none. Raises BackupFailed."""
     with _reported(bucket):
         try:
-            answer = _client(bucket, guess).head_bucket(Bucket=bucket)
+            response = _client(bucket, guess).head_bucket(Bucket=bucket)
         except ClientError as error:
             if error.response["ResponseMetadata"]["HTTPStatusCode"] == 404:
                 return ""
             raise
-    return str(answer["ResponseMetadata"]["HTTPHeaders"].get("x-amz-bucket-region", guess))
+    return str(response["ResponseMetadata"]["HTTPHeaders"].get("x-amz-bucket-region", guess))
 
 
 def _parse_keys(response_dict: dict[str, Any], customized_response_dict: dict[str, Any], **_: object) -> None:

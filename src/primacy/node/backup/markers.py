@@ -31,7 +31,7 @@ IS_OURS = """exists (select from pg_namespace join pg_roles r on r.oid = nspowne
     select from pg_class c join pg_roles o on o.oid = c.relowner
     where c.oid = to_regclass('primacy_backup.ledger') and not o.rolsuper))"""
 MAY_READ = f"select to_regclass('primacy_backup.ledger') is not null and {IS_OURS}"
-NOTE = """
+INSERT = """
 begin;
 do $$ begin
   if to_regnamespace('primacy_backup') is null then
@@ -43,14 +43,14 @@ do $$ begin
     create table primacy_backup.ledger (at timestamptz primary key, lsn pg_lsn not null, xid bigint not null);
   end if;
 end $$;
-with noted as (
+with inserted as (
   insert into primacy_backup.ledger
   select clock_timestamp(), pg_current_wal_insert_lsn(), pg_current_xact_id()::text::bigint
   where not exists (
     select from primacy_backup.ledger where at > now() - interval '{idle} s'
     and xid >= pg_snapshot_xmax(pg_current_snapshot())::text::bigint - 1)
   returning at)
-delete from primacy_backup.ledger where at < now() - interval '{kept} days' and exists (select from noted);
+delete from primacy_backup.ledger where at < now() - interval '{kept} days' and exists (select from inserted);
 commit
 """
 DROP = "drop schema if exists primacy_backup cascade"
@@ -78,20 +78,20 @@ class RestoreMarkers:
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
 
-    def note(self) -> None:
+    def insert(self) -> None:
         """Insert a marker, and delete expired ones. Raises LedgerFailed."""
         kept = self._settings.retention_days + KEPT_BEYOND_DAYS
-        self._ask(NOTE.format(idle=IDLE_S, kept=kept, is_ours=IS_OURS))
+        self._query(INSERT.format(idle=IDLE_S, kept=kept, is_ours=IS_OURS))
 
     def rows(self) -> Sequence[Row]:
         """Return all markers, oldest first. Raises LedgerFailed."""
-        return parse(self._ask(READ)) if self._ask(MAY_READ).strip() == "t" else []
+        return parse(self._query(READ)) if self._query(MAY_READ).strip() == "t" else []
 
     def drop(self) -> None:
         """Drop the markers' schema. Raises LedgerFailed."""
-        self._ask(DROP)
+        self._query(DROP)
 
-    def _ask(self, statement: str) -> str:
+    def _query(self, statement: str) -> str:
         done = self._settings.sql(statement, **SESSION)
         if not done.ok:
             raise LedgerFailed.about(

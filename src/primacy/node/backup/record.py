@@ -62,35 +62,35 @@ class BackupState:
 class Record:
     """A state file and a metrics file, in a directory that a reboot clears."""
 
-    def __init__(self, place: Path) -> None:
-        self._state, self._metrics = place / STATE_FILE, place / "backup.prom"
+    def __init__(self, directory: Path) -> None:
+        self._state, self._metrics = directory / STATE_FILE, directory / "backup.prom"
 
     def read(self) -> BackupState:
         return records.load_or_default(BackupState, self._state)
 
-    def saw(self, seen: Catalog) -> None:
+    def record_catalog(self, catalog: Catalog) -> None:
         """Record a successful read of the repository, which covers the WAL since the last backup."""
-        last = max((backup.ended for backup in seen.all_backups()), default=0)
-        known, gap = self.read(), not all(map(seen.is_partners, seen.gaps_in_wal()))
-        usable = (backup.ended for backup in seen.of_this_term() if seen.line and is_on(seen.line, backup))
-        recent = [_described(b) for b in sorted(seen.all_backups(), key=lambda b: -b.ended)[:RECENT]]
-        known = replace(known, looked_at=time.time(), earliest=min(usable, default=0), recent=recent)
-        self._write(replace(known, last=last, gap=gap, failures=known.failures if known.rests_until else 0))
+        last = max((backup.ended for backup in catalog.all_backups()), default=0)
+        state, gap = self.read(), not all(map(catalog.is_partners, catalog.gaps_in_wal()))
+        usable = (b.ended for b in catalog.of_this_term() if catalog.line and is_on(catalog.line, b))
+        recent = [_described(b) for b in sorted(catalog.all_backups(), key=lambda b: -b.ended)[:RECENT]]
+        state = replace(state, looked_at=time.time(), earliest=min(usable, default=0), recent=recent)
+        self._write(replace(state, last=last, gap=gap, failures=state.failures if state.rests_until else 0))
 
-    def knows(self, found: Checks) -> None:
+    def record_checks(self, found: Checks) -> None:
         by_kind = {checks.READ: found.read, checks.RESTORED: found.restored}
         checked = {kind: (check.ended, bool(check.wrong)) for kind, check in by_kind.items() if check}
         self._write(replace(self.read(), checked=checked))
 
-    def made(self) -> None:
+    def record_success(self) -> None:
         self._write(replace(self.read(), failures=0, rests_until=0, why=""))
 
-    def failed(self, why: str, now: float | None = None) -> None:
+    def record_failure(self, why: str, now: float | None = None) -> None:
         """Record a failure. Pass `now` if a backup was started, to delay the next one."""
-        known = self.read()
-        failures = known.failures + 1
-        rests_until = known.rests_until if now is None else now + rest_s(failures)
-        self._write(replace(known, failures=failures, rests_until=rests_until, why=why))
+        state = self.read()
+        failures = state.failures + 1
+        rests_until = state.rests_until if now is None else now + rest_s(failures)
+        self._write(replace(state, failures=failures, rests_until=rests_until, why=why))
 
     @contextlib.contextmanager
     def counting_failure(self) -> Iterator[None]:
@@ -98,18 +98,18 @@ class Record:
         try:
             yield
         except AgentError as error:
-            self.failed(str(error.args[0]))
+            self.record_failure(str(error.args[0]))
             raise
 
-    def is_for_another(self) -> None:
+    def clear(self) -> None:
         """Clear the record on a standby. The metrics file stays, or node_exporter would complain."""
         self._state.unlink(missing_ok=True)
         write_durably(self._metrics, "", mode=0o644)
 
-    def _write(self, known: BackupState) -> None:
-        records.save(self._state, known, mode=0o644)
-        text = TEXT.format(last=known.last, failures=known.failures, gap=int(known.gap))
-        for kind, (ended, failed) in known.checked.items():
+    def _write(self, state: BackupState) -> None:
+        records.save(self._state, state, mode=0o644)
+        text = TEXT.format(last=state.last, failures=state.failures, gap=int(state.gap))
+        for kind, (ended, failed) in state.checked.items():
             if kind in WHAT:  # a later release may have recorded other kinds
                 text += CHECKED.format(kind=kind, what=WHAT[kind], ended=ended, failed=int(failed))
         write_durably(self._metrics, text, mode=0o644)

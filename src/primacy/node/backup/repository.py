@@ -54,24 +54,24 @@ class Repository:
         found = re.search(rb"^db-system-id=(\d+)", text, re.MULTILINE)
         return found[1].decode() if found else ""
 
-    def look(self, *, whole: bool, named: bool = False) -> Catalog:
-        """All backups, with the WAL since the last one or the `whole` archive, and the `named` backups."""
+    def catalog(self, *, all_wal: bool, named: bool = False) -> Catalog:
+        """All backups, with the WAL since the last one or `all_wal`, and the `named` backups."""
         info, kept = self._backup_info(), self.named.restorable() if named else {}
         if info is None:
             return Catalog(False, named=kept)
         earlier = tuple(
-            replace(self._look_at(one, whole) if whole else _without_wal(one), is_superseded=True)
+            replace(self._catalog_of(one, all_wal) if all_wal else _without_wal(one), is_superseded=True)
             for one in info.earlier
             if one.backups
         )
-        return replace(self._look_at(info, whole), named=kept, earlier=earlier)
+        return replace(self._catalog_of(info, all_wal), named=kept, earlier=earlier)
 
-    def _look_at(self, info: BackupInfo, whole: bool) -> Catalog:
+    def _catalog_of(self, info: BackupInfo, all_wal: bool) -> Catalog:
         archive = f"{self._root}/archive/{self._stanza}/{info.major_version}-{info.database}"
         names = self._storage.names(archive)
         directories = list(filter(_DIRECTORY.fullmatch, names))
         reserved = [int(name[:8], 16) for name in names if _HISTORY.fullmatch(name)]
-        histories = self._histories(archive, reserved, whole)
+        histories = self._histories(archive, reserved, all_wal)
         lines = {int(name[:8], 16): TimelineHistory(int(name[:8], 16), ()) for name in directories}
         for timeline, text in histories.items():
             lines[timeline] = TimelineHistory(
@@ -79,8 +79,8 @@ class Repository:
             )
         line = lines[max(lines)] if lines else None
         usable = [b.first_wal for b in info.backups if line and wal_gaps.is_on(line, b)]
-        first = (min if whole else max)(usable, key=lambda name: name[8:], default="")
-        wanted = [name for name in directories if whole or (first and name[8:] >= first[8:16])]
+        first = (min if all_wal else max)(usable, key=lambda name: name[8:], default="")
+        wanted = [name for name in directories if all_wal or (first and name[8:] >= first[8:16])]
         archived, stored = self._segments(archive, wanted)
         catalog = Catalog(
             has_stanza=True,
@@ -133,7 +133,7 @@ class Repository:
         found = (self._storage.read(self._check_path(kind)) for kind in (checks.READ, checks.RESTORED))
         return Checks(*(records.from_json(Check, json.loads(text)) if text else None for text in found))
 
-    def keep_check(self, kind: str, check: Check) -> None:
+    def save_check(self, kind: str, check: Check) -> None:
         self._storage.write(self._check_path(kind), json.dumps(asdict(check)).encode())
 
     def _check_path(self, kind: str) -> str:
@@ -150,7 +150,7 @@ class Repository:
             raise _damaged(path, repr(error))
         return None
 
-    def _histories(self, archive: str, timelines: Sequence[int], whole: bool) -> dict[int, str]:
+    def _histories(self, archive: str, timelines: Sequence[int], all_wal: bool) -> dict[int, str]:
         """Read all history files, or only the newest. One without a parent only reserves a timeline ID."""
 
         def read(timeline: int) -> tuple[int, str]:
@@ -159,10 +159,10 @@ class Repository:
 
         found = {}
         with ThreadPoolExecutor(AT_ONCE) as pool:
-            for timeline, text in pool.map(read, timelines) if whole else map(read, reversed(timelines)):
+            for timeline, text in pool.map(read, timelines) if all_wal else map(read, reversed(timelines)):
                 if parse_history(text):
                     found[timeline] = text
-                    if not whole:
+                    if not all_wal:
                         break
         return found
 

@@ -57,26 +57,26 @@ def choose(
     return next((at for at in drawn if found.gap_at(at) is None and is_planned(at)), ends)
 
 
-def differences(there: Sequence[Row], restored: Sequence[Row], moment: float) -> str:
+def differences(original: Sequence[Row], restored: Sequence[Row], moment: float) -> str:
     """Describe how the copy's restore markers differ from the cluster's; empty if they match.
 
     A marker commits slightly after its timestamp, so the copy may lack the last one before `moment`.
     """
-    before = [row for row in there if row.at <= moment]
+    before = [row for row in original if row.at <= moment]
     missing = sorted(set(before[:-1]) - set(restored), key=lambda row: row.at)
     later = [row for row in restored if row.at > moment]
-    oldest = there[0].at if there else moment  # the cluster deletes old markers
-    strange = [row for row in restored if oldest <= row.at <= moment and row not in set(before)]
-    told = [
+    oldest = original[0].at if original else moment  # the cluster deletes old markers
+    unexpected = [row for row in restored if oldest <= row.at <= moment and row not in set(before)]
+    problems = [
         f"{len(rows)} restore markers {what}, the first at {show(rows[0].at)}"
         for rows, what in (
             (missing, "are missing in the copy"),
             (later, "are in the copy but were committed after the target time"),
-            (strange, "are in the copy but not in the cluster"),
+            (unexpected, "are in the copy but not in the cluster"),
         )
         if rows
     ]
-    return "; ".join([*told, *(["no restore marker precedes the target time"] if not before else [])])
+    return "; ".join([*problems, *(["no restore marker precedes the target time"] if not before else [])])
 
 
 def _refused(why: str, expected: str) -> ProofRefused:

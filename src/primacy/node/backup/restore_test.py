@@ -21,22 +21,22 @@ from primacy.node.backup.runner import Permission
 from primacy.node.backup.settings import Settings
 
 
-def begin(known: Settings, typed: str) -> Mapping[str, str]:
+def begin(settings: Settings, text: str) -> Mapping[str, str]:
     """Return the target time, given or random, and the query for the copy's restore markers.
 
     Raises NotAllowed, ProofRefused, RestoreRefused and BackupFailed.
     """
-    Permission(known.agent)
-    repository, rows = Repository(known), RestoreMarkers(known).rows()
-    catalog = repository.look(whole=True)
+    Permission(settings.agent)
+    repository, rows = Repository(settings), RestoreMarkers(settings).rows()
+    catalog = repository.catalog(all_wal=True)
     found = repository.restorable(catalog)
 
     def is_planned(at: float) -> bool:
         target = Target("time", times.from_seconds(at))
         return isinstance(planner.plan(catalog, target, repository.reader(catalog)), Plan)
 
-    if typed:
-        at = _seconds(typed)
+    if text:
+        at = _seconds(text)
         restore_check.refuse_an_earlier_version(catalog, at)
         restore_check.refuse_what_cannot_be_compared(found, rows, at)
     else:
@@ -44,34 +44,33 @@ def begin(known: Settings, typed: str) -> Mapping[str, str]:
     return {"moment": restore_check.show(at), "ledger": markers.READ}
 
 
-def _seconds(typed: str) -> float:
+def _seconds(text: str) -> float:
     """Parse a target time. Raises RestoreRefused."""
     now_us = times.from_seconds(time.time())
-    return targets.parse({"time": typed}, now_us, {"time": "prove_backup_to="}).number / times.US
+    return targets.parse({"time": text}, now_us, {"time": "prove_backup_to="}).number / times.US
 
 
-def end(known: Settings, told: Mapping[str, Any]) -> Mapping[str, object]:
+def end(settings: Settings, result: Mapping[str, Any]) -> Mapping[str, object]:
     """Evaluate the restored copy, and store the result in the repository.
 
-    `told` has `moment`, `is_random`, `began`, `wrong` (if there is no copy) and the copy's markers in
+    `result` has `moment`, `is_random`, `began`, `wrong` (if there is no copy) and the copy's markers in
     `ledger`. Raises NotAllowed, LedgerFailed and BackupFailed.
     """
-    term = Permission(known.agent).term
-    repository, at = Repository(known), _seconds(told["moment"])
-    wrong, compared = str(told["wrong"]), 0
+    term = Permission(settings.agent).term
+    repository, at = Repository(settings), _seconds(result["moment"])
+    wrong, compared = str(result["wrong"]), 0
     if not wrong:
-        restored = markers.parse(told["ledger"])
-        wrong, compared = restore_check.differences(RestoreMarkers(known).rows(), restored, at), len(restored)
-    found = (
-        repository.restorable(replace(repository.look(whole=True), term=term)) if told["is_random"] else None
-    )
-    if found and (gaps := [gap for gap in found.gaps if not gap.is_partners]):
+        restored = markers.parse(result["ledger"])
+        compared = len(restored)
+        wrong = restore_check.differences(RestoreMarkers(settings).rows(), restored, at)
+    catalog = replace(repository.catalog(all_wal=True), term=term) if result["is_random"] else None
+    if catalog and (gaps := [gap for gap in repository.restorable(catalog).gaps if not gap.is_partners]):
         lacks = "; ".join(
             f"the archive lacks WAL from {gap.wal_gap.first} to {gap.wal_gap.last}" for gap in gaps
         )
         wrong = f"{wrong}; {lacks}" if wrong else lacks
     now = time.time()
-    check = Check(now, now - float(told["began"]), wrong, at, compared)
-    repository.keep_check(checks.RESTORED, check)
-    Record(Path(known.state_dir)).knows(repository.checks())
+    check = Check(now, now - float(result["began"]), wrong, at, compared)
+    repository.save_check(checks.RESTORED, check)
+    Record(Path(settings.state_dir)).record_checks(repository.checks())
     return asdict(check)

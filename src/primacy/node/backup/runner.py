@@ -40,7 +40,7 @@ HURRY = "set statement_timeout = '1s'; checkpoint"
 SESSION = session_options.options(session_options.NO_TRIGGERS)
 QUIET = ("--log-level-console=off", "--log-level-stderr=warn")
 SHOWN_FAULTS = 3
-FAULTS_TOLD = ("--log-level-console=info", "--log-level-stderr=off")
+FAULTS_LOGGED = ("--log-level-console=info", "--log-level-stderr=off")
 _FAULT = re.compile(r" P(?!00)\d+ +[A-Z]+: (.+)")
 LOCKED = 50  # pgBackRest's exit status if another of its processes on this host has the cluster's lock
 
@@ -88,18 +88,18 @@ class BackupRunner:
 
     def stanza(self) -> None:
         """Create the cluster's stanza, unless it exists. Raises BackupFailed."""
-        _judge("stanza-create", self._run("stanza-create"))
+        _check_status("stanza-create", self._run("stanza-create"))
 
     def upgrade_stanza(self, *, or_back: bool = False) -> None:
         """Run `backup.stanza`, which changes nothing unless the major version has. Raises BackupFailed."""
-        known = self._settings
-        words = shlex.join(("--of", known.stanza, known.config, *(["--or-back"] if or_back else [])))
-        command = f"exec {shlex.join(programs.become(known.user))} {archive.UPGRADE_STANZA} {words}"
-        _judge("stanza-upgrade", self._supervise("stanza-upgrade", command, archive.let_work))
+        settings = self._settings
+        args = shlex.join(("--of", settings.stanza, settings.config, *(["--or-back"] if or_back else [])))
+        command = f"exec {shlex.join(programs.become(settings.user))} {archive.UPGRADE_STANZA} {args}"
+        _check_status("stanza-upgrade", self._supervise("stanza-upgrade", command, archive.let_work))
 
     def check(self) -> None:
         """Check that a WAL segment reaches the repository. Raises BackupFailed."""
-        _judge("check", self._run("check"))
+        _check_status("check", self._run("check"))
 
     def backup(self, kind: str, *options: str, earlier: Sequence[Backup] = ()) -> str:
         """Take a backup, and return the kind that was actually taken. Raises BackupFailed and NotAllowed."""
@@ -111,29 +111,29 @@ class BackupRunner:
         if kind == "incr" and status in CURED_BY_A_FULL_ONE:
             log("backup-again", kind="full", because=f"error-{status}", file=sys.stderr)
             kind, status = "full", self._run("backup", "--type=full", *options)
-        _judge("backup", status)
+        _check_status("backup", status)
         # A time can be restored once the archive has a later record. The check writes one, after the whole
         # second that is reported as the backup's end.
         time.sleep(1 - time.time() % 1)
         self._run("check")
         return kind
 
-    def read_all(self, meanwhile: Callable[[], None] = lambda: None) -> str:
+    def verify(self, meanwhile: Callable[[], None] = lambda: None) -> str:
         """Verify the repository's files, and return the faults; empty if none. Raises NotAllowed.
 
         `meanwhile` is called every second and may take a backup, because a large repository takes days.
         """
-        said = Path(self._settings.state_dir) / "verify.log"
+        output_file = Path(self._settings.state_dir) / "verify.log"
         # Its exit status is 0 whatever it finds (2.45 to 2.55).
-        command = self._command("verify", "--output=text", levels=FAULTS_TOLD)
-        command = f"{command} >{shlex.quote(str(said))} 2>&1"
+        command = self._command("verify", "--output=text", levels=FAULTS_LOGGED)
+        command = f"{command} >{shlex.quote(str(output_file))} 2>&1"
 
         def one_round(process: subprocess.Popen[bytes]) -> None:
             self._meanwhile(process)
             meanwhile()
 
         status = self._supervise("verify", command, one_round)
-        text = said.read_text(errors="replace")
+        text = output_file.read_text(errors="replace")
         print(text, end="", file=sys.stderr)
         return faults_in(text) if status == 0 else f"pgbackrest verify ended with error {status}"
 
@@ -142,10 +142,10 @@ class BackupRunner:
 
     def _command(self, command: str, *options: str, levels: Sequence[str] = QUIET) -> str:
         """Build the command with a clean environment: TZ would change labels, PGBACKREST_* any option."""
-        known = self._settings
+        settings = self._settings
         env = ("env", "-i", f"PATH={os.environ['PATH']}", f"TZ={self._zone}", f"PGOPTIONS={SESSION}")
-        words = ("pgbackrest", f"--config={known.config}", *levels, f"--stanza={known.stanza}", *options)
-        return f"exec {shlex.join((*programs.become(known.user), *env, *words, command))}"
+        args = ("pgbackrest", f"--config={settings.config}", *levels, f"--stanza={settings.stanza}", *options)
+        return f"exec {shlex.join((*programs.become(settings.user), *env, *args, command))}"
 
     def _supervise(
         self, name: str, command: str, meanwhile: Callable[[subprocess.Popen[bytes]], None]
@@ -196,7 +196,7 @@ def faults_in(text: str) -> str:
     return "; ".join(found[:SHOWN_FAULTS]) + (f"; and {more} more" if more > 0 else "")
 
 
-def _judge(command: str, status: int) -> None:
+def _check_status(command: str, status: int) -> None:
     """Raise BackupFailed for a nonzero exit status."""
     if status:
         kind = BackupRuns if status == LOCKED else BackupFailed

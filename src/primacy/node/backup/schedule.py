@@ -61,7 +61,7 @@ def due(
     return Due("incr", at, "the changes since the last backup")
 
 
-def is_to_be_read(now: float, backups: Sequence[Backup], last: Check | None, window: Window) -> bool:
+def is_verification_due(now: float, backups: Sequence[Backup], last: Check | None, window: Window) -> bool:
     """True if a verification of the repository is due."""
     if not backups or window.next_in(now) != now:
         return False

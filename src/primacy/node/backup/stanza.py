@@ -27,7 +27,8 @@ from failover_agent.core.replication.history import parse_history
 from failover_agent.errors import AgentError, BackupFailed
 from primacy.common.errors import Failure
 from primacy.common.logfmt import log
-from primacy.node.backup import settings, wal_gaps
+from primacy.node.backup import settings as settings_file
+from primacy.node.backup import wal_gaps
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.restore import wal_records
@@ -37,54 +38,54 @@ COMMAND_S = 300.0
 DUPLICATE = 45  # pgBackRest's exit status if the archive has other content under that name
 
 
-def data_dir(known: Settings) -> Path:
+def data_dir(settings: Settings) -> Path:
     """The data directory that pgBackRest's configuration names."""
     parser = configparser.ConfigParser(delimiters="=", interpolation=None, strict=False)
-    parser.read(known.config)
-    return Path(parser.get(known.stanza, "pg1-path", fallback=os.devnull))
+    parser.read(settings.config)
+    return Path(parser.get(settings.stanza, "pg1-path", fallback=os.devnull))
 
 
-def own_system(known: Settings) -> str:
+def own_system(settings: Settings) -> str:
     """The system identifier of this node's data, with which the control file begins. Raises OSError."""
-    return str(struct.unpack_from("=Q", (data_dir(known) / "global/pg_control").read_bytes())[0])
+    return str(struct.unpack_from("=Q", (data_dir(settings) / "global/pg_control").read_bytes())[0])
 
 
-def is_upgraded_from(known: Settings, system_identifier: str) -> bool:
+def is_upgraded_from(settings: Settings, system_identifier: str) -> bool:
     """True if pg_upgrade made this node's data from that system. Raises OSError."""
-    note = data_dir(known) / UPGRADED_FROM
-    return note.exists() and json.loads(note.read_text())["system_identifier"] == system_identifier
+    origin = data_dir(settings) / UPGRADED_FROM
+    return origin.exists() and json.loads(origin.read_text())["system_identifier"] == system_identifier
 
 
-def upgrade(known: Settings, *, or_back: bool = False) -> None:
+def upgrade(settings: Settings, *, or_back: bool = False) -> None:
     """Bind the stanza to this node's data, if that succeeds its system. Raises AgentError and OSError.
 
     `or_back` also accepts data of an earlier version of the stanza. Any other stanza is left alone.
     """
-    data, repository = data_dir(known), Repository(known)
+    data, repository = data_dir(settings), Repository(settings)
     with (data / "PG_VERSION").open() as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # the archiver and a backup may both get here
-        own, catalog = own_system(known), repository.look(whole=False)
-        if is_upgraded_from(known, catalog.system_identifier):
+        own, catalog = own_system(settings), repository.catalog(all_wal=False)
+        if is_upgraded_from(settings, catalog.system_identifier):
             if repository.archived_system() != own:  # `stanza-upgrade` writes two files, that one first
-                _archive_rest(known, catalog, json.loads((data / UPGRADED_FROM).read_text()))
+                _archive_rest(settings, catalog, json.loads((data / UPGRADED_FROM).read_text()))
         elif not or_back or own not in repository.systems() or own == catalog.system_identifier:
             return
-        _pgbackrest(known, "--no-online", "stanza-upgrade")
+        _pgbackrest(settings, "--no-online", "stanza-upgrade")
         log("stanza-upgraded", from_version=catalog.major_version)
 
 
-def _archive_rest(known: Settings, catalog: Catalog, note: dict[str, str]) -> None:
-    wal_dir, checkpoint = Path(note["data_dir"]) / "pg_wal", int(note["checkpoint"])
+def _archive_rest(settings: Settings, catalog: Catalog, origin: dict[str, str]) -> None:
+    wal_dir, checkpoint = Path(origin["data_dir"]) / "pg_wal", int(origin["checkpoint"])
     last = _last_segment(wal_dir, checkpoint)
     if last is None:  # a node that was cloned: its old WAL may be incomplete, or not the primary's
         log("old-wal-not-archived", because=f"{wal_dir} lacks the shutdown checkpoint")
         return
     name, content = last
-    with tempfile.TemporaryDirectory() as place:
-        (Path(place) / name).write_bytes(content)
-        for path in (*_before(wal_dir, name, checkpoint, len(content), catalog), Path(place) / name):
+    with tempfile.TemporaryDirectory() as directory:
+        (Path(directory) / name).write_bytes(content)
+        for path in (*_before(wal_dir, name, checkpoint, len(content), catalog), Path(directory) / name):
             if path.name not in catalog.archived:
-                _pgbackrest(known, "--reset-pg1-path", "archive-push", str(path))
+                _pgbackrest(settings, "--reset-pg1-path", "archive-push", str(path))
 
 
 def _last_segment(wal_dir: Path, checkpoint: int) -> tuple[str, bytes] | None:
@@ -116,19 +117,19 @@ def _before(wal_dir: Path, last: str, checkpoint: int, size: int, catalog: Catal
                     yield wal_dir / name
 
 
-def _pgbackrest(known: Settings, *words: str) -> None:
+def _pgbackrest(settings: Settings, *args: str) -> None:
     """Run pgBackRest in this process group, so that it ends with the lease. Raises BackupFailed."""
-    argv = ("pgbackrest", f"--config={known.config}", f"--stanza={known.stanza}", "--log-level-console=off")
+    options = (f"--config={settings.config}", f"--stanza={settings.stanza}", "--log-level-console=off")
     env = {"PATH": os.environ.get("PATH", os.defpath)}
     try:
-        status = subprocess.run((*argv, *words), env=env, timeout=COMMAND_S).returncode
-        if status == 0 or (status == DUPLICATE and "archive-push" in words):
+        status = subprocess.run(("pgbackrest", *options, *args), env=env, timeout=COMMAND_S).returncode
+        if status == 0 or (status == DUPLICATE and "archive-push" in args):
             return
         why = f"error {status}; see its messages above"
     except subprocess.TimeoutExpired:
         why = f"not finished after {COMMAND_S:.0f} s"
     raise BackupFailed.about(
-        f"pgbackrest {' '.join(words[1:])}",
+        f"pgbackrest {' '.join(args[1:])}",
         value=why,
         expected="exit status 0",
         hint="Check access to S3. PostgreSQL keeps its WAL, and tries again within a minute.",
@@ -139,10 +140,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--of", nargs=2, metavar=("STANZA", "CONFIG"), help="instead of the backup settings")
     parser.add_argument("--or-back", action="store_true", help="also accept an earlier version's data")
-    asked = parser.parse_args()
+    args = parser.parse_args()
     try:
-        known = Settings(asked.of[0], 0, config=asked.of[1]) if asked.of else settings.load()
-        upgrade(known, or_back=asked.or_back)
+        settings = Settings(args.of[0], 0, config=args.of[1]) if args.of else settings_file.load()
+        upgrade(settings, or_back=args.or_back)
     except (AgentError, OSError) as error:
         sys.exit(str(Failure("BackupFailed", f"upgrade of the stanza: {error}")))
 

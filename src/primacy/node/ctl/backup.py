@@ -51,7 +51,7 @@ def status(path: Path, usd_per_gib: float, as_json: bool) -> None:
 
     known = settings.load()
     repository = Repository(known)
-    seen, checked, now = repository.look(whole=True), repository.checks(), time.time()
+    seen, checked, now = repository.catalog(all_wal=True), repository.checks(), time.time()
     partner = _partner(path)
     writer = partner.get("writer") if partner.get("state") == "standby" else None
     seen = replace(seen, term=partner["term"]) if partner.get("state") == "writer" else seen
@@ -184,7 +184,7 @@ def list_all(_path: Path, as_json: bool) -> None:
     from primacy.node.backup.repository import Repository
 
     known = settings.load()
-    backups = [_plain(b) for b in Repository(known).look(whole=False).all_backups()]
+    backups = [_plain(b) for b in Repository(known).catalog(all_wal=False).all_backups()]
     snapshots = _snapshots(known).all()
     if as_json:
         versions = sorted({one.get("major_version", "") for one in (*backups, *snapshots)} - {""})
@@ -219,12 +219,12 @@ def create(path: Path, name: str | None, hurry: bool, as_json: bool) -> None:
     if name:
         _refuse_taken(name, _snapshots(known))
     kind = ("full", "--archive-copy") if name else ("incr",)
-    earlier = Repository(known).look(whole=False).all_backups()
+    earlier = Repository(known).catalog(all_wal=False).all_backups()
     try:
         BackupRunner(known, Permission(known.agent), paced=not hurry).backup(*kind, earlier=earlier)
     except NotAllowed as why:
         raise _elsewhere(str(why), "", words) from why
-    made = max(Repository(known).look(whole=False).backups, key=lambda b: b.ended)
+    made = max(Repository(known).catalog(all_wal=False).backups, key=lambda b: b.ended)
     told = ({"name": name} if name else {}) | _plain(made)
     if name:
         _snapshots(known).keep(name, told)

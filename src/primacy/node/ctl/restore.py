@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from primacy.node.backup.restore.plan import DelayedStandby, Plan
     from primacy.node.backup.settings import Settings
 
-LOOK_S = 1.0
-SILENT_S = 120.0  # how long a restarting agent may be unreachable
+POLL_S = 1.0
+UNREACHABLE_S = 120.0  # how long a restarting agent may be unreachable
 UNDO_S = 15.0  # until the agent has resumed failover after a failure, if a standby has the old data
 TRIES, AGAIN_S = 5, 0.3
 RESUMED = "given up: failover was resumed"
@@ -75,30 +75,33 @@ def restore(path: Path, /, timeline: int, dry_run: bool, yes: bool, as_json: boo
     target = targets.parse(typed | {"timeline": timeline}, now_us, targets.OPTIONS)
     control = control_client(path)
     cluster = control.cluster()
-    known = _settings(path, cluster, target.spelled(targets.OPTIONS))
+    settings = _settings(path, cluster, target.spelled(targets.OPTIONS))
     standbys: list[DelayedStandby] = []
     if not (unfinished := _unfinished(cluster)):
         if not (options["from_backup"] or options["base_backup"]):
             standbys += _delayed_standbys(control, cluster)
-        in_place.archive_until_now(known)
-    plan, order = in_place.plan(known, cluster["system_identifier"], target, standbys, options["base_backup"])
+        in_place.archive_until_now(settings)
+    plan, order = in_place.plan(
+        settings, cluster["system_identifier"], target, standbys, options["base_backup"]
+    )
     order["allow_invalid"] = options["allow_invalid_databases"]
     if "backup" in order:
-        in_place.refuse_foreign_files(configuration.load(path).postgres.data_dir, known.user)
-    told = _told(plan, now_us) | {"warnings": [*plan.warnings(), *in_place.warnings(known)]}
+        in_place.refuse_foreign_files(configuration.load(path).postgres.data_dir, settings.user)
+    summary = _summary(plan, now_us) | {"warnings": [*plan.warnings(), *in_place.warnings(settings)]}
     if dry_run or not as_json:
-        _show(told, as_json)
+        _show(summary, as_json)
     if dry_run:
         return
     if not _is_under_way(unfinished, order):
         if not yes:
-            confirm(f"Discard everything that was committed after {told['to']}?", f"restore to {told['to']}")
+            to = summary["to"]
+            confirm(f"Discard everything that was committed after {to}?", f"restore to {to}")
         control.order("restore", **order)
     ended = _follow(control, quiet=as_json)
     if not as_json:
-        told["warnings"] = []  # they were shown with the plan
-    told["warnings"] += in_place.prepared_transactions(known)
-    _finish(ended, told, as_json)
+        summary["warnings"] = []  # they were shown with the plan
+    summary["warnings"] += in_place.prepared_transactions(settings)
+    _finish(ended, summary, as_json)
 
 
 def _unfinished(cluster: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -115,16 +118,18 @@ def _delayed_standbys(control: ControlClient, cluster: Mapping[str, Any]) -> Ite
         name = member["name"]
         if member.get("replay_delay_min") and name != cluster["holder"]:
             try:
-                said = _asked(control, name)
-                yield DelayedStandby(name, said["replayed_lsn"], said["received_lsn"], said["left_bytes"])
+                position = _position_of(control, name)
+                yield DelayedStandby(
+                    name, position["replayed_lsn"], position["received_lsn"], position["left_bytes"]
+                )
             except (AgentError, KeyError) as error:  # KeyError: an agent of release 24e36fc
                 click.echo(f"{name} does not report its position: {error.args[0]}", err=True)
 
 
-def _told(plan: Plan, now_us: int) -> dict[str, Any]:
+def _summary(plan: Plan, now_us: int) -> dict[str, Any]:
     from primacy.node.backup.wal_gaps import Backup
 
-    told: dict[str, Any] = {
+    summary: dict[str, Any] = {
         "to": times.show(plan.until_us()),
         "timeline": plan.timeline,
         "end_lsn": lsn.show(plan.end_lsn),
@@ -132,8 +137,8 @@ def _told(plan: Plan, now_us: int) -> dict[str, Any]:
         "thrown_away_s": round((now_us - plan.until_us()) / times.US),
     }
     if not isinstance(plan.base, Backup):
-        return told | {"by": plan.base.name, "backup": None, "wal_bytes": plan.base.left_bytes}
-    return told | {
+        return summary | {"by": plan.base.name, "backup": None, "wal_bytes": plan.base.left_bytes}
+    return summary | {
         "backup": plan.base.label,
         "backup_ended": times.show(times.from_seconds(plan.base.ended)),
         "database_bytes": plan.base.size,
@@ -142,7 +147,7 @@ def _told(plan: Plan, now_us: int) -> dict[str, Any]:
     }
 
 
-def _asked(control: ControlClient, name: str) -> Mapping[str, Any]:
+def _position_of(control: ControlClient, name: str) -> Mapping[str, Any]:
     """Ask a delayed standby for its position, with retries: a backup is slower. Raises AgentError."""
     for _ in range(TRIES - 1):
         with suppress(AgentError):
@@ -153,22 +158,22 @@ def _asked(control: ControlClient, name: str) -> Mapping[str, Any]:
 
 def _is_under_way(order: Mapping[str, Any], wanted: Mapping[str, Any]) -> bool:
     """True if this restore is already running, so we only wait. Any other replaces an unverified restore."""
-    same = all(order.get(word) == wanted[word] for word in ("end_lsn", "timeline", "allow_invalid"))
+    same = all(order.get(key) == wanted[key] for key in ("end_lsn", "timeline", "allow_invalid"))
     same_base = bool(order.get("by")) or order.get("backup") == wanted.get("backup")
     return same and same_base and order["step"] != "failed"
 
 
-def _finish(ended: Mapping[str, Any], told: Mapping[str, Any], as_json: bool) -> None:
+def _finish(ended: Mapping[str, Any], summary: Mapping[str, Any], as_json: bool) -> None:
     by = ended.get("by") or ""
     if not by:
         _back_up_now()
     forward = _forward(ended)
     if as_json:
         left = {"left": ended["left"], "left_timeline": ended["left_timeline"]}
-        print_json({**told, **left, "forward": forward})
+        print_json({**summary, **left, "forward": forward})
         return
-    _warn(told)
-    click.echo(f"the cluster is restored to {told['to']} and serves clients")
+    _warn(summary)
+    click.echo(f"the cluster is restored to {summary['to']} and serves clients")
     if by:
         click.echo(
             f"{by} is the primary now. Once the other nodes are streaming, run `failoverctl switchover`"
@@ -178,46 +183,46 @@ def _finish(ended: Mapping[str, Any], told: Mapping[str, Any], as_json: bool) ->
     click.echo(f"a full backup is starting. To undo this restore: {where}{forward}")
 
 
-def _settings(path: Path, cluster: Mapping[str, Any], words: str) -> Settings:
+def _settings(path: Path, cluster: Mapping[str, Any], arguments: str) -> Settings:
     """Load the backup settings. On a standby, raises BackupElsewhere with the command for the primary."""
-    from primacy.node.backup import settings
+    from primacy.node.backup import settings as settings_file
 
-    known, me = settings.load(), configuration.load(path).node
+    settings, me = settings_file.load(), configuration.load(path).node
     if cluster.get("holder") not in (me, "", None):
         raise BackupElsewhere.about(
             "in-place restore",
             value=f"{me} is not the primary",
             expected="the primary, the only node that can start it",
-            hint=f"On {cluster['holder']}, as root, type: failoverctl restore {words}",
+            hint=f"On {cluster['holder']}, as root, type: failoverctl restore {arguments}",
         )
-    return known
+    return settings
 
 
-def _show(told: Mapping[str, Any], as_json: bool) -> None:
+def _show(summary: Mapping[str, Any], as_json: bool) -> None:
     if as_json:
-        print_json(told)
+        print_json(summary)
         return
-    takes = _minutes(told["takes_about_s"])
-    click.echo(f"restore to {told['to']} on timeline {told['timeline']}, in about {takes}:", err=True)
-    if told.get("by"):
-        wal = in_bytes(told["wal_bytes"])
-        source = f"the delayed standby {told['by']} replays at most {wal} and becomes the primary"
+    takes = _minutes(summary["takes_about_s"])
+    click.echo(f"restore to {summary['to']} on timeline {summary['timeline']}, in about {takes}:", err=True)
+    if summary.get("by"):
+        wal = in_bytes(summary["wal_bytes"])
+        source = f"the delayed standby {summary['by']} replays at most {wal} and becomes the primary"
     else:
         source = (
-            f"backup {told['backup']} of {told['backup_ended']}, {in_bytes(told['database_bytes'])},"
-            f" then {told['wal_files']} WAL segments"
+            f"backup {summary['backup']} of {summary['backup_ended']}, {in_bytes(summary['database_bytes'])},"
+            f" then {summary['wal_files']} WAL segments"
         )
     for line in (
-        f"{source}; recovery ends at {told['end_lsn']}",
-        f"discarded: all commits of the last {_minutes(told['thrown_away_s'])}",
+        f"{source}; recovery ends at {summary['end_lsn']}",
+        f"discarded: all commits of the last {_minutes(summary['thrown_away_s'])}",
         "the other nodes then rewind, with WAL from the archive if needed, or are cloned over their old data",
     ):
         click.echo(f"  {line}", err=True)
-    _warn(told)
+    _warn(summary)
 
 
-def _warn(told: Mapping[str, Any]) -> None:
-    for warning in told["warnings"]:
+def _warn(summary: Mapping[str, Any]) -> None:
+    for warning in summary["warnings"]:
         click.echo(f"WARNING: {warning}", err=True)
 
 
@@ -233,7 +238,9 @@ def _follow(control: ControlClient, quiet: bool) -> Mapping[str, Any]:
     """Show progress until clients can connect again. The agent continues if this command is killed."""
     before, stuck_at = "", time.monotonic() + UNDO_S
     while True:
-        cluster = call_with_retry(control.cluster, lambda error: isinstance(error, NoAgent), SILENT_S, LOOK_S)
+        cluster = call_with_retry(
+            control.cluster, lambda error: isinstance(error, NoAgent), UNREACHABLE_S, POLL_S
+        )
         now, order = time.monotonic(), cluster.get("restore") or {}
         step, states = order.get("step"), {member["name"]: member["state"] for member in cluster["members"]}
         running = [name for name, state in states.items() if state == "running"]
@@ -252,7 +259,7 @@ def _follow(control: ControlClient, quiet: bool) -> Mapping[str, Any]:
         if state != before and not quiet:
             click.echo(f"  {state}", err=True)
         before = state
-        time.sleep(LOOK_S)
+        time.sleep(POLL_S)
 
 
 def _failed(order: Mapping[str, Any], running: Sequence[str]) -> RestoreFailed:

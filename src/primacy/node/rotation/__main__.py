@@ -11,7 +11,7 @@ from pathlib import Path
 
 from failover_agent.adapters import archive
 from primacy.common.logfmt import log
-from primacy.node.rotation import settings
+from primacy.node.rotation import settings as settings_file
 from primacy.node.rotation.settings import RotationFailed, Settings
 
 
@@ -39,51 +39,53 @@ def is_standby_leader(agent: str) -> bool:
 def main(report: Callable[..., None] = log) -> None:
     """Repair the login roles and rotate the passwords that are due, if this node is the primary."""
     parser = argparse.ArgumentParser(prog="failover-rotation", description=main.__doc__)
-    parser.add_argument("--settings", type=Path, default=settings.PATH, help="the rotation's settings file")
+    parser.add_argument(
+        "--settings", type=Path, default=settings_file.PATH, help="the rotation's settings file"
+    )
     parser.add_argument("--role", action="append", default=[], help="limit --now or --plan to this role")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--timer", action="store_true", help="succeed on a node that is not the primary")
     mode.add_argument("--now", action="store_true", help="also rotate the passwords that are not due")
     mode.add_argument("--plan", action="store_true", help="only print what --now would do, as JSON")
-    asked = parser.parse_args()
+    args = parser.parse_args()
     try:
-        sys.exit(_act(settings.load(asked.settings), asked, report))
+        sys.exit(_act(settings_file.load(args.settings), args, report))
     except RotationFailed as error:
         sys.exit(str(error))
     except OSError as error:
         sys.exit(str(RotationFailed(str(error))))
 
 
-def _act(known: Settings, asked: argparse.Namespace, report: Callable[..., None]) -> int:
-    if unknown := set(asked.role) - {role.name for role in known.roles}:
+def _act(settings: Settings, args: argparse.Namespace, report: Callable[..., None]) -> int:
+    if unknown := set(args.role) - {role.name for role in settings.roles}:
         raise RotationFailed(f"no role {', '.join(sorted(unknown))} has rotate_days")
-    results = Path(known.results)
+    results = Path(settings.results)
     with results.with_name("lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         try:
-            epoch = serving_epoch(known.agent)
+            epoch = serving_epoch(settings.agent)
         except NotPrimary:
-            if asked.timer and known.partner_region and is_standby_leader(known.agent):
+            if args.timer and settings.partner_region and is_standby_leader(settings.agent):
                 from primacy.node.rotation import partner
 
-                partner.follow(known, report)
+                partner.follow(settings, report)
                 return 0
             results.unlink(missing_ok=True)
-            if asked.timer:
+            if args.timer:
                 return 0
             raise
 
         def require_primary() -> None:
-            if serving_epoch(known.agent) != epoch:
+            if serving_epoch(settings.agent) != epoch:
                 raise NotPrimary(f"the lease of epoch {epoch} has ended")
 
         from primacy.node.rotation import run  # standbys need not import botocore and psycopg every minute
 
-        chosen = [role for role in known.roles if role.name in asked.role or not asked.role]
-        if asked.plan:
-            print(json.dumps(list(run.plan(known, chosen))))
+        chosen = [role for role in settings.roles if role.name in args.role or not args.role]
+        if args.plan:
+            print(json.dumps(list(run.plan(settings, chosen))))
             return 0
-        return 0 if run.run(known, chosen if asked.now else (), require_primary, report) else 1
+        return 0 if run.run(settings, chosen if args.now else (), require_primary, report) else 1
 
 
 if __name__ == "__main__":

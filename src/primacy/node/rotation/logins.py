@@ -90,41 +90,41 @@ class Logins:
     def create(self) -> None:
         """Create the missing login roles, without passwords. Refuses to take over any other role."""
         name = self._role.name
-        if not self._ask(ATTRIBUTES, name):
+        if not self._query(ATTRIBUTES, name):
             raise RotationFailed(f"the role {name} does not exist.", "Run site.yml.")
         for login in self._role.logins:
-            found = self._ask(
+            found = self._query(
                 "SELECT shobj_description(oid, 'pg_authid') FROM pg_roles WHERE rolname = %s", login
             )
             if found and found != [(COMMENT + name,)]:
                 raise RotationFailed(f"the role {login} exists, and Primacy did not create it.", "Rename it.")
             with self._connection.transaction():
                 if not found:
-                    self._do("CREATE ROLE {} LOGIN", Identifier(login))
-                    self._do("COMMENT ON ROLE {} IS {}", Identifier(login), Literal(COMMENT + name))
-                if not self._ask(IS_MEMBER, name, login):
-                    self._do("GRANT {} TO {}", Identifier(name), Identifier(login))
-                    self._do("ALTER ROLE {} SET role = {}", Identifier(login), Literal(name))
+                    self._execute("CREATE ROLE {} LOGIN", Identifier(login))
+                    self._execute("COMMENT ON ROLE {} IS {}", Identifier(login), Literal(COMMENT + name))
+                if not self._query(IS_MEMBER, name, login):
+                    self._execute("GRANT {} TO {}", Identifier(name), Identifier(login))
+                    self._execute("ALTER ROLE {} SET role = {}", Identifier(login), Literal(name))
 
     def mirror(self) -> None:
         """Copy the role's attributes, limits and settings, which its members do not inherit."""
-        (attributes,) = self._ask(ATTRIBUTES, self._role.name)
+        (attributes,) = self._query(ATTRIBUTES, self._role.name)
         *flags, limit, until = attributes
-        words = " ".join(flag if is_set else f"NO{flag}" for flag, is_set in zip(FLAGS, flags, strict=True))
+        options = " ".join(flag if is_set else f"NO{flag}" for flag, is_set in zip(FLAGS, flags, strict=True))
         own = {(None, "role"): "none"} | self._settings(self._role.name)  # `none` means the role itself
         wanted = own | {key: self._role.name for key in own if key[1] == "role" and own[key] == "none"}
         for login in self._role.logins:
             with self._connection.transaction():
-                if self._ask(ATTRIBUTES, login) != [attributes]:
-                    change = f"ALTER ROLE {{}} {words} CONNECTION LIMIT {limit:d} VALID UNTIL {{}}"
-                    self._do(change, Identifier(login), Literal(until))
-                seen = self._settings(login)
-                for database, name in wanted.keys() | seen.keys():
-                    if (value := wanted.get((database, name))) != seen.get((database, name)):
+                if self._query(ATTRIBUTES, login) != [attributes]:
+                    change = f"ALTER ROLE {{}} {options} CONNECTION LIMIT {limit:d} VALID UNTIL {{}}"
+                    self._execute(change, Identifier(login), Literal(until))
+                actual = self._settings(login)
+                for database, name in wanted.keys() | actual.keys():
+                    if (value := wanted.get((database, name))) != actual.get((database, name)):
                         self._set(login, database, name, value)
 
     def has_password(self, login: str, password: str | None) -> bool:
-        rows = self._ask("SELECT rolpassword FROM pg_authid WHERE rolname = %s", login)
+        rows = self._query("SELECT rolpassword FROM pg_authid WHERE rolname = %s", login)
         return any(scram.is_of(stored or "", password) if password else stored is None for (stored,) in rows)
 
     def set_password(self, login: str, password: str | None) -> bool:
@@ -132,34 +132,34 @@ class Logins:
         if self.has_password(login, password):
             return False
         verifier = password and scram.scram_verifier(password)
-        self._do("ALTER ROLE {} PASSWORD {}", Identifier(login), Literal(verifier))
+        self._execute("ALTER ROLE {} PASSWORD {}", Identifier(login), Literal(verifier))
         return True
 
     def wait_for_replay(self, standbys: Sequence[str], timeout_s: float) -> None:
         """Wait until those of `standbys` that are connected have replayed all that was committed."""
-        ((position,),) = self._ask("SELECT pg_current_wal_flush_lsn()::text")
+        ((position,),) = self._query("SELECT pg_current_wal_flush_lsn()::text")
         for _ in poll(timeout_s, POLL_S):
-            if not (behind := [name for (name,) in self._ask(BEHIND, list(standbys), position)]):
+            if not (behind := [name for (name,) in self._query(BEHIND, list(standbys), position)]):
                 return
         raise RotationFailed(f"the new password was not replayed on {', '.join(behind)}")
 
     def _settings(self, role: str) -> dict[tuple[str | None, str], str]:
         """Return the role's settings by database and name."""
-        found = ((database, *setting.split("=", 1)) for database, setting in self._ask(SETTINGS, role))
+        found = ((database, *setting.split("=", 1)) for database, setting in self._query(SETTINGS, role))
         return {(database, name): value for database, name, value in found}
 
     def _set(self, login: str, database: str | None, name: str, value: str | None) -> None:
         where = SQL("") if database is None else SQL("IN DATABASE {}").format(Identifier(database))
         target = (Identifier(login), where, Identifier(name))
         if value is None:
-            self._do("ALTER ROLE {} {} RESET {}", *target)
+            self._execute("ALTER ROLE {} {} RESET {}", *target)
             return
         items = [bare or quoted.replace('""', '"') for quoted, bare in _ITEM.findall(value)]
         values = (items or [""]) if name in _LISTS else [value]
-        self._do("ALTER ROLE {} {} SET {} = {}", *target, SQL(", ").join(map(Literal, values)))
+        self._execute("ALTER ROLE {} {} SET {} = {}", *target, SQL(", ").join(map(Literal, values)))
 
-    def _ask(self, query: str, *values: object) -> list[tuple[Any, ...]]:
+    def _query(self, query: str, *values: object) -> list[tuple[Any, ...]]:
         return self._connection.execute(query, values).fetchall()
 
-    def _do(self, statement: str, *parts: Composable) -> None:
+    def _execute(self, statement: str, *parts: Composable) -> None:
         self._connection.execute(SQL(statement).format(*parts))

@@ -50,12 +50,12 @@ def unfinished(role: Role, versions: Versions, now: float) -> Version | None:
 
 def passwords(role: Role, versions: Versions, now: float) -> dict[str, str | None]:
     """Return the password that each login role must have. One that is left out keeps what it has."""
-    known = [v for v in (versions.get(PREVIOUS), unfinished(role, versions, now), versions[CURRENT]) if v]
+    valid = [v for v in (versions.get(PREVIOUS), unfinished(role, versions, now), versions[CURRENT]) if v]
     # Before its first turn, a login role restored from another cluster still has that cluster's password.
-    is_first_turn = any(version.username == role.name for version in known)
+    is_first_turn = any(version.username == role.name for version in valid)
     found: dict[str, str | None] = dict.fromkeys(role.logins if is_first_turn else ())
     return found | {
-        version.username: version.password for version in known if version.username in role.logins
+        version.username: version.password for version in valid if version.username in role.logins
     }
 
 

@@ -19,7 +19,8 @@ from primacy.common import records
 from primacy.common.logfmt import log
 from primacy.hosts import filesystem
 from primacy.node.control_client import ControlClient
-from primacy.node.storage import settings, volumes
+from primacy.node.storage import settings as settings_file
+from primacy.node.storage import volumes
 from primacy.node.storage.decision import GIB, HOUR_S, Sample, clone_needs_bytes, decide, primary_of
 from primacy.node.storage.settings import Settings, State
 
@@ -27,20 +28,21 @@ TIMEOUT_S = 10.0
 DEVICE_TIMEOUT_S = 20.0  # after which the next run grows the file system
 
 
-def run(known: Settings, ec2: Any, primary: str, needs_bytes: int = 0) -> State:
+def run(settings: Settings, ec2: Any, primary: str, needs_bytes: int = 0) -> State:
     """Grow the volume if it is due, then the file system. `primary` is empty if it is unknown."""
-    own, problems = known.volumes[known.node], {}
-    size_gib, sizes = filesystem.device_bytes(known.device) // GIB, {}
+    own, problems = settings.volumes[settings.node], {}
+    size_gib, sizes = filesystem.device_bytes(settings.device) // GIB, {}
     try:
-        sizes = volumes.sizes_gib(ec2, {own, known.volumes.get(primary) or own})
+        sizes = volumes.sizes_gib(ec2, {own, settings.volumes.get(primary) or own})
     except AgentError as error:
         problems["ebs"] = str(error)
     size_gib = max(size_gib, sizes.get(own, 0))
-    now = _sample(known, size_gib, is_standby=primary != known.node)  # without an agent, a restore may run
-    earlier = records.load_or_default(State, Path(known.state)).samples
+    # Without an agent this node counts as a standby, because a restore may run.
+    now = _sample(settings, size_gib, is_standby=primary != settings.node)
+    earlier = records.load_or_default(State, Path(settings.state)).samples
     samples = [*(s for s in earlier if now.at - s.at <= HOUR_S), now]
-    primary_gib = sizes.get(known.volumes.get(primary, ""), 0)
-    growth = decide(samples, size_gib, primary_gib, known.max_gib, needs_bytes)
+    primary_gib = sizes.get(settings.volumes.get(primary, ""), 0)
+    growth = decide(samples, size_gib, primary_gib, settings.max_gib, needs_bytes)
     if growth and not problems:
         try:
             volumes.grow(ec2, own, growth.size_gib)
@@ -49,51 +51,51 @@ def run(known: Settings, ec2: Any, primary: str, needs_bytes: int = 0) -> State:
         else:
             log("volume-modified", from_gib=size_gib, to_gib=growth.size_gib, why=growth.why)
             size_gib = growth.size_gib
-            filesystem.await_device(known.device, size_gib, DEVICE_TIMEOUT_S)
+            filesystem.await_device(settings.device, size_gib, DEVICE_TIMEOUT_S)
     try:
-        if filesystem.grow(known.device, Path(known.marker)):
-            log("filesystem-grown", to_gib=filesystem.filesystem_bytes(known.device) // GIB)
+        if filesystem.grow(settings.device, Path(settings.marker)):
+            log("filesystem-grown", to_gib=filesystem.filesystem_bytes(settings.device) // GIB)
     except filesystem.CannotGrow as error:
         problems["filesystem"] = str(error)
-    state = State(time.monotonic(), size_gib, known.max_gib, problems, samples)
-    records.save(Path(known.state), state, mode=0o644)
+    state = State(time.monotonic(), size_gib, settings.max_gib, problems, samples)
+    records.save(Path(settings.state), state, mode=0o644)
     return state
 
 
-def _sample(known: Settings, size_gib: int, *, is_standby: bool) -> Sample:
+def _sample(settings: Settings, size_gib: int, *, is_standby: bool) -> Sample:
     # Space that the file system has yet to claim counts as free, or a volume would grow again and again.
-    unclaimed = max(0, size_gib * GIB - filesystem.filesystem_bytes(known.device))
-    usage = os.statvfs(known.mount)
+    unclaimed = max(0, size_gib * GIB - filesystem.filesystem_bytes(settings.device))
+    usage = os.statvfs(settings.mount)
     used, free = (usage.f_blocks - usage.f_bfree) * usage.f_frsize, usage.f_bavail * usage.f_frsize
     return Sample(time.monotonic(), used, free + unclaimed, is_standby)
 
 
-def _ask_agent(known: Settings) -> tuple[str, int]:
+def _ask_agent(settings: Settings) -> tuple[str, int]:
     """Return the primary, and the free space that this node's clone waits for."""
     with contextlib.suppress(AgentError):
-        status = ControlClient(Path(known.agent)).cluster()
-        return primary_of(status), clone_needs_bytes(status, known.node)
+        status = ControlClient(Path(settings.agent)).cluster()
+        return primary_of(status), clone_needs_bytes(status, settings.node)
     return "", 0
 
 
 def main() -> None:
     """Grow this node's data volume if it is due, and the file system on it."""
     parser = argparse.ArgumentParser(prog="failover-storage", description=main.__doc__)
-    parser.add_argument("--settings", type=Path, default=settings.PATH, help="the settings file")
+    parser.add_argument("--settings", type=Path, default=settings_file.PATH, help="the settings file")
     parser.add_argument("--check", action="store_true", help="only verify that EC2 would allow it")
-    asked = parser.parse_args()
+    args = parser.parse_args()
     try:
-        known = settings.load(asked.settings)
+        settings = settings_file.load(args.settings)
         ec2 = aws.client(
             "ec2",
-            region=known.region,
-            endpoint_url=known.endpoint_url,
+            region=settings.region,
+            endpoint_url=settings.endpoint_url,
             timeout_s=TIMEOUT_S,
             credentials=aws.CredentialsAhead(),
         )
-        if asked.check:
-            volumes.prove_may_grow(ec2, known.volumes[known.node])
-        elif problems := run(known, ec2, *_ask_agent(known)).problems:
+        if args.check:
+            volumes.prove_may_grow(ec2, settings.volumes[settings.node])
+        elif problems := run(settings, ec2, *_ask_agent(settings)).problems:
             sys.exit("\n".join(problems.values()))
     except (AgentError, filesystem.CannotGrow, OSError) as error:
         sys.exit(str(error))

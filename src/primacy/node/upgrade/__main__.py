@@ -45,7 +45,7 @@ def prepare(plan: PostgresPlan, _: argparse.Namespace) -> Report:
     return {"ok": True, "changed": False}
 
 
-def finish(plan: PostgresPlan, asked: argparse.Namespace) -> Report:
+def finish(plan: PostgresPlan, args: argparse.Namespace) -> Report:
     """Analyze, update extensions, reindex and back up. On a standby, wait until the primary has."""
     wanted = target.load(plan)
     if plan.version != wanted.to_version:
@@ -56,12 +56,12 @@ def finish(plan: PostgresPlan, asked: argparse.Namespace) -> Report:
             hint="Run playbooks/upgrade_postgresql.yml.",
         )
     work = Finish(plan, wanted, major_upgrade.finish)
-    return work.report() if asked.check else work.run()
+    return work.report() if args.check else work.run()
 
 
-def update_extensions(plan: PostgresPlan, asked: argparse.Namespace) -> Report:
+def update_extensions(plan: PostgresPlan, args: argparse.Namespace) -> Report:
     """Update the outdated extensions of every database."""
-    found = (extensions.outdated if asked.check else extensions.update)(plan, asked.pinned)
+    found = (extensions.outdated if args.check else extensions.update)(plan, args.pinned)
     return {"ok": not any(one.error for one in found), "extensions": [asdict(one) for one in found]}
 
 
@@ -84,17 +84,17 @@ def main() -> None:
             command.add_argument("--check", action="store_true", help="only report what is left to do")
         if name == "extensions":
             command.add_argument("--pinned", type=json.loads, default=(), help="JSON: those to leave alone")
-    asked = parser.parse_args()
+    args = parser.parse_args()
     for number in (signal.SIGTERM, signal.SIGHUP):  # unwind, so that the scratch server is removed
         signal.signal(number, lambda received, _: sys.exit(128 + received))
     try:
-        report = COMMANDS[asked.command](plans.postgres_plan(config.load(asked.config)), asked)
+        report = COMMANDS[args.command](plans.postgres_plan(config.load(args.config)), args)
     except AgentError as error:
         print(error, file=sys.stderr)
         report = {"ok": False, "findings": [{"severity": "error", "hint": error.hint, **error.fields()}]}
-        if not asked.json:
+        if not args.json:
             sys.exit(1)
-    print(json.dumps(report) if asked.json else "\n".join(_lines(report)))
+    print(json.dumps(report) if args.json else "\n".join(_lines(report)))
     sys.exit(0 if report["ok"] else 1)
 
 

@@ -124,10 +124,10 @@ class Check:
         if not backup_settings.PATH.exists():
             return
         paths = (f"--{name}-path={scratch.root}/pgbackrest" for name in ("repo1", "lock"))
-        words = ("--no-config", "--stanza=check", "--no-online", "--log-level-file=off", *paths)
+        args = ("--no-config", "--stanza=check", "--no-online", "--log-level-file=off", *paths)
         try:
             tools.run(
-                self._plan, ("pgbackrest", *words, f"--pg1-path={scratch.plan.data_dir}", "stanza-create")
+                self._plan, ("pgbackrest", *args, f"--pg1-path={scratch.plan.data_dir}", "stanza-create")
             )
         except UpgradeFailed as error:
             yield refusal(

@@ -26,7 +26,7 @@ from primacy.node.upgrade import databases, extensions, indexes, suspects
 from primacy.node.upgrade.findings import listed
 from primacy.node.upgrade.target import KEEPS_STATISTICS, Target
 
-LOOK_S = 0.5
+POLL_S = 0.5
 PERMISSION_S = 300.0
 FOREIGN_TIMEOUT = "10min"  # for each table: its server may never answer
 BACKUP, DONE = "backup", "done"
@@ -93,7 +93,7 @@ class Finish:
                     return report
                 if databases.is_primary(self._plan):
                     break
-            time.sleep(LOOK_S)
+            time.sleep(POLL_S)
         done = set()
         for step, state in self._progress().items():
             if state == DONE:
@@ -124,7 +124,7 @@ class Finish:
         def is_too_early(error: Exception) -> bool:
             return isinstance(error, BackupElsewhere) and databases.is_primary(self._plan)
 
-        call_with_retry(self._back_up, is_too_early, PERMISSION_S, LOOK_S)
+        call_with_retry(self._back_up, is_too_early, PERMISSION_S, POLL_S)
 
     def _progress(self) -> dict[str, str]:
         pairs = (entry.partition("=") for (entry,) in databases.rows(self._plan, _PROGRESS))

@@ -79,7 +79,7 @@ def icu_version(plan: PostgresPlan) -> str:
 class Prober:
     def __init__(self, plan: PostgresPlan, *, is_old: bool = False) -> None:
         self._plan, self._is_old = plan, is_old
-        self._known: dict[tuple[str, str], str] = {}
+        self._cache: dict[tuple[str, str], str] = {}
 
     def answers(self, database: str, behaviours: Iterable[str]) -> dict[str, str]:
         """Return the answers, without those that are unknown. Raises PostgresFailed."""
@@ -98,21 +98,21 @@ class Prober:
     def _answer(self, connection: databases.Connection, behaviour: str) -> str:
         kind, _, collation = behaviour.partition(":")
         if kind in (on.ICU_ORDER, on.LIBC_ORDER):
-            asked = (_DEFAULT_VERSIONS, ()) if collation == _DEFAULT else (_VERSIONS, (collation,))
-            recorded, actual = connection.execute(*asked).fetchall()[0]
+            statement = (_DEFAULT_VERSIONS, ()) if collation == _DEFAULT else (_VERSIONS, (collation,))
+            recorded, actual = connection.execute(*statement).fetchall()[0]
             library = connection.execute(_ICU).fetchall()[0][0] if kind == on.ICU_ORDER else ""
             return f"{(self._is_old and recorded) or actual} {library}"
         if kind not in _PROBES:
             return ""
         collation = collation or _DEFAULT
         key = (kind, connection.execute(_CIRCUMSTANCES, (collation,)).fetchall()[0][0])
-        if key not in self._known:
+        if key not in self._cache:
             separator, probe = map(sql.SQL, _PROBES[kind])
             query = sql.SQL(_ON_ALL_CHARACTERS).format(
                 separator=separator, collation=sql.SQL(collation), probe=probe
             )
-            self._known[key] = connection.execute(query).fetchall()[0][0]
-        return self._known[key]
+            self._cache[key] = connection.execute(query).fetchall()[0][0]
+        return self._cache[key]
 
 
 def changed(behaviours: Iterable[str], before: Answers, after: Answers) -> frozenset[str]:
@@ -122,7 +122,7 @@ def changed(behaviours: Iterable[str], before: Answers, after: Answers) -> froze
 
 
 def _path(plan: PostgresPlan) -> Path:
-    return target.folder(plan) / "answers.json"
+    return target.directory(plan) / "answers.json"
 
 
 def save(plan: PostgresPlan, answers: Mapping[str, Answers]) -> None:

@@ -33,7 +33,7 @@ WITH_STATISTICS = ("--no-data", "--sequence-data", "--statistics")
 # pg_upgrade starts the old server if it finds it stopped. Only the agent may do that (N1).
 NEVER_STARTS = "-c config_file=/nonexistent"
 # Complaints of pg_upgrade that another check reports with a better remedy.
-_TOLD_BY = {
+_REPORTED_BY = {
     "prepared transactions": "prepared_transactions",
     "connection settings": "databases",
     "required libraries": "libraries",
@@ -64,13 +64,13 @@ class Rehearsal:
         for part in parts:
             if re.match(r".*\bwarning$", part, re.MULTILINE):
                 hint = "Affected indexes are rebuilt after the upgrade. Check the other objects yourself."
-                yield warning("pg_upgrade", "pg_upgrade --check", self._told(part), hint)
+                yield warning("pg_upgrade", "pg_upgrade --check", self._with_reports(part), hint)
         title = parts[-1].partition("\n")[0]
-        if not done.ok and not any(words in title and by in refused for words, by in _TOLD_BY.items()):
+        if not done.ok and not any(phrase in title and by in refused for phrase, by in _REPORTED_BY.items()):
             hint = "Correct that and check again: pg_upgrade stops at its first complaint."
-            yield refusal("pg_upgrade", "pg_upgrade --check", self._told(parts[-1]), hint)
+            yield refusal("pg_upgrade", "pg_upgrade --check", self._with_reports(parts[-1]), hint)
 
-    def _told(self, text: str) -> str:
+    def _with_reports(self, text: str) -> str:
         """Replace the paths of pg_upgrade's reports, which are about to be removed, with their contents."""
         for report in self._scratch.root.rglob("*.txt"):
             lines = report.read_text(errors="replace").splitlines()
@@ -120,33 +120,33 @@ class Rehearsal:
     def _restore(self, number: int, name: str) -> Finished:
         clean = ("--clean",) if name in ("template1", "postgres") else ()
         into = _conninfo(self._scratch.plan, "postgres" if name == "template1" else "template1")
-        words = ("--create", *clean, "--no-tablespaces", f"--dbname={into}", self._file(number))
-        return self._run("pg_restore", *words)
+        args = ("--create", *clean, "--no-tablespaces", f"--dbname={into}", self._file(number))
+        return self._run("pg_restore", *args)
 
     def _failures(self, where: str, done: Finished, reported: Collection[str]) -> Iterator[Finding]:
         entries = re.split(r"^(?=pg_restore: |psql:)", done.err, flags=re.MULTILINE)
         errors = [entry for entry in entries if re.search(r": error: |\b(ERROR|FATAL): ", entry)]
         if not done.ok and not errors:
             errors = [done.error_line()]
-        for statement, said in list(_causes(errors, reported))[:ERRORS_SHOWN]:
+        for statement, message in list(_causes(errors, reported))[:ERRORS_SHOWN]:
             yield refusal(
                 "schema",
                 f"`{statement}` in {where}" if statement else where,
-                f"cannot be restored into PostgreSQL {self._scratch.plan.version}: {said}",
-                _remedy(said, self._scratch.plan.version),
+                f"cannot be restored into PostgreSQL {self._scratch.plan.version}: {message}",
+                _remedy(message, self._scratch.plan.version),
             )
 
-    def _run(self, program: str, *words: object) -> Finished:
+    def _run(self, program: str, *args: object) -> Finished:
         # The real upgrade starts the old server without event triggers, such as one on login.
         triggers = as_options(databases.without_event_triggers(self._old.version))
-        return self._scratch.run(program, *words, env={"PGOPTIONS": f"{PGOPTIONS} {triggers}"})
+        return self._scratch.run(program, *args, env={"PGOPTIONS": f"{PGOPTIONS} {triggers}"})
 
 
-def _remedy(said: str, version: int) -> str:
+def _remedy(message: str, version: int) -> str:
     # A minor release can add an internal option, such as pg_attver, to every column. RESET leaves it there.
-    if 'unrecognized parameter "pg_' in said:
+    if 'unrecognized parameter "pg_' in message:
         return f"Install the newest minor release of {version}: this one predates the old server's."
-    if "unrecognized parameter" in said:
+    if "unrecognized parameter" in message:
         return f"Install the newest minor release of {version}, or reset that parameter."
     return "Change or drop that object or privilege, and create it again after the upgrade."
 
@@ -155,11 +155,11 @@ def _causes(errors: Sequence[str], reported: Collection[str]) -> Iterator[tuple[
     """Yield the statement and message of each error, except those that follow from an earlier one."""
     explained = set(reported)
     for error in errors:
-        said, _, command = error.partition("Command was:")
-        said = one_line(re.sub(r"(?m)^LINE \d+:.*\n.*\^", "", said.rpartition("ERROR: ")[2]))
+        message, _, command = error.partition("Command was:")
+        message = one_line(re.sub(r"(?m)^LINE \d+:.*\n.*\^", "", message.rpartition("ERROR: ")[2]))
         statement = re.search(r"(?m)^ ?((?:CREATE|ALTER|GRANT|REVOKE|COMMENT) .{,200})", command)
-        if not any(re.search(rf'["/.]{re.escape(name)}["(]', said) for name in explained):
-            yield statement[1].strip() if statement else "", said
+        if not any(re.search(rf'["/.]{re.escape(name)}["(]', message) for name in explained):
+            yield statement[1].strip() if statement else "", message
         explained.update(re.findall(r'(?m)^ ?CREATE [A-Z ]+"[^"]+"\."([^"]+)"', command))
 
 

@@ -36,34 +36,34 @@ class Files:
         self._version = scratch.plan.version
         self.usable: dict[str, object] = {}  # starts a server with as much of the configuration as works
         self.session_libraries: dict[str, str] = {}
-        folder = old.config_file.parent
-        for path in (*folder.glob("*.conf"), old.config_file):
+        directory = old.config_file.parent
+        for path in (*directory.glob("*.conf"), old.config_file):
             text = "" if path == old.agent_config_file else _read(staged(old, path))
-            scratch.write(scratch.root / path.name, text.replace(f"{folder}/", f"{scratch.root}/"))
+            scratch.write(scratch.root / path.name, text.replace(f"{directory}/", f"{scratch.root}/"))
         scratch.write(self._auto, _read(old.data_dir / AUTO))
 
     def check(self) -> Iterator[Finding]:
         try:
             yield from self._rejected()
-            preloaded, errors = self._ask("shared_preload_libraries")
+            preloaded, errors = self._show("shared_preload_libraries")
             if not errors:
-                self.session_libraries = {name: self._ask(name)[0] for name in _SESSION_LIBRARIES}
+                self.session_libraries = {name: self._show(name)[0] for name in _SESSION_LIBRARIES}
                 yield from self._start(library_names(preloaded))
         finally:
             self._scratch.write(self._auto, "")
 
-    def _ask(self, name: str) -> tuple[str, list[str]]:
+    def _show(self, name: str) -> tuple[str, list[str]]:
         options = self._scratch.options({"config_file": self._conf})
         done = self._scratch.run("postgres", "-C", name, "-D", self._scratch.plan.data_dir, *options)
         return done.out.strip(), [] if done.ok else complaints(done.err, "LOG|FATAL") or [done.error_line()]
 
-    def _unusable(self, said: str) -> Finding:
+    def _unusable(self, message: str) -> Finding:
         hint = "Correct postgresql_settings or postgresql_hba_entries, and run the upgrade again."
-        return refusal("settings", f"the configuration for PostgreSQL {self._version}", said, hint)
+        return refusal("settings", f"the configuration for PostgreSQL {self._version}", message, hint)
 
     def _rejected(self) -> Iterator[Finding]:
         """PostgreSQL looks at values only when it knows every name, so this takes several rounds."""
-        while errors := self._ask("port")[1]:
+        while errors := self._show("port")[1]:
             found = [finding for error in errors for finding in self._remove(error)]
             if not found:
                 yield self._unusable("; ".join(errors))
@@ -96,17 +96,17 @@ class Files:
                     self.usable = tried
                     break
             except DidNotStart as error:
-                said = str(error.args[0]).replace(f"{self._scratch.root}/", "")
-            name = next((n for n in preloaded if re.search(rf'["/]{re.escape(n)}(\.so)?"', said)), None)
+                message = str(error.args[0]).replace(f"{self._scratch.root}/", "")
+            name = next((n for n in preloaded if re.search(rf'["/]{re.escape(n)}(\.so)?"', message)), None)
             if name is None:
-                yield self._unusable(said)
+                yield self._unusable(message)
                 return
             preloaded.remove(name)
             hint = install_hint(self._scratch.plan, "remove it from shared_preload_libraries")
-            yield refusal("libraries", f"{name} in shared_preload_libraries", said, hint)
-        for said in complaints(self._scratch.log.read_text(errors="replace"), "WARNING"):
+            yield refusal("libraries", f"{name} in shared_preload_libraries", message, hint)
+        for message in complaints(self._scratch.log.read_text(errors="replace"), "WARNING"):
             object = f"the configuration for PostgreSQL {self._version}"
-            yield warning("settings", object, said, "Correct postgresql_settings.")
+            yield warning("settings", object, message, "Correct postgresql_settings.")
 
 
 def _read(path: Path) -> str:

@@ -21,13 +21,13 @@ class Target(Prepared):
     pinned_extensions: Pinned = ()
 
 
-def folder(plan: PostgresPlan) -> Path:
+def directory(plan: PostgresPlan) -> Path:
     return plan.state_dir / "upgrade"
 
 
 def load(plan: PostgresPlan) -> Target:
     """Read plan.json. Raises ConfigRefused."""
-    path = folder(plan) / "plan.json"
+    path = directory(plan) / "plan.json"
     try:
         plain = json.loads(path.read_text())
         plain |= {name: int(plain[name]) for name in ("from_version", "to_version")}

@@ -19,8 +19,8 @@ def after_rewind(plan: PostgresPlan, agent: Agent) -> list[str]:
     states = {member["name"]: member["state"] for member in agent.cluster()["members"]}
     if states[plan.node] not in (*FOLLOWING, "running"):
         return []
-    notes = JsonStateFiles(plan.state_dir)
-    due = notes.load(VERIFY_DUE)
+    state_files = JsonStateFiles(plan.state_dir)
+    due = state_files.load(VERIFY_DUE)
     report = verify(plan, agent, Request(quick=True, rewound=True), lambda *_: None)
     # If it has become the primary meanwhile, a comparison with any standby will do.
     mine = [node for node in report.standbys if plan.node in (node.name, report.primary.name)]
@@ -29,15 +29,15 @@ def after_rewind(plan: PostgresPlan, agent: Agent) -> list[str]:
         not mine or any(n.state != "not verified" for n in mine) or report.primary.state == "differs"
     )
     is_recorded = not any(node.not_recorded for node in nodes if node.name == plan.node)
-    if is_compared and is_recorded and notes.load(VERIFY_DUE) == due:
-        notes.forget(VERIFY_DUE)
+    if is_compared and is_recorded and state_files.load(VERIFY_DUE) == due:
+        state_files.forget(VERIFY_DUE)
     return [": ".join(filter(None, (node.name, node.state, node.why))) for node in nodes]
 
 
 def main() -> None:
     try:
-        known = config.load(config.DEFAULT_PATH)
-        for line in after_rewind(plan_of(known), ControlClient(known.run_dir / "control.sock")):
+        settings = config.load(config.DEFAULT_PATH)
+        for line in after_rewind(plan_of(settings), ControlClient(settings.run_dir / "control.sock")):
             print(line)
     except AgentError as error:
         why = f"the check after the rewind has to wait: {error.args[0]}."

@@ -44,7 +44,7 @@ def relations(plan: PostgresPlan, local: Server, paths: Iterable[str]) -> dict[s
     by_database: dict[int, list[str]] = {}
     for path in paths:
         by_database.setdefault(files.parse(path).database, []).append(path)
-    databases = {oid: (name, is_open) for oid, name, is_open in local.ask(_DATABASES)} | {0: ("", True)}
+    databases = {oid: (name, is_open) for oid, name, is_open in local.query(_DATABASES)} | {0: ("", True)}
     found: dict[str, Relation] = {}
     for oid in by_database.keys() & databases.keys():
         name, is_open = databases[oid]

@@ -66,8 +66,8 @@ class Comparison:
                 again[standby] += _around(found)
         for standby in _remaining(targets):
             with nodes.reading(standby):
-                known = self._relations(standby, {chunk.path for chunk in again[standby]})
-                again[standby] = [chunk for chunk in again[standby] if chunk.path in known]
+                relations = self._relations(standby, {chunk.path for chunk in again[standby]})
+                again[standby] = [chunk for chunk in again[standby] if chunk.path in relations]
         if any(again[standby] for standby in _remaining(targets)):
             self._flush()
         for standby in _remaining(targets):
@@ -136,10 +136,10 @@ class Comparison:
                 return
             suspects = self._suspects(standby, [c for c in batch if c.path not in standby.differences])
             suspects -= set(self._with_same_contents(standby, suspects))
-            known: dict[str, Relation] = {}
+            relations: dict[str, Relation] = {}
             for _again in range(CONFIRMATIONS):
-                known = self._unlocked_relations(standby, {one.path for one in suspects})
-                suspects = {one for one in suspects if _counts(one, standby, known.get(one.path))}
+                relations = self._unlocked_relations(standby, {one.path for one in suspects})
+                suspects = {one for one in suspects if _counts(one, standby, relations.get(one.path))}
                 suspects &= self._suspects(standby, _around(suspects))
             if suspects and not self._has_catalogs_for(standby):
                 raise Unreadable(
@@ -149,7 +149,7 @@ class Comparison:
                 )
             for one in sorted(suspects, key=lambda one: one[:2]):
                 if one.path not in standby.differences:
-                    standby.differences[one.path] = self._difference(one, known[one.path])
+                    standby.differences[one.path] = self._difference(one, relations[one.path])
 
     def _with_same_contents(self, standby: Standby, suspects: set[Mismatch]) -> Iterator[Mismatch]:
         """Yield the harmless ones. A foreign LSN never is: replay would skip that page's records."""
@@ -166,12 +166,12 @@ class Comparison:
         """Wait for truncations and drops to end: a standby may replay one before the primary performs it."""
         for _ in poll(self._nodes.timeout_s, LOCK_POLL_S):
             locks = self._nodes.primary.exclusive_locks() if paths else set()
-            known = self._relations(standby, paths)
-            locked = [path for path, relation in known.items() if _is_locked(path, relation, locks)]
+            relations = self._relations(standby, paths)
+            locked = [path for path, relation in relations.items() if _is_locked(path, relation, locks)]
             if not locked:
-                return known
+                return relations
         standby.why = f"{min(locked)} may differ, but has been locked or busy for {self._nodes.timeout_s:g} s"
-        return {path: relation for path, relation in known.items() if path not in locked}
+        return {path: relation for path, relation in relations.items() if path not in locked}
 
     def _relations(self, standby: Standby, paths: set[str]) -> dict[str, Relation]:
         """Let the standby catch up, and return the relations of the files that have one by then."""

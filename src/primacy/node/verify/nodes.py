@@ -77,14 +77,14 @@ class Nodes:
                 standby.is_current = standby.is_current and self._has_replayed(standby, end)
 
     def _has_replayed(self, standby: Standby, end: int) -> bool:
-        for look, _left in enumerate(poll(self.timeout_s, POLL_S)):
+        for attempt, _left in enumerate(poll(self.timeout_s, POLL_S)):
             position = self._of_standby(standby)
             if position.is_delayed or position.is_paused:
                 standby.why = "its replay is paused" if position.is_paused else ""
                 return False
             if position.reached >= end:
                 return True
-            if look == 1:
+            if attempt == 1:
                 self.primary.send_wal()
         standby.why = f"it has not replayed up to {show(end)} within {self.timeout_s:g} s"
         return False

@@ -28,7 +28,7 @@ class Agent(Protocol):
 
     def cluster(self) -> dict[str, Any]: ...
 
-    def order(self, kind: str, **words: object) -> dict[str, Any]: ...
+    def order(self, kind: str, **fields: object) -> dict[str, Any]: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -200,10 +200,10 @@ def _record(agent: Agent, report: Report, members: Mapping[str, Status]) -> None
             node.not_recorded = error.args[0]
 
 
-def _order(agent: Agent, name: str, step: str, **words: object) -> bool:
+def _order(agent: Agent, name: str, step: str, **fields: object) -> bool:
     """True if the node's agent has done it, False if it does not know the command. Raises AgentError."""
     try:
-        agent.order("verify", name=name, step=step, **words)
+        agent.order("verify", name=name, step=step, **fields)
     except AgentError as error:
         if error.object == "command 'verify'":
             return False

@@ -98,21 +98,21 @@ class Server:
             self._connection = _connect(plan, name)
         except psycopg.Error as error:
             raise Unreadable(name, first_line(error)) from error
-        self.system_identifier, self.page_bytes, self.segment_pages = self.ask(_LAYOUT)[0]
+        self.system_identifier, self.page_bytes, self.segment_pages = self.query(_LAYOUT)[0]
 
     def close(self) -> None:
         if not self._hangs:  # else a thread still uses it
             self._connection.close()
 
-    def ask(self, query: str, values: Any = None, *, end: str = "ROLLBACK") -> list[Any]:
+    def query(self, query: str, values: Any = None, *, end: str = "ROLLBACK") -> list[Any]:
         """Return a query's rows. Raises Unreadable."""
         try:
-            return self._bounded.call(lambda: self._ask(f"BEGIN; {query}\n; {end}", values), ANSWER_S)
+            return self._bounded.call(lambda: self._query(f"BEGIN; {query}\n; {end}", values), ANSWER_S)
         except (psycopg.Error, CallTimedOut) as error:
             self._hangs |= isinstance(error, CallTimedOut)
             raise Unreadable(self.name, first_line(error)) from error
 
-    def _ask(self, statements: str, values: Any, tries: int = TRIES) -> list[Any]:
+    def _query(self, statements: str, values: Any, tries: int = TRIES) -> list[Any]:
         """Send the transaction in one message, so that a suspended command leaves none open."""
         try:
             cursor = psycopg.ClientCursor(self._connection).execute(statements, values)
@@ -120,29 +120,29 @@ class Server:
             if self._connection.closed or tries == 1:
                 raise
             self._connection.execute("ROLLBACK")
-            return self._ask(statements, values, tries - 1)
+            return self._query(statements, values, tries - 1)
         cursor.nextset()
         return cursor.fetchall()
 
     def position(self) -> Position:
-        in_recovery, flushed, reached, *rest = self.ask(_POSITION)[0]
+        in_recovery, flushed, reached, *rest = self.query(_POSITION)[0]
         return Position(in_recovery, int(flushed), int(reached), *rest)
 
     def send_wal(self) -> None:
         """Commit on the primary. An idle one may keep the end of its WAL from the standbys for a while."""
-        self.ask("SELECT txid_current()", end="SET LOCAL synchronous_commit = off; COMMIT")
+        self.query("SELECT txid_current()", end="SET LOCAL synchronous_commit = off; COMMIT")
 
     def directories(self) -> list[str]:
         """Return every directory that may contain relation files."""
-        return [path for (path,) in self.ask(_DIRECTORIES)]
+        return [path for (path,) in self.query(_DIRECTORIES)]
 
     def sizes(self, directories: Iterable[str]) -> dict[str, int]:
         """Return the number of pages of each relation file."""
         wanted = f"^{files.NAME}$"
-        paths = [f"{one}/{name}" for one in directories for (name,) in self.ask(_NAMES, (one, wanted))]
+        paths = [f"{one}/{name}" for one in directories for (name,) in self.query(_NAMES, (one, wanted))]
         found: dict[str, int] = {}
         for at in range(0, len(paths), STATS_AT_ONCE):
-            rows = self.ask(_SIZES, (paths[at : at + STATS_AT_ONCE],))
+            rows = self.query(_SIZES, (paths[at : at + STATS_AT_ONCE],))
             found |= {path: size // self.page_bytes for path, size in rows if size is not None}
         return found
 
@@ -150,17 +150,17 @@ class Server:
         """Return the page headers of each chunk, as far as its file reaches; None if that is missing."""
         paths, firsts, pages = map(list, zip(*batch, strict=True))
         values = {"paths": paths, "firsts": firsts, "pages": pages, "page": self.page_bytes}
-        return [headers for (headers,) in self.ask(_HEADERS, values)]
+        return [headers for (headers,) in self.query(_HEADERS, values)]
 
     def pages(self, chunk: Chunk) -> dict[int, bytes]:
         """Return the chunk's pages by number, as far as they exist."""
         size = self.page_bytes
-        data = self.ask(_PAGES, (chunk.path, chunk.first * size, chunk.pages * size))[0][0] or b""
+        data = self.query(_PAGES, (chunk.path, chunk.first * size, chunk.pages * size))[0][0] or b""
         return {chunk.first + at // size: data[at : at + size] for at in range(0, len(data), size)}
 
     def exclusive_locks(self) -> set[tuple[int, int]]:
         """Return the OIDs of the database and the relation of each lock; relation 0 is the database."""
-        return set(self.ask(_LOCKS))
+        return set(self.query(_LOCKS))
 
 
 def _connect(plan: PostgresPlan, name: str) -> psycopg.Connection[Any]:

@@ -23,10 +23,10 @@ from failover_agent.core.replication import lsn
 from failover_agent.errors import PostgresFailed, RestoreFailed
 from primacy.common import files, programs
 
-Ask = Callable[[str], tuple[Any, ...] | None]  # runs a statement; raises PostgresFailed
+Query = Callable[[str], tuple[Any, ...] | None]  # runs a statement; raises PostgresFailed
 Progress = Callable[[str], None]
 
-COPY_S, ASK_S, LOOK_S = 7 * 86400.0, 120.0, 0.2
+COPY_S, COMMAND_S, POLL_S = 7 * 86400.0, 120.0, 0.2
 FETCH_TRIES = 6  # over half a minute
 STALLED_S = 300.0
 STANDBY_STALLED_S = 60.0  # the primary waits for it, with clients shut out
@@ -75,13 +75,13 @@ class Executor:
         (self.data_dir / "postmaster.pid").unlink(missing_ok=True)  # left by a host that was lost
         delta = ("--delta",) if any(self.data_dir.iterdir()) else ()
 
-        def tell(line: str) -> None:
+        def on_line(line: str) -> None:
             if found := _PERCENT.search(line):
                 progress(f"{found[1]} %")
 
         # With any other timeline, pgBackRest refuses a backup that is not in the history of the latest.
         recovery = ("--type=standby", "--target-timeline=current", f"--set={self.order.backup}")
-        self._pgbackrest(*self._repository(), *delta, *recovery, *options, "restore", tell=tell)
+        self._pgbackrest(*self._repository(), *delta, *recovery, *options, "restore", on_line=on_line)
         settings = self.data_dir / "postgresql.auto.conf"
         own = settings.read_text(errors="surrogateescape").partition(_GENERATED)[0]
         settings.write_text(own, errors="surrogateescape")
@@ -143,23 +143,23 @@ class Executor:
             "recovery_target_action": "pause",
         }
 
-    def await_recovery(self, ask: Ask, is_running: Callable[[], bool], progress: Progress) -> Position:
+    def await_recovery(self, query: Query, is_running: Callable[[], bool], progress: Progress) -> Position:
         """Wait until recovery pauses or ends. Raises PostgresFailed, with the position that it reached."""
-        position, advanced_at, seen = Position(), time.monotonic(), tuple[int, ...]()
+        position, advanced_at, last_activity = Position(), time.monotonic(), tuple[int, ...]()
         limit_s = STANDBY_STALLED_S if self.order.by else STALLED_S
         while is_running():
             with contextlib.suppress(PostgresFailed):  # it accepts no connections before it is consistent
-                row = ask(_POSITION)
+                row = query(_POSITION)
                 assert row is not None, "the query returns one row"
                 position = Position(row[0], bool(row[1]), lsn.parse(row[2] or "0/0"), row[3] or "")
             if position.paused or not position.in_recovery:
                 return position
             progress(f"replayed up to {position.last_commit[:19].replace('T', ' ') or 'the backup'}")
-            if seen != (now := (position.lsn, *self._disk_activity())):
-                advanced_at, seen = time.monotonic(), now
+            if last_activity != (now := (position.lsn, *self._disk_activity())):
+                advanced_at, last_activity = time.monotonic(), now
             if time.monotonic() - advanced_at > limit_s:
                 raise self._short(f"nothing was replayed for {limit_s:g} s", position)
-            time.sleep(LOOK_S)
+            time.sleep(POLL_S)
         raise self._short("PostgreSQL ended during recovery", position)
 
     def _disk_activity(self) -> Iterator[int]:
@@ -169,13 +169,13 @@ class Executor:
             with contextlib.suppress(OSError):
                 yield shutil.disk_usage(place).used >> 26
 
-    def verify(self, ask: Ask, position: Position) -> None:
+    def verify(self, query: Query, position: Position) -> None:
         """Verify that the data is exactly what was planned. Raises RestoreFailed and PostgresFailed."""
         if position.lsn < self.order.end_lsn:  # a higher max_connections in the WAL pauses it, too
             raise self._short("recovery paused early", position)
         if self.order.end_lsn and position.lsn > self.order.end_lsn:
             raise self._wrong(f"recovery passed the planned end {lsn.show(self.order.end_lsn)}", position, "")
-        row = ask(_CATALOG)
+        row = query(_CATALOG)
         assert row is not None, "the query returns one row"
         for oid, name in (row[1] or {}).items():
             if why := self._tablespace_fault(self.data_dir / "pg_tblspc" / oid):
@@ -224,13 +224,15 @@ class Executor:
         )
 
     def _pgbackrest(
-        self, *words: str, tell: Progress | None = None, may_be_missing: bool = False
+        self, *args: str, on_line: Progress | None = None, may_be_missing: bool = False
     ) -> programs.Finished:
-        command = next(word for word in words if not word.startswith("--"))
+        command = next(arg for arg in args if not arg.startswith("--"))
         here = () if command == "info" else (f"--pg1-path={self.data_dir}", f"--lock-path={self.lock_dir}")
-        argv = (*self._command(), *here, f"--log-level-stderr={'detail' if tell else 'error'}", *words)
+        argv = (*self._command(), *here, f"--log-level-stderr={'detail' if on_line else 'error'}", *args)
         try:
-            done = programs.run(argv, timeout_s=COPY_S if tell else ASK_S, user=self.user, on_line=tell)
+            done = programs.run(
+                argv, timeout_s=COPY_S if on_line else COMMAND_S, user=self.user, on_line=on_line
+            )
         except programs.TookTooLong as error:
             raise _failed(command, str(error)) from error
         if not done.ok and not (may_be_missing and done.status == 1):

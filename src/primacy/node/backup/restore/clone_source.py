@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from failover_agent.errors import AgentError
-from primacy.node.backup import settings
+from primacy.node.backup import settings as settings_file
 from primacy.node.backup.catalog import Catalog
 from primacy.node.backup.repository import Repository
 from primacy.node.backup.restore import planner
@@ -33,9 +33,9 @@ class Choice:
 def choose(catalog: Catalog, timeline: int, lsn: int, *, always: bool = False) -> Choice:
     """Choose the source for a primary at this position. `always`: spare the primary, even if slower."""
     if catalog.line and catalog.line.timeline != timeline:
-        known = catalog.line.timeline
+        archived = catalog.line.timeline
         return Choice(
-            None, f"the primary is on timeline {timeline}, and the archive has only timeline {known}"
+            None, f"the primary is on timeline {timeline}, and the archive has only timeline {archived}"
         )
     backup = planner.newest_backup(catalog)
     if isinstance(backup, str):
@@ -44,23 +44,23 @@ def choose(catalog: Catalog, timeline: int, lsn: int, *, always: bool = False) -
         return Choice(None, f"backup {backup.label} has damaged pages")
     by_backup_s = backup_takes_s(backup, max(1, (lsn - backup.begin_lsn) // catalog.segment_bytes + 1))
     by_primary_s = backup.size / PRIMARY_BYTES_PER_S
-    told = f"from the backup it takes about {by_backup_s:.0f} s, from the primary {by_primary_s:.0f} s"
-    return Choice(backup if always or by_backup_s < by_primary_s else None, told)
+    because = f"from the backup it takes about {by_backup_s:.0f} s, from the primary {by_primary_s:.0f} s"
+    return Choice(backup if always or by_backup_s < by_primary_s else None, because)
 
 
 def main() -> None:
-    asked = json.load(sys.stdin)
+    request = json.load(sys.stdin)
     try:
-        known = settings.load(Path(asked["settings"]) if asked["settings"] else None)
-        catalog = Repository(known).look(whole=False)
+        settings = settings_file.load(Path(request["settings"]) if request["settings"] else None)
+        catalog = Repository(settings).catalog(all_wal=False)
     except AgentError as error:
         sys.exit(str(error.args[0]))
-    choice = choose(catalog, asked["timeline"], asked["lsn"], always=asked["always"])
-    if catalog.system_identifier not in ("", asked.get("system_identifier", catalog.system_identifier)):
+    choice = choose(catalog, request["timeline"], request["lsn"], always=request["always"])
+    if catalog.system_identifier not in ("", request.get("system_identifier", catalog.system_identifier)):
         choice = Choice(None, f"the backups are of another system, of PostgreSQL {catalog.major_version}")
     found = {"backup": choice.backup.label, "first_wal": choice.backup.first_wal} if choice.backup else {}
     json.dump(
-        {"because": choice.because, "stanza": known.stanza, "config": known.config, **found}, sys.stdout
+        {"because": choice.because, "stanza": settings.stanza, "config": settings.config, **found}, sys.stdout
     )
 
 

@@ -20,27 +20,27 @@ from primacy.node.backup.restore.plan import DelayedStandby, Plan, Refusal
 from primacy.node.backup.runner import BackupRunner, NotAllowed, Permission
 from primacy.node.backup.settings import Settings
 
-TELL_S, FIND_S = 5.0, 3600.0
+PROGRESS_EVERY_S, FIND_S = 5.0, 3600.0
 SHOWN = 10
 DATABASES = "SELECT datname FROM pg_database WHERE datallowconn"
 UNLOGGED = "SELECT oid::regclass FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r'"
 
 
 def plan(
-    known: Settings,
+    settings: Settings,
     system_identifier: str,
     target: targets.Target,
     standbys: Sequence[DelayedStandby],
     base_backup: str,
 ) -> tuple[Plan, dict[str, Any]]:
     """Return the plan, and the request for the agent. Raises AgentError."""
-    repository, told_at = Repository(known), time.monotonic()
-    catalog = repository.look(whole=True, named=target.kind == "backup")
+    repository, reported_at = Repository(settings), time.monotonic()
+    catalog = repository.catalog(all_wal=True, named=target.kind == "backup")
 
     def progress(text: str) -> None:
-        nonlocal told_at
-        if time.monotonic() - told_at > TELL_S:
-            told_at = time.monotonic()
+        nonlocal reported_at
+        if time.monotonic() - reported_at > PROGRESS_EVERY_S:
+            reported_at = time.monotonic()
             print(f"  {text}", file=sys.stderr)
 
     version, found = versions.plan(
@@ -52,8 +52,9 @@ def plan(
     if version.is_superseded or source.system_identifier not in ("", system_identifier):
         is_upgraded = source.system_identifier in repository.systems()[1:]
         whose = "before a major upgrade" if is_upgraded else "an earlier cluster of this name"
-        words = target.spelled(targets.VARIABLES)  # Ansible splits them again, after the shell
-        extra = '"' + re.sub(r'(["$`\\])', r"\\\1", words) + '"' if " " in words or "'" in words else words
+        extra = target.spelled(targets.VARIABLES)
+        if " " in extra or "'" in extra:  # Ansible splits it again, after the shell
+            extra = '"' + re.sub(r'(["$`\\])', r"\\\1", extra) + '"'
         raise RestoreRefused.about(
             f"restore with {target.spelled(targets.OPTIONS)}",
             value=f"it is data of PostgreSQL {source.major_version} from {whose}"
@@ -61,12 +62,12 @@ def plan(
             expected=f"data of the running version and system, {system_identifier}",
             hint="Nothing was changed. Restore it into a new cluster, whose inventory has postgresql_version:"
             f" {source.major_version}: ansible-playbook playbooks/restore.yml -i inventory/NEW"
-            f" -e restore_cluster={known.stanza} -e {extra}",
+            f" -e restore_cluster={settings.stanza} -e {extra}",
         )
-    order = {"stanza": known.stanza, "config": known.config, "highest_timeline": catalog.highest_timeline}
-    order |= found.fields()
+    order = found.fields() | {"stanza": settings.stanza, "config": settings.config}
+    order["highest_timeline"] = catalog.highest_timeline
     if "backup" in order:
-        refuse_missing_locations(order, known.user)
+        refuse_missing_locations(order, settings.user)
     return found, order
 
 
@@ -94,22 +95,22 @@ def refuse_foreign_files(data_dir: Path, user: str) -> None:
         )
 
 
-def warnings(known: Settings) -> list[str]:
+def warnings(settings: Settings) -> list[str]:
     """List what a restore of this server loses besides the commits after the target."""
-    databases = _names(known, "postgres", DATABASES)
-    unlogged = [f"{database}.{name}" for database in databases for name in _names(known, database, UNLOGGED)]
+    databases = _names(settings, "postgres", DATABASES)
+    unlogged = [f"{db}.{name}" for db in databases for name in _names(settings, db, UNLOGGED)]
     return _listed("unlogged tables are emptied, and no restore brings their rows back", unlogged) + _listed(
         "subscriptions lose the changes that they received after the target. Resynchronize them",
-        _names(known, "postgres", "SELECT subname FROM pg_subscription"),
+        _names(settings, "postgres", "SELECT subname FROM pg_subscription"),
     )
 
 
-def prepared_transactions(known: Settings) -> list[str]:
+def prepared_transactions(settings: Settings) -> list[str]:
     """Warn of prepared transactions that the restore reopened: their manager considers them finished."""
     return _listed(
         "prepared transactions are open again and hold their locks. End them with COMMIT PREPARED or ROLLBACK"
         " PREPARED",
-        _names(known, "postgres", "SELECT gid FROM pg_prepared_xacts"),
+        _names(settings, "postgres", "SELECT gid FROM pg_prepared_xacts"),
     )
 
 
@@ -118,16 +119,16 @@ def _listed(what: str, names: Sequence[str]) -> list[str]:
     return [f"{what}: {', '.join(names[:SHOWN])}{more}"] if names else []
 
 
-def _names(known: Settings, database: str, query: str) -> list[str]:
+def _names(settings: Settings, database: str, query: str) -> list[str]:
     """Run a query. Empty if PostgreSQL does not respond, as during a restore that is being replaced."""
-    done = known.sql(f"SELECT json_agg(name) FROM ({query}) AS found (name)", database)  # noqa: S608
+    done = settings.sql(f"SELECT json_agg(name) FROM ({query}) AS found (name)", database)  # noqa: S608
     return list(json.loads(done.out.strip() or "[]")) if done.ok else []
 
 
-def archive_until_now(known: Settings) -> None:
+def archive_until_now(settings: Settings) -> None:
     """Archive the current WAL segment, which may contain the target. Raises AgentError."""
     try:
-        BackupRunner(known, Permission(known.agent)).check()
+        BackupRunner(settings, Permission(settings.agent)).check()
     except NotAllowed as why:
         raise RestoreRefused.about(
             "in-place restore",

@@ -35,7 +35,7 @@ from primacy.node.backup.restore.plan import Refusal
 from primacy.node.backup.settings import Settings
 
 ATTEMPTS = 3
-STOP_S, TELL_S = 3600, 30.0
+STOP_S, PROGRESS_EVERY_S = 3600, 30.0
 DAMAGED = re.compile(r"\[0(26|29|55)\]")  # pgBackRest's errors: checksum, format, missing file
 SESSION = session_options.options(
     {
@@ -70,15 +70,16 @@ class NewCluster:
         self._bin, self._data = Path(request.bin_dir), Path(request.data_dir)
         self._work = self._data.with_name(f"{self._data.name}.restoring")
         self._log, self._result = self._work / "server.log", self._work / "result.json"
-        self._told_at = 0.0
+        self._reported_at = 0.0
 
     def run(self) -> dict[str, Any]:
         """Returns system_identifier, last_commit and what a restore test asks for. Raises AgentError."""
         request = self._request
-        asked = {"cluster": request.cluster, "repository": Path(request.config).read_text(), **request.target}
+        config = Path(request.config).read_text()
+        source = {"cluster": request.cluster, "repository": config, **request.target}
         done = self._earlier_result()
         has_started = bool(done) and (self._data / "standby.signal").exists()
-        if done.get("asked") == asked and (has_started or request.target.get("time") != "latest"):
+        if done.get("asked") == source and (has_started or request.target.get("time") != "latest"):
             return done
         if has_started:
             raise _refused(
@@ -89,12 +90,12 @@ class NewCluster:
         self._refuse_running_server()
         repository = Repository(Settings(request.cluster, 0, config=request.config, user=request.user))
         target = targets.parse(request.target, times.from_seconds(time.time()), targets.VARIABLES)
-        catalog = repository.look(whole=True, named=target.kind == "backup")
+        catalog = repository.catalog(all_wal=True, named=target.kind == "backup")
         executor = self._restore_files(repository, catalog, target)
         # A named backup may be of an earlier cluster or an expired version, which this archive does not have.
         is_known = self._control().system_identifier in {v.system_identifier for v in catalog.versions()}
         highest = max(version.highest_timeline for version in catalog.versions()) if is_known else 0
-        result = self._recover(executor, highest) | {"asked": asked}
+        result = self._recover(executor, highest) | {"asked": source}
         files.write_durably(self._result, json.dumps(result), owner=request.user)
         return result
 
@@ -108,7 +109,7 @@ class NewCluster:
     def _restore_files(self, repository: Repository, catalog: Catalog, target: targets.Target) -> Executor:
         """Restore the files. Falls back to an earlier backup if one is damaged or not fully replicated."""
         request, failure = self._request, None
-        reader = partial(repository.reader, progress=self._tell)
+        reader = partial(repository.reader, progress=self._progress)
         catalog, plan = versions.plan(catalog, target, reader, base_backup=request.base_backup)
         while True:
             if isinstance(plan, Refusal):
@@ -131,7 +132,7 @@ class NewCluster:
             self._result.unlink(missing_ok=True)
             executor = Executor(order, self._data, request.user, self._work)
             try:
-                executor.restore_files(lambda text: self._tell(f"restored {text}"), *request.options)
+                executor.restore_files(lambda text: self._progress(f"restored {text}"), *request.options)
                 return executor
             except PostgresFailed as error:
                 if not DAMAGED.search(error.args[0]) or order.repository:
@@ -154,8 +155,10 @@ class NewCluster:
             try:
                 needed = dict(self._control().required)
                 with self._server(executor, needed) as server:
-                    position = executor.await_recovery(self._ask, lambda: server.poll() is None, self._tell)
-                    executor.verify(self._ask, position)
+                    position = executor.await_recovery(
+                        self._query, lambda: server.poll() is None, self._progress
+                    )
+                    executor.verify(self._query, position)
                     return self._finish(position)
             except PostgresFailed as error:
                 reason = self._fatal()
@@ -165,13 +168,13 @@ class NewCluster:
                     raise RestoreFailed(f"{error.args[0]}. {reason}", hint=hint) from error
 
     def _finish(self, position: Position) -> dict[str, Any]:
-        if position.in_recovery and self._ask(f"SELECT pg_promote(true, {STOP_S})") != (True,):
+        if position.in_recovery and self._query(f"SELECT pg_promote(true, {STOP_S})") != (True,):
             raise PostgresFailed("the promotion did not finish", hint="Check the disk.")
         with self._connect("postgres") as connection:
             query = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2"
             databases = [row[0] for row in connection.execute(query)]
-        (name,) = self._ask("SELECT pg_walfile_name(pg_current_wal_insert_lsn())") or ("",)
-        (prepared,) = self._ask("SELECT coalesce(array_agg(gid), '{}') FROM pg_prepared_xacts") or ([],)
+        (name,) = self._query("SELECT pg_walfile_name(pg_current_wal_insert_lsn())") or ("",)
+        (prepared,) = self._query("SELECT coalesce(array_agg(gid), '{}') FROM pg_prepared_xacts") or ([],)
         # Archiving is off here. Without this file the archive would not know where the timeline began.
         ready = self._data / f"pg_wal/archive_status/{name[:8]}.history.ready"
         files.write_durably(ready, "", owner=self._request.user)
@@ -277,7 +280,7 @@ class NewCluster:
         except psycopg.Error as error:
             raise PostgresFailed(f"database {database!r}: {error}".strip(), hint="") from error
 
-    def _ask(self, statement: str) -> tuple[Any, ...] | None:
+    def _query(self, statement: str) -> tuple[Any, ...] | None:
         with self._connect("postgres") as connection:
             return connection.execute(statement).fetchone()
 
@@ -297,9 +300,9 @@ class NewCluster:
         )
         return found[-1] if found else ""
 
-    def _tell(self, text: str) -> None:
-        if time.monotonic() - self._told_at > TELL_S:
-            self._told_at = time.monotonic()
+    def _progress(self, text: str) -> None:
+        if time.monotonic() - self._reported_at > PROGRESS_EVERY_S:
+            self._reported_at = time.monotonic()
             print(text, flush=True)
 
 

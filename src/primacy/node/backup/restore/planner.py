@@ -79,8 +79,8 @@ class _Planner:
         if self._catalog.line is None or not (self._catalog.backups or (is_search and self._catalog.earlier)):
             raise _Refused("there is no backup yet", where="absent" if is_search else "early")
         if target.timeline and target.timeline not in self._catalog.lines:
-            known = ", ".join(map(str, sorted(self._catalog.lines)))
-            raise _Refused(f"the archive has no such timeline, only {known}", replace(target, timeline=0))
+            timelines = ", ".join(map(str, sorted(self._catalog.lines)))
+            raise _Refused(f"the archive has no such timeline, only {timelines}", replace(target, timeline=0))
         wal = self._wal(target.timeline)
         locate = {"time": self._time, "lsn": self._lsn, "latest": self._latest}.get(target.kind, self._marked)
         located = locate(wal, target)

@@ -106,7 +106,7 @@ def _find(
     for bucket in buckets:
         if bucket_region := region_of(bucket, region):
             repository = _repository(bucket, bucket_region, cluster)
-            catalog = repository.look(whole=True, named=target.kind == "backup")
+            catalog = repository.catalog(all_wal=True, named=target.kind == "backup")
             if catalog.all_backups() or catalog.named:
                 found.append((bucket, bucket_region, repository, catalog))
     if len(found) == 1:
