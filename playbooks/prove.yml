@@ -42,6 +42,7 @@
       ansible.builtin.assert:
         that: prove_cluster.members | map(attribute='name') | sort == groups['db'] | sort
         quiet: true
+        fail_msg: "MembersDiffer: the agents report {{ prove_cluster.members | map(attribute='name') | join(', ') }}. HINT: run site.yml."
       run_once: true
 
     - name: Group the nodes into primary and standbys

@@ -2,23 +2,24 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from pathlib import Path
 
 from rehearsal.cluster import ROOT
 
-CHANGED_VERSION = "0.1.999"
+CHANGED_VERSION = "0.999.0"
 
 
 def another_release(place: Path) -> Path:
     """This repository's agent under another version."""
     for package in ("src/failover_agent", "src/primacy"):
         shutil.copytree(ROOT / package, place / package)
-    for name in ("pyproject.toml", "README.md", "LICENSE", "requirements-node.lock"):
+    for name in ("pyproject.toml", "LICENSE", "requirements-node.lock"):
         shutil.copy(ROOT / name, place / name)
     project = place / "pyproject.toml"
     text = project.read_text()
-    changed = text.replace('version = "0.1.0"', f'version = "{CHANGED_VERSION}"', 1)
+    changed = re.sub(r'(?m)^version = ".+"$', f'version = "{CHANGED_VERSION}"', text)
     assert changed != text
     project.write_text(changed)
     return place

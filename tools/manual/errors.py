@@ -1,20 +1,20 @@
-"""docs/reference/errors.md, from the classes of `failover_agent.errors`."""
+"""docs/reference/errors.md, from the entries of `failoverctl explain`."""
 
 from __future__ import annotations
 
-import inspect
-
-from failover_agent.errors import every_error
 from manual.table import table
+from primacy.node.ctl.topics import all_topics
 
 PAGE = """\
 # Errors
 
-`failoverctl status` and `failoverctl doctor` report problems by these names. On a node,
-`failoverctl explain NAME` prints the same text.
+Playbooks, `primacy`, `failoverctl` and the nodes' journals report errors and warnings by these names.
+`primacy explain NAME` on the controller and `failoverctl explain NAME` on a node print the same text. A node
+has the text from when its release was built. `primacy migrate` also passes on PostgreSQL's own errors, under
+names such as `InsufficientPrivilege`.
 
-With `--json` each problem has the fields `error` (the name), `object`, `value` (what was found), `expected`,
-`remedy` (for this case) and `message`. The journal of `failover-agent` logs them as `event=trouble`.
+In the JSON of `failoverctl`, each problem has the fields `error` (the name), `object`, `value` (what was
+found), `expected`, `remedy` (for this case) and `message`. The agent's journal logs them as `event=trouble`.
 
 `failoverctl doctor` changes nothing: it checks IAM permissions with dry runs in EC2 and a DynamoDB write
 whose condition cannot hold. It needs no running agent and finishes within 30 s.
@@ -25,8 +25,6 @@ Playbooks such as `site.yml` run on the controller: `ansible-playbook playbooks/
 
 
 def page() -> str:
-    rows = (
-        (f"`{cls.__name__}`", inspect.getdoc(cls) or "", cls.remedy or "Nothing.")
-        for cls in sorted(every_error(), key=lambda cls: cls.__name__)
-    )
+    errors = sorted((topic for topic in all_topics() if topic.kind == "error"), key=lambda topic: topic.name)
+    rows = ((f"`{error.name}`", error.meaning, error.remedy or "Nothing.") for error in errors)
     return PAGE + table(("name", "meaning", "what to do"), rows)

@@ -22,10 +22,9 @@ from ec2_lab.image import recipe
 from ec2_lab.model import LabPaths
 from rehearsal.cluster import ROOT, Cluster, ClusterSpec
 
-# Everything that site.yml reads. README.md and LICENSE are in the wheel, so they affect the release name.
+# Everything that site.yml reads.
 INPUTS = (
     "LICENSE",
-    "README.md",
     "ansible.cfg",
     "inventory/lab",
     "inventory/lab-partner",

@@ -14,6 +14,7 @@ from primacy.cli.completion import completion
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import ctl, psql
 from primacy.cli.drill.command import drill
+from primacy.cli.explain import explain
 from primacy.cli.history import history
 from primacy.cli.iam_policy import iam_policy
 from primacy.cli.logs import logs
@@ -22,6 +23,7 @@ from primacy.cli.page.command import page
 from primacy.cli.prometheus import prometheus
 from primacy.cli.rotate import rotate
 from primacy.cli.token import token
+from primacy.cli.version import print_version
 
 
 def _use_vault_password(_context: click.Context, _option: click.Parameter, file: str | None) -> None:
@@ -50,7 +52,14 @@ def _use_vault_password(_context: click.Context, _option: click.Parameter, file:
     callback=_use_vault_password,
     help="The file or script with the inventory's vault password. Default: ANSIBLE_VAULT_PASSWORD_FILE.",
 )
-@click.version_option(package_name="primacy", message="%(version)s")
+@click.option(
+    "--version",
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=print_version,
+    help="Show the version and exit.",
+)
 @click.pass_context
 def main(context: click.Context, inventory: tuple[Path, ...], next_generation: bool) -> None:
     """Operate a cluster from the controller, over SSH with the inventory's settings and host keys."""
@@ -73,3 +82,4 @@ main.add_command(prometheus)
 main.add_command(rotate)
 main.add_command(migrate)
 main.add_command(iam_policy)
+main.add_command(explain)

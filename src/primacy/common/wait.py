@@ -39,5 +39,5 @@ def call_with_retry(
 
 
 def _now() -> float:
-    """Return a time that goes on while the host is suspended. A controller on macOS has no such clock."""
+    """Return a time that advances while the host is suspended. A controller on macOS has no such clock."""
     return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))

@@ -10,6 +10,7 @@ from click.testing import CliRunner
 from tests.support.one_agent import OneAgent
 
 from failover_agent.errors import LeaseMissing, NameNotKnown, StoreUnreachable
+from primacy.cli.main import main as primacy
 from primacy.node.ctl import main as ctl
 from primacy.node.ctl.topics import about, all_topics
 
@@ -31,6 +32,19 @@ def test_a_name_is_explained_without_agent_and_configuration() -> None:
 @pytest.mark.parametrize("typed", ["leasemissing", "LEASE-MISSING", "LeaseMising", "lease missing"])
 def test_case_hyphens_and_a_slip_are_forgiven(typed: str) -> None:
     assert {found["name"] for found in explained(*typed.split())} == {"LeaseMissing", "lease-missing"}
+
+
+def test_the_controller_explains_its_errors_without_a_cluster() -> None:
+    done = CliRunner().invoke(primacy, ["explain", "QuorumAtRisk", "--json"])
+
+    assert json.loads(done.stdout)["explained"] == explained("QuorumAtRisk")
+    assert CliRunner().invoke(primacy, ["explain", "xyzzy"]).exit_code == 1
+
+
+def test_an_error_of_postgresql_that_a_migration_passes_on_is_explained() -> None:
+    (found,) = explained("InsufficientPrivilege")
+
+    assert "42501" in found["meaning"]
 
 
 def test_a_setting_is_found_with_and_without_its_prefix() -> None:

@@ -19,15 +19,15 @@ from primacy.node.control_client import ControlClient
 from primacy.node.ctl.output import print_json, stdout_console
 from primacy.node.ctl.topics import Topic, about
 
-LOOK_FURTHER = (
+NO_AGENT_HINT = (
     "Run `systemctl status failover-agent`, then `failoverctl doctor`, which needs no agent."
     " `failoverctl explain NAME` also works without it."
 )
 
 
-def explain_name(name: str, as_json: bool) -> None:
+def explain_name(name: str, as_json: bool, program: str = "failoverctl") -> None:
     """Print the entries for `name`. Raises NameNotKnown."""
-    found = about(name)
+    found = about(name, program)
     if as_json:
         print_json({"explained": [asdict(topic) for topic in found]})
     else:
@@ -41,7 +41,7 @@ def explain_node(node: str, control: ControlClient, as_json: bool) -> None:
     except NoAgent as error:
         raise NoAgent(
             str(error.args[0]),
-            hint=LOOK_FURTHER,
+            hint=NO_AGENT_HINT,
             object=error.object,
             value=error.value,
             expected=error.expected,
@@ -49,7 +49,7 @@ def explain_node(node: str, control: ControlClient, as_json: bool) -> None:
     problems = cluster.get("problems", [])
     rule = str(cluster.get("rule", ""))
     names = dict.fromkeys([rule, *_alarms(cluster, node), *(p["error"] for p in problems)])
-    found = list(dict.fromkeys(topic for name in names if name for topic in _known(name)))
+    found = list(dict.fromkeys(topic for name in names if name for topic in _exact_topics(name)))
     if as_json:
         print_json({"rule": rule, "problems": problems, "explained": [asdict(topic) for topic in found]})
         return
@@ -86,7 +86,7 @@ def _alarms(cluster: Mapping[str, Any], node: str) -> list[str]:
     return [str(alarm) for m in cluster["members"] if m["name"] == node for alarm in m.get("alarms", ())]
 
 
-def _known(name: str) -> list[Topic]:
+def _exact_topics(name: str) -> list[Topic]:
     """Return the topics with exactly this name; none if it comes from an agent of another release."""
     try:
         return [topic for topic in about(name) if topic.name == name]

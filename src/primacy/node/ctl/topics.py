@@ -1,12 +1,14 @@
-"""The entries of `failoverctl explain`, built from the installed package: no docs or agent is needed."""
+"""The entries of `failoverctl explain` and `primacy explain`, built from the installed package alone."""
 
 from __future__ import annotations
 
 import inspect
 import json
+import tomllib
 from collections.abc import Iterator
 from dataclasses import dataclass
 from difflib import get_close_matches
+from functools import cache
 from importlib.resources import files
 
 from failover_agent.core.monitoring.alarms import ALARMS
@@ -14,6 +16,7 @@ from failover_agent.core.monitoring.member_states import MEMBER_STATES
 from failover_agent.core.rules import RULES
 from failover_agent.errors import NameNotKnown, every_error
 
+ONE_TYPO = 0.92  # difflib ratio that allows one wrong letter in a long name
 ALIKE = 0.75  # difflib ratio that allows two wrong letters in a short name
 PREFIXES = ("failover_agent_", "primacy_", "postgresql_")  # optional when looking up a setting
 
@@ -29,6 +32,7 @@ class Topic:
 def all_topics() -> Iterator[Topic]:
     for cls in every_error():
         yield Topic(cls.__name__, "error", _paragraphs(inspect.getdoc(cls) or ""), cls.remedy)
+    yield from error_catalog().values()
     for rule in RULES:
         yield Topic(rule.name, "rule of the agent", f"The agent reports: {rule.because}.", rule.do)
     for name, meaning in MEMBER_STATES.items():
@@ -37,8 +41,18 @@ def all_topics() -> Iterator[Topic]:
         yield Topic(name, "alarm", f"{alarm.meaning}\n\nWhat the agent does: {alarm.agent}", alarm.do)
     for setting in settings():
         default = f"Default: {setting['default']}." if setting["default"] else "It has no default."
-        told = f"{setting['meaning']}\n\n{default} {setting['change']}"
-        yield Topic(setting["name"], "setting in the inventory", told)
+        meaning = f"{setting['meaning']}\n\n{default} {setting['change']}"
+        yield Topic(setting["name"], "setting in the inventory", meaning)
+
+
+def error_catalog() -> dict[str, Topic]:
+    """Load the errors that are not the agent's classes: `Name = [meaning, remedy]` in errors/*.toml."""
+    return {
+        name: Topic(name, "error", meaning, remedy)
+        for file in files("primacy.node.ctl").joinpath("errors").iterdir()
+        if file.name.endswith(".toml")
+        for name, (meaning, remedy) in tomllib.loads(file.read_text("utf-8")).items()
+    }
 
 
 def settings() -> list[dict[str, str]]:
@@ -47,29 +61,46 @@ def settings() -> list[dict[str, str]]:
     return found
 
 
-def about(name: str) -> list[Topic]:
+def about(name: str, program: str = "failoverctl") -> list[Topic]:
     """Return the topics with this name, ignoring case and hyphens, or else those of the one close match.
 
     Raises NameNotKnown, with suggestions if several names are close.
     """
-    known: dict[str, list[Topic]] = {}
-    for topic in all_topics():
-        for spelling in {_plain(topic.name), _plain(_without_prefix(topic))}:
-            known.setdefault(spelling, []).append(topic)
-    if found := known.get(_plain(name)):
+    index = _by_spelling()
+    if found := index.get(_plain(name)) or _postgresql_error(name):
         return found
-    near = get_close_matches(_plain(name), known, n=5, cutoff=ALIKE)
-    names = list(dict.fromkeys(topic.name for spelling in near for topic in known[spelling]))
+    near = get_close_matches(_plain(name), index, n=5, cutoff=ONE_TYPO)
+    near = near or get_close_matches(_plain(name), index, n=5, cutoff=ALIKE)
+    names = list(dict.fromkeys(topic.name for spelling in near for topic in index[spelling]))
     if len(near) == 1:
-        return known[near[0]]
+        return index[near[0]]
     raise NameNotKnown.about(
         name,
         value="no error, rule, state, alarm or setting has this name",
         expected=f"one of {', '.join(names)}" if names else "a name that `failoverctl status` shows",
-        hint=f"Did you mean {' or '.join(f'`failoverctl explain {n}`' for n in names)}?"
+        hint=f"Did you mean {' or '.join(f'`{program} explain {n}`' for n in names)}?"
         if names
-        else "`failoverctl explain` without a name explains this node's current state.",
+        else "`failoverctl explain` without a name explains a node's current state.",
     )
+
+
+@cache
+def _by_spelling() -> dict[str, list[Topic]]:
+    index: dict[str, list[Topic]] = {}
+    for topic in all_topics():
+        for spelling in {_plain(topic.name), _plain(_without_prefix(topic))}:
+            index.setdefault(spelling, []).append(topic)
+    return index
+
+
+def _postgresql_error(name: str) -> list[Topic]:
+    """Describe one of PostgreSQL's own errors, which a migration passes on under psycopg's name for it."""
+    from psycopg import errors
+
+    if not (sqlstate := getattr(getattr(errors, name, None), "sqlstate", None)):
+        return []
+    remedy = "The message has PostgreSQL's own text, and the server's log may have details."
+    return [Topic(name, "error", f"PostgreSQL failed a statement with SQLSTATE {sqlstate}.", remedy)]
 
 
 def _plain(name: str) -> str:

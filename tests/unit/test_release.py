@@ -1,0 +1,101 @@
+"""A release changes when what nodes run changes, and only then: a new one restarts every agent."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import tomllib
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from primacy.cli.main import main
+from primacy.controller.build_wheel import project_file, release_of, sources
+
+ROOT = Path(__file__).parents[2]
+FILES = sources(ROOT)
+RELEASE = release_of(ROOT, FILES)
+
+
+@pytest.fixture(scope="module")
+def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    copy = tmp_path_factory.mktemp("checkout")
+    for package in ("src/failover_agent", "src/primacy"):
+        shutil.copytree(ROOT / package, copy / package, ignore=shutil.ignore_patterns("__pycache__"))
+    for name in ("pyproject.toml", "README.md", "requirements-node.lock"):
+        shutil.copy(ROOT / name, copy)
+    return copy
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new", "changes"),
+    [
+        ("README.md", "\n", "\n\n", False),
+        ("pyproject.toml", "line-length = 110", "line-length = 100", False),
+        ("pyproject.toml", '"fabric>=', '"fabric~=', False),
+        ("pyproject.toml", "\nec2-lab =", "\nlab =", False),
+        ("src/primacy/cli/main.py", "\n", "\n\n", False),
+        ("src/primacy/hosts/reload_corosync.py", "\n", "\n\n", False),
+        ("src/primacy/node/ctl/settings.json", "\n", "\n\n", False),
+        ("src/primacy/node/ctl/errors/aws.toml", "\n", "\n\n", False),
+        ("pyproject.toml", '"click>=', '"click~=', True),
+        ("pyproject.toml", "\nfailoverctl =", "\nctl =", True),
+        ("pyproject.toml", '\nversion = "', '\nversion = "1', True),
+        ("requirements-node.lock", "==", "==1", True),
+        ("src/failover_agent/daemon.py", "\n", "\n\n", True),
+        ("src/failover_agent/adapters/aws/data/endpoints.json", "{", "{ ", True),
+        ("src/primacy/hosts/healthy.py", "\n", "\n\n", True),
+    ],
+)
+def test_only_what_nodes_run_changes_the_release(
+    checkout: Path, name: str, old: str, new: str, changes: bool
+) -> None:
+    original = (checkout / name).read_text()
+    assert old in original
+    (checkout / name).write_text(original.replace(old, new, 1))
+    try:
+        assert (release_of(checkout, FILES) != RELEASE) == changes
+    finally:
+        (checkout / name).write_text(original)
+
+
+@pytest.mark.parametrize(
+    "reference",
+    [
+        "from primacy.hosts.tool import first",
+        "from ..hosts.tool.first import main",
+        "import primacy.hosts.tool.first",
+        "runpy.run_module('primacy.hosts.tool.first')",
+    ],
+)
+def test_the_wheel_has_the_host_modules_that_node_programs_need(tmp_path: Path, reference: str) -> None:
+    needed = {
+        "node/program.py": reference,
+        "hosts/__init__.py": "",
+        "hosts/tool/__init__.py": "",
+        "hosts/tool/first.py": "from ..second import main",
+        "hosts/second.py": "",
+    }
+    for name, text in {**needed, "hosts/tool/unused.py": ""}.items():
+        (tmp_path / "src/primacy" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "src/primacy" / name).write_text(text)
+
+    assert set(sources(tmp_path)) == {Path("src/primacy", name) for name in needed}
+
+
+def test_the_wheel_installs_only_commands_whose_code_it_has() -> None:
+    scripts = tomllib.loads(project_file(ROOT))["project"]["scripts"]
+
+    modules = {Path("src", target.partition(":")[0].replace(".", "/") + ".py") for target in scripts.values()}
+
+    assert {"failover-agent", "failoverctl"} <= set(scripts)
+    assert modules <= set(FILES)
+
+
+def test_version_shows_the_version_of_the_collection_and_the_release_for_nodes() -> None:
+    (version,) = re.findall(r"^version: (\S+)", (ROOT / "galaxy.yml").read_text(), re.MULTILINE)
+
+    output = CliRunner().invoke(main, ["--version"]).output
+
+    assert output == f"{version} (node release {version}+{RELEASE})\n"
