@@ -16,7 +16,7 @@
 - name: Create a NAT gateway for each address that has none
   amazon.aws.ec2_vpc_nat_gateway:
     subnet_id: "{{ provision_subnet_ids['public-' ~ item] }}"
-    allocation_id: "{{ provision_allocations[item] }}"
+    allocation_id: "{{ provision_allocations[provision_cluster ~ '-nat-' ~ item] }}"
     tags: "{{ provision_tags | combine({'Name': provision_cluster ~ '-nat-' ~ item}) }}"
     purge_tags: false
     wait: true

@@ -25,10 +25,8 @@ primacy_node_hosts: "{{ groups['db'] | default([]) | difference(primacy_replica_
 # the playbooks that build it see it as `db`, and the current one as `db_previous` (plugins/inventory/generation.py).
 primacy_generations_dir: "{{ primacy_secrets_dir }}/generations"
 primacy_generation: >-
-  {{ hostvars[primacy_node_hosts[0]].ec2_tags['primacy:generation'] | default(1) | int if primacy_node_hosts
-  else generation_number | int if primacy_builds_next_generation
-  else lookup('ansible.builtin.file', primacy_generations_dir ~ '/current') | int
-  if (primacy_generations_dir ~ '/current') is file and (primacy_secrets_dir ~ '/system-identifier') is file else 1 }}
+  {{ primacy_node_hosts
+  | primacy.primacy.generation(hostvars, generation_number if primacy_builds_next_generation else none, primacy_secrets_dir) }}
 primacy_builds_next_generation: "{{ 'db_previous' in groups }}"
 primacy_other_hosts: "{{ (groups['db_next'] | default([]) + groups['db_previous'] | default([])) | sort }}"
 primacy_other_generation: >-
@@ -93,13 +91,9 @@ primacy_writer_dns_file: "{{ primacy_secrets_dir }}/writer-dns.json"
 primacy_writer_record: >-
   {{ {'zone_id': (lookup('ansible.builtin.file', primacy_writer_dns_file) | from_json).zone_id, 'name': primacy_writer_name}
   if primacy_writer_name and primacy_writer_dns_file is file else {} }}
-# With backups, pgBackRest archives WAL. Without --foreground, `timeout` would start its own process group and outlive the permission that
-# the agent grants first (roles/postgresql).
+# With backups, pgBackRest archives WAL.
 primacy_backup_commands: >-
-  {{ {'archive': 'timeout --foreground -k 5 300 pgbackrest --stanza=' ~ primacy_stanza ~ ' archive-push "%p"',
-  'restore': 'timeout --foreground -k 5 120 pgbackrest --stanza=' ~ primacy_stanza ~ ' archive-get %f "%p"'
-  ~ (' || timeout --foreground -k 5 120 pgbackrest --config=/etc/pgbackrest-partner.conf --stanza=' ~ primacy_partner_backup.stanza
-  ~ ' archive-get %f "%p"' if primacy_partner_backup | default({}) else '')}
+  {{ primacy_stanza | primacy.primacy.backup_commands(primacy_partner_backup | default({}))
   if primacy_backup | default(false) | bool else {} }}
 # The host name in the Kerberos principal, as a list of one or none. Clients verify it in the nodes' certificates.
 primacy_kerberos_names: "{{ postgresql_kerberos_principal | default('', true) | regex_findall('/(.+)@') }}"
@@ -131,14 +125,9 @@ primacy_route_table_ids: "{{ hostvars['localhost'].provision_route_table_ids }}"
 primacy_fence_acl_id: "{{ hostvars['localhost'].provision_fence_acl_id | default('') }}"
 # Issued only until the controller has recorded the cluster. After that, a missing lease raises an alarm and never leads to a new database
 # (L6).
-# During an adoption only the adopting host gets a token, which names the data's system identifier and does not permit initdb.
 primacy_bootstrap_token: >-
-  {{ '' if primacy_identifier_file is file or primacy_pair
-  else lookup('ansible.builtin.file', primacy_secrets_dir ~ '/bootstrap-token')
-  if primacy_generation > 1 or not postgresql_adopt_host | default('')
-  else '' if inventory_hostname != postgresql_adopt_host
-  else 'adopt ' ~ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/adopting', errors='ignore')
-  ~ ' ' ~ lookup('ansible.builtin.file', primacy_secrets_dir ~ '/bootstrap-token') }}
+  {{ inventory_hostname | primacy.primacy.bootstrap_token(primacy_secrets_dir, generation=primacy_generation,
+  has_data=primacy_identifier_file is file or primacy_pair is truthy, adopt_host=postgresql_adopt_host | default('')) }}
 primacy_has_aws_s3: >-
   {{ (primacy_s3_import_buckets + primacy_s3_export_buckets) | length > 0
   or postgresql_extensions | default([], true) | map(attribute='name') | intersect(['aws_s3', 'aws_commons']) | length > 0 }}

@@ -1,14 +1,8 @@
 ---
 # The groups as src/primacy/controller/network/groups.py takes them.
 provision_security_groups: >-
-  {%- set wanted = [] -%}
-  {%- for group in provision_all_groups | rejectattr('name', 'in', provision_needless_groups) -%}
-  {%- set ports = [9100, 9187, primacy_monitor_port | int] if group.name == 'db' else [9100] -%}
-  {%- set scrapes = [{'proto': 'tcp', 'ports': ports, 'from': provision_scrapers}] if provision_scrapers else [] -%}
-  {%- set partner = provision_partner_rules if group.name == 'db' else [] -%}
-  {{- wanted.append(group if group.name == 'api' else group | combine({'rules': group.rules + scrapes + partner})) -}}
-  {%- endfor -%}
-  {{ wanted }}
+  {{ provision_all_groups | rejectattr('name', 'in', provision_needless_groups)
+  | primacy.primacy.security_groups(provision_scrapers, primacy_monitor_port | int, provision_partner_rules) }}
 # By address, because a rule cannot name a security group of another region.
 provision_partner_rules: >-
   {{ [{'proto': 'tcp', 'ports': [failover_agent_replication_port | default(5433) | int, provision_peer_port],

@@ -1,0 +1,43 @@
+"""Filters that derive a cluster's layout and the roles' settings from the inventory."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from ansible.template import accept_args_markers
+from ansible_collections.primacy.primacy.src.primacy.inventory import derived, layout
+from jinja2 import pass_context
+
+
+def _with_reader(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Pass Ansible's file lookup, which decrypts vaults. An undefined argument fails only if it is used."""
+
+    def call(context: Any, *args: Any, **kwargs: Any) -> Any:
+        return function(*args, **kwargs, read=partial(context["lookup"], "ansible.builtin.file"))
+
+    return pass_context(accept_args_markers(call))
+
+
+class FilterModule:
+    """Ansible's entry point for these filters."""
+
+    def filters(self) -> dict[str, Callable[..., Any]]:
+        return {
+            "generation": _with_reader(derived.generation),
+            "bootstrap_token": _with_reader(derived.bootstrap_token),
+            "backup_commands": derived.backup_commands,
+            "rotation_settings": derived.rotation_settings,
+            "partner_next_step": derived.partner_next_step,
+            "node_zones": layout.node_zones,
+            "machines": layout.machines,
+            "subnets": layout.subnets,
+            "security_groups": layout.security_groups,
+            "route_targets": layout.route_targets,
+            "route_tables": layout.route_tables,
+            "tables_with_egress": layout.tables_with_egress,
+            "missing_routes": layout.missing_routes,
+            "ids_by_name": layout.ids_by_name,
+            "without_data_volume": layout.without_data_volume,
+        }

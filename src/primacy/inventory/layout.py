@@ -1,0 +1,128 @@
+"""Plans a cluster's instances, subnets, security groups and routes, for the role provision.
+
+Instances, route tables and addresses have the form that amazon.aws returns.
+"""
+
+from __future__ import annotations
+
+import re
+from itertools import cycle
+from typing import Any
+
+Item = dict[str, Any]
+Names = list[str]
+UP = ("pending", "running")
+
+
+def node_zones(names: Names, azs: Names, existing: Item, other_generation: Names) -> Names:
+    """Return each node's zone: its present one, its predecessor's, or the one with the fewest nodes."""
+    inherited = [existing[name] for name in other_generation if name in existing]
+    zones = {**dict(zip(names, inherited, strict=False)), **existing}
+    taken = [zones[name] for name in zones if name not in other_generation and not re.match(r"read\d", name)]
+    for name in names:
+        if name not in zones:
+            zones[name] = min(azs, key=taken.count)
+            taken.append(zones[name])
+    return [zones[name] for name in names]
+
+
+def machines(nodes: Item, replicas: Names, existing: Item, nat: Names, **azs_by_role: Names) -> list[Item]:
+    """Return every instance. New replicas take turns among the nodes' zones, which have egress."""
+    turns = zip(replicas, cycle(dict.fromkeys(nodes.values())), strict=False)
+    planned = [(f"nat-{az[-1]}", "nat", az) for az in nat]
+    planned += [(name, "db", existing.get(name, az)) for name, az in (*nodes.items(), *turns)]
+    planned += [(f"{role}1", role, az) for role, azs in azs_by_role.items() for az in azs]
+    return [{"name": name, "role": role, "az": az} for name, role, az in planned]
+
+
+def subnets(azs: Names, public_azs: Names, ids: Item, cidrs: Item) -> list[Item]:
+    """Return the subnets. `ids` and `cidrs` hold a `private` and a `public` list in the order of `azs`."""
+    return [
+        {"name": f"{kind}-{az}", "az": az, "public": kind == "public"}
+        | {
+            "id": dict(enumerate(ids[kind])).get(index, ""),
+            "cidr": dict(enumerate(cidrs[kind])).get(index, ""),
+        }
+        for index, az in enumerate(azs)
+        for kind in (("private", "public") if az in public_azs else ("private",))
+    ]
+
+
+def security_groups(
+    groups: list[Item], scrapers: Names, monitor_port: int, partner: list[Item]
+) -> list[Item]:
+    """Add the rules for Prometheus to every group of hosts, and those for the partner to the nodes'."""
+
+    def added(name: str) -> list[Item]:
+        ports = [9100, 9187, monitor_port] if name == "db" else [9100]
+        scrapes = [{"proto": "tcp", "ports": ports, "from": scrapers}] if scrapers and name != "api" else []
+        return [*scrapes, *partner] if name == "db" else scrapes
+
+    return [{**group, "rules": [*group["rules"], *added(group["name"])]} for group in groups]
+
+
+def route_targets(azs: Names, gateways: Item, nat_azs: Names, nats: list[Item]) -> Item:
+    """Return the default route's target by zone: its NAT gateway or running NAT instance, or another's."""
+    if gateways:
+        return {az: {"gateway_id": gateways.get(az, next(iter(gateways.values())))} for az in azs}
+    up = sorted(nat["tags"]["Name"] for nat in nats if nat["state"]["name"] in UP)
+    interfaces = {nat["tags"]["Name"]: one for nat in nats for one in nat["network_interfaces"][:1]}
+    targets = {}
+    for az, neighbour in zip(azs, cycle(nat_azs), strict=False):
+        own = f"nat-{(az if az in nat_azs else neighbour)[-1]}"
+        interface = interfaces.get(own if own in up or not up else up[0], {})
+        targets[az] = {"network_interface_id": interface.get("network_interface_id", "")}
+    return targets
+
+
+def route_tables(subnets: list[Item], targets: Item, internet_gateway: Item) -> list[Item]:
+    """Return a table for each private subnet, and one for all public subnets."""
+    tables = [
+        {
+            "name": one["name"],
+            "kind": "private",
+            "subnets": [one["name"]],
+            "target": targets.get(one["az"], {}),
+        }
+        for one in subnets
+        if not one["public"]
+    ]
+    if public := [one["name"] for one in subnets if one["public"]]:
+        target = {"gateway_id": internet_gateway["gateway_id"]}
+        tables.append({"name": "public", "kind": "public", "subnets": public, "target": target})
+    return tables
+
+
+def tables_with_egress(tables: list[Item], instances: list[Item], replaced: Names) -> Names:
+    """Return the IDs of the tables with an active default route, unless its instance is down or replaced."""
+    dead = [*replaced, *(one["instance_id"] for one in instances if one["state"]["name"] not in UP)]
+    return [
+        table["id"]
+        for table in tables
+        for route in table["routes"]
+        if route.get("destination_cidr_block") == "0.0.0.0/0"
+        and route["state"] == "active"
+        and route.get("instance_id") not in dead
+    ]
+
+
+def missing_routes(subnets: list[Item], table_ids: Item, targets: Item, with_egress: Names) -> Item:
+    """Return a target for each table of these private subnets that has no working default route."""
+    zones = {table_ids.get(one["id"]) or table_ids["main"]: one["az"] for one in subnets}
+    return {table: targets[az] for table, az in zones.items() if az in targets and table not in with_egress}
+
+
+def ids_by_name(resources: list[Item], key: str, cluster: str) -> Item:
+    """Map the Name tag of each of the cluster's resources to its `key`."""
+    ours = (one for one in resources if one.get("tags", {}).get("primacy:cluster") == str(cluster))
+    return {one["tags"].get("Name", ""): one[key] for one in ours}
+
+
+def without_data_volume(instances: list[Item], node_roles: Names) -> Names:
+    """Return the names of the nodes that list no volume on /dev/sdf."""
+    return [
+        one["tags"]["Name"]
+        for one in instances
+        if one["tags"]["primacy:role"] in node_roles
+        and all(volume["device_name"] != "/dev/sdf" for volume in one["block_device_mappings"])
+    ]
