@@ -48,7 +48,7 @@ from ec2_lab.api import (
 )
 from ec2_lab.api.answers import Answer, Refused, code_in, refusal
 from ec2_lab.api.calls import Call
-from ec2_lab.api.faults import ApiFaults
+from ec2_lab.api.faults import INSTANT_KEYS, ApiFaults
 from ec2_lab.api.history import History
 from ec2_lab.api.iam import Authorizer
 from ec2_lab.api.keys import NewKeys
@@ -230,7 +230,8 @@ class ApiFrontend:
                 return simulator.simulate(call, self.iam.organization), []
             if call.service == "iam":
                 roles.check(call)
-            self.new_keys.check(call)
+            if not self.faults.value(INSTANT_KEYS):
+                self.new_keys.check(call)
             own = web_identity.answer(call) or self.quotas.answer(call) or secrets.answer(call)
             answer = own or self._ask_moto(environ)
             self.new_keys.note(call, answer)

@@ -33,13 +33,14 @@ from ec2_lab.api.calls import Call
 from ec2_lab.api.throttle import Bucket
 from ec2_lab.errors import LabError
 
-SLOW, THROTTLE, STALE, LATE_ROUTES, LOST_ANSWERS, SLOW_STOPS = KINDS = (
+SLOW, THROTTLE, STALE, LATE_ROUTES, LOST_ANSWERS, SLOW_STOPS, INSTANT_KEYS = KINDS = (
     "slow",
     "throttle",
     "stale",
     "late-routes",
     "lost-answers",
     "slow-stops",
+    "instant-keys",  # no fault: it lifts the delay of keys.NewKeys
 )
 EMPTY_BUCKET = "empty-bucket:"  # followed by an action's name
 ROUTE_CHANGES = ("CreateRoute", "ReplaceRoute")

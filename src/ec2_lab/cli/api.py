@@ -48,6 +48,14 @@ def lost_answers(paths: LabPaths, state: str) -> None:
     _order(paths, fault="lost-answers", value=float(state == "on"))
 
 
+@api.command(name="instant-keys")
+@click.argument("state", type=click.Choice(["on", "off"]))
+@click.pass_obj
+def instant_keys(paths: LabPaths, state: str) -> None:
+    """Make new KMS keys usable at once, as the playbooks of earlier releases expect."""
+    _order(paths, fault="instant-keys", value=float(state == "on"))
+
+
 @api.command(name="empty-bucket")
 @click.argument("action")
 @click.argument("state", type=click.Choice(["on", "off"]))

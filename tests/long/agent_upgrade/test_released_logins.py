@@ -29,10 +29,12 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
 def build_with(released: Checkout) -> None:
     released.run("setup")
+    released.lab.fault("api", "instant-keys", "on")
     environment = without_speedups(os.environ | released.lab.environment())
     site = (released.place / ".venv/bin/ansible-playbook", "playbooks/site.yml", "-i", "inventory/lab")
     command = (*site, *SPEC.extra_vars())
     subprocess.run(command, cwd=released.place, env=environment, stdin=subprocess.DEVNULL, check=True)
+    released.lab.fault("api", "instant-keys", "off")
 
 
 def test_a_released_cluster_moves_to_all_of_it_without_a_failover(tmp_path_factory) -> None:

@@ -69,7 +69,9 @@ class Release:
         with frozen.reserved(spec, self.place) as name:
             if not frozen.is_usable(name):
                 with fresh_lab(LAB) as lab:
+                    lab.fault("api", "instant-keys", "on")
                     self.play(lab, "site.yml")
+                    lab.fault("api", "instant-keys", "off")
                     frozen.freeze(Cluster(lab), spec, name, self.place)
         return name
 
