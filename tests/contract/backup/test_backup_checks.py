@@ -14,6 +14,7 @@ from click.testing import CliRunner
 
 from failover_agent.adapters.http.handlers import App
 from failover_agent.adapters.http.server import HttpServers
+from primacy.common.errors import Failure
 from primacy.node.backup import __main__ as program
 from primacy.node.backup import restore_test, settings
 from primacy.node.backup.markers import RestoreMarkers
@@ -117,7 +118,7 @@ def test_a_missing_repository_file_is_found_and_reported(
 
     lost = next((server.place / "repo/backup").rglob("PG_VERSION*"))
     aside = lost.rename(server.place / "aside")
-    with pytest.raises(SystemExit):
+    with pytest.raises(Failure, match="^BackupFailed: "):
         program.verify(backups)
     aside.rename(lost)
 
