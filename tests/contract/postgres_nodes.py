@@ -25,7 +25,7 @@ from failover_agent.core.model import Server
 from failover_agent.core.replication import lsn
 from failover_agent.errors import PostgresFailed
 from primacy.common.wait import poll
-from primacy.node.ctl.doctor.host import look_again
+from primacy.node.ctl.doctor.host import observe_with_retries
 from tests.support.certificates import Authority
 
 from .namespaces import entered, node_with_neighbours
@@ -242,7 +242,7 @@ def two_nodes(place: Path) -> Iterator[tuple[Node, Node]]:
 
 def look(node: Node) -> Server:
     """What it is now: one look that met silence says more of the machine than of PostgreSQL."""
-    seen = look_again(lambda: node.postgres.observe(fresh=True))
+    seen = observe_with_retries(lambda: node.postgres.observe(fresh=True))
     assert isinstance(seen, Server), seen
     return seen
 

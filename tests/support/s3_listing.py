@@ -123,7 +123,7 @@ def _benchmark(place: Path) -> None:
         (place / "backup.json").write_text(json.dumps(settings))
         program = (
             "import pathlib, sys; from primacy.node.backup import settings;"
-            "from primacy.node.ctl import ctl;"
+            "from primacy.node.ctl import main as ctl;"
             "settings.PATH = pathlib.Path(sys.argv[1]); ctl.main(['backup', 'status'])"
         )
         began, keys = time.monotonic(), {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test"}

@@ -59,6 +59,8 @@ def _of_the_monitor() -> Iterator[core.Metric]:
                 case ast.Call(ast.Name(kind), [ast.Constant(str(name)), ast.Constant(str(meaning)), *_]):
                     if kind.endswith("MetricFamily"):
                         yield getattr(core, kind)(name, meaning)
+                    elif kind == "gauge":
+                        yield core.GaugeMetricFamily(name, meaning)
 
 
 def _table(exposition: str) -> str:

@@ -18,10 +18,10 @@ _KIND = 0x3FFF  # without the flags "nested" and "network byte order"
 
 def kernel(protocol: int, timeout_s: float | None, groups: int = 0) -> socket.socket:
     """Open a netlink socket for `protocol`, subscribed to `groups`. Raises OSError."""
-    made = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, protocol)
-    made.bind((0, groups))
-    made.settimeout(timeout_s)
-    return made
+    opened = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, protocol)
+    opened.bind((0, groups))
+    opened.settimeout(timeout_s)
+    return opened
 
 
 def message(kind: int, flags: int, body: bytes, sequence: int = 0) -> bytes:

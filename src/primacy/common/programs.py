@@ -8,7 +8,7 @@ import pwd
 import signal
 import subprocess
 import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -98,15 +98,18 @@ def _run_with_lines(
     return Finished(status, "", "".join(last))
 
 
-def lines(argv: Sequence[str], *, timeout_s: float) -> Iterator[str]:
-    """Yield a program's standard output line by line, whatever its exit status. Raises TookTooLong."""
+def lines(argv: Sequence[str], *, timeout_s: float, check: bool = False) -> Generator[str]:
+    """Yield a program's output line by line. Raises TookTooLong, and with `check` ChildProcessError."""
     process = _start(argv, None, None, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
     late = threading.Timer(timeout_s, _kill_group, args=(process,))
     late.start()
     try:
         yield from process.stdout or ()
-        if not late.is_alive():
+        status = process.wait() if check else 0
+        if not late.is_alive() or status == -signal.SIGKILL:
             raise TookTooLong(f"{Path(argv[0]).name} took longer than {timeout_s:g} s")
+        if status:
+            raise ChildProcessError(f"`{' '.join(argv)}` exited with {status}")
     finally:
         late.cancel()
         _kill_group(process)

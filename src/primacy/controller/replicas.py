@@ -2,7 +2,7 @@
 
 Usage: replicas.py hold REGION TABLE CLUSTER NAME=INSTANCE…, which prints {"skipped": {name: why}}, or
 replicas.py release REGION TABLE CLUSTER [CONFIGURED_NAME…].
-The item is that of primacy.node.monitor.replicas.note.
+The item is that of primacy.node.monitor.replicas.item.
 """
 
 from __future__ import annotations

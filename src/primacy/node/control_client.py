@@ -49,35 +49,47 @@ class UnixConnection(HTTPConnection):
         self.sock.connect(str(self._path))
 
 
+def read_socket(
+    socket: Path, path: str, timeout_s: float, body: Mapping[str, Any] | None = None
+) -> tuple[int, bytes]:
+    """Return the status and body of a GET, or with `body` of a POST. Raises OSError or HTTPException."""
+    method, text = ("GET", None) if body is None else ("POST", json.dumps(body))
+    with closing(UnixConnection(socket, timeout_s)) as connection:
+        with suppress(BrokenPipeError):  # the server may respond before it has read the entire request
+            connection.request(method, path, text, {"Content-Type": "application/json"})
+        response = connection.getresponse()
+        return response.status, response.read()
+
+
 class ControlClient:
     def __init__(self, socket: Path) -> None:
         self._socket = socket
 
     def cluster(self, timeout_s: float = QUICK_S) -> dict[str, Any]:
         """Return the cluster's status. Raises AgentError."""
-        status, answer = self._ask("GET", "/cluster", None, timeout_s)
+        status, answer = self._request("/cluster", timeout_s)
         if status >= HTTPStatus.BAD_REQUEST:
             raise _refused(status, answer, "status of the cluster")
         return answer
 
-    def order(self, kind: str, **words: object) -> dict[str, Any]:
+    def order(self, kind: str, **arguments: object) -> dict[str, Any]:
         """Run a command, on this node or on the responsible one, and return the result. Raises AgentError."""
-        order = OperatorRequest(kind, words)
-        status, answer = self._ask("POST", PATH, order.plain(), ORDER_S)
+        order = OperatorRequest(kind, arguments)
+        status, answer = self._request(PATH, ORDER_S, order.plain())
         if status == HTTPStatus.NOT_FOUND and (own := order.path_of_its_own()):  # an agent of a42a8e5
-            status, answer = self._ask("POST", own, words, ORDER_S)
+            status, answer = self._request(own, ORDER_S, arguments)
         if not answer.get("ok"):
             raise _refused(status, answer, kind)
         return answer
 
-    def _ask(
-        self, method: str, path: str, body: Mapping[str, Any] | None, timeout_s: float
+    def _request(
+        self, path: str, timeout_s: float, body: Mapping[str, Any] | None = None
     ) -> tuple[int, dict[str, Any]]:
         try:
-            status, text = self._request(method, path, body, timeout_s)
-            if status == HTTPStatus.REQUEST_TIMEOUT and method == "GET":
+            status, text = read_socket(self._socket, path, timeout_s, body)
+            if status == HTTPStatus.REQUEST_TIMEOUT and body is None:
                 # The agent timed out waiting for the request, which a busy host may be slow to send.
-                status, text = self._request(method, path, body, timeout_s)
+                status, text = read_socket(self._socket, path, timeout_s, body)
             answer = json.loads(text)
             if not isinstance(answer, dict):
                 raise ValueError("the response is not a JSON object")
@@ -90,24 +102,14 @@ class ControlClient:
             ) from error
         return status, answer
 
-    def _request(
-        self, method: str, path: str, body: Mapping[str, Any] | None, timeout_s: float
-    ) -> tuple[int, bytes]:
-        plain = json.dumps(body) if body is not None else None
-        with closing(UnixConnection(self._socket, timeout_s)) as connection:
-            with suppress(BrokenPipeError):  # the agent may respond before it has read the entire request
-                connection.request(method, path, plain, {"Content-Type": "application/json"})
-            response = connection.getresponse()
-            return response.status, response.read()
 
-
-def _refused(status: int, answer: dict[str, Any], asked: str) -> Refused:
+def _refused(status: int, answer: dict[str, Any], request: str) -> Refused:
     """Build the error from the agent's fields. Without a hint, the HTTP status selects one."""
-    why = str(answer.get("why") or f"{asked} was refused")
+    why = str(answer.get("why") or f"{request} was refused")
     error = Refused(
         why,
         hint=str(answer.get("hint") or HINTS.get(status) or f"See {JOURNAL}."),
-        object=str(answer.get("object") or asked),
+        object=str(answer.get("object") or request),
         value=str(answer.get("value") or why),
         expected=str(answer.get("expected") or CARRIED_OUT),
     )

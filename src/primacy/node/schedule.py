@@ -1,4 +1,4 @@
-"""The scheduled switchover: one note in DynamoDB, which outlasts any node and any change of primary.
+"""The scheduled switchover: one item in DynamoDB, which outlasts any node and any change of primary.
 
     scheduled ──▶ started ──▶ done | failed
         └───────▶ cancelled | missed
@@ -13,48 +13,36 @@ import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from failover_agent.errors import ScheduleRefused, StoreUnreachable
+from failover_agent.errors import ScheduleRefused
+from primacy.node.items import Attributes, Item
 
 if TYPE_CHECKING:
     from failover_agent.ports import LeaseStore
 
-KEY = "schedule#switchover"
+ITEM = Item("schedule#switchover", "scheduled switchover")  # state, at, to, by, reason, outcome
 DRILL_REPORTS = "drill#report#"  # then the drill's ID, which begins with its date; the monitor reads them too
 GRACE_S = 300  # a switchover that has not started this long after its time is given up
 RESULT_S = 180  # for a started switchover to record its result
 SHOWN_S = 86400  # `status` shows a switchover that failed or was missed this long
 
-Note = Mapping[str, str]  # state, at, to, by, reason, outcome
 
-
-def read(store: LeaseStore) -> Note | None:
-    """Return the last switchover that was scheduled, if any. Raises StoreUnreachable."""
-    notes = store.notes(KEY)
-    if not isinstance(notes, Mapping):
-        raise _unreachable(f"the read failed ({notes.why})", "Run the command again once DynamoDB answers.")
-    return notes.get(KEY)
-
-
-def write(store: LeaseStore, note: Note, before: Note | None) -> None:
-    """Replace the note unless it has changed since it was read. Raises ScheduleRefused, StoreUnreachable."""
-    written = store.replace_note(KEY, note, before=before)
-    hint = "Check `failoverctl status` before you run the command again."
-    if written is False:
+def write(store: LeaseStore, item: Attributes, before: Attributes | None) -> None:
+    """Replace the item unless it has changed since it was read. Raises ScheduleRefused, StoreUnreachable."""
+    if not ITEM.replace(store, item, before):
+        hint = "Check `failoverctl status` before you run the command again."
         raise ScheduleRefused.about(
-            "scheduled switchover", value="it has just changed", expected="one change at a time", hint=hint
+            ITEM.name, value="it has just changed", expected="one change at a time", hint=hint
         )
-    if written is not True:
-        raise _unreachable(f"the write was not confirmed, but may have succeeded ({written.why})", hint)
 
 
-def as_of(note: Note, now: float) -> dict[str, Any]:
-    """Return the note as JSON, in the state that applies at `now` even if no node was able to record it."""
-    found: dict[str, Any] = {**note, "at": int(note["at"])}
+def as_of(item: Attributes, now: float) -> dict[str, Any]:
+    """Return the item as JSON, in the state that applies at `now` even if no node was able to record it."""
+    found: dict[str, Any] = {**item, "at": int(item["at"])}
     late_s = now - found["at"]
-    if note["state"] == "scheduled" and late_s > GRACE_S:
-        why = note["outcome"] or "no primary ran failover-schedule.service"
+    if item["state"] == "scheduled" and late_s > GRACE_S:
+        why = item["outcome"] or "no primary ran failover-schedule.service"
         return found | {"state": "missed", "outcome": f"given up after {GRACE_S // 60} minutes: {why}"}
-    if note["state"] == "started" and late_s > GRACE_S + RESULT_S:
+    if item["state"] == "started" and late_s > GRACE_S + RESULT_S:
         return found | {"state": "failed", "outcome": "no result was recorded; see `failoverctl history`"}
     return found
 
@@ -86,9 +74,3 @@ def describe(switchover: Mapping[str, Any]) -> str:
 
 def utc(at: float) -> str:
     return time.strftime("%a %Y-%m-%d %H:%M:%S UTC", time.gmtime(at))
-
-
-def _unreachable(why: str, hint: str) -> StoreUnreachable:
-    return StoreUnreachable.about(
-        "scheduled switchover in DynamoDB", value=why, expected="an answer", hint=hint
-    )

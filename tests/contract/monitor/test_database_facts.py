@@ -105,7 +105,7 @@ def test_slots_ages_connections_and_pending_restarts_follow_the_server(servers: 
     exported = metrics.values(list(metrics.of_database(database.facts())))
     assert exported
     assert exported["primacy_postgres_xid_age"] == after["xid_age"]
-    database.close()
+    database.session.close()
 
 
 def test_the_target_of_a_finished_restore_needs_no_restart(servers: Servers) -> None:
@@ -137,8 +137,8 @@ def test_primary_and_standby_leader_measure_the_lag_and_an_idle_writer_has_none(
     until(lambda: servers.sql(PRIMARY, "INSERT INTO far DEFAULT VALUES") or min(x or 0 for x in lags()) > 1)
     servers.sql(STANDBY, "SELECT pg_wal_replay_resume()")
     until(lambda: lags() == [0, 0])
-    writer.close()
-    leader.close()
+    writer.session.close()
+    leader.session.close()
 
 
 def test_wal_that_is_under_way_after_an_idle_period_is_no_lag(servers: Servers, monkeypatch) -> None:
@@ -158,7 +158,7 @@ def test_wal_that_is_under_way_after_an_idle_period_is_no_lag(servers: Servers, 
     clock = SimpleNamespace(time=time.time, monotonic=time.monotonic, sleep=replay)
     monkeypatch.setattr("primacy.node.monitor.alerts.database.time", clock)
 
-    with closing(servers.database(STANDBY)) as database:
+    with closing((database := servers.database(STANDBY)).session):
         assert fresh(database)["upstream_lag_s"] > 1, "without a partner, one sample is taken"
         database.read(is_paired=True)
         assert database.facts()["postgres"]["upstream_lag_s"] == 0
@@ -175,7 +175,7 @@ def test_a_delayed_standby_has_a_lag_and_tells_its_delay(servers: Servers) -> No
 
     servers.sql(STANDBY, "ALTER SYSTEM RESET recovery_min_apply_delay", "SELECT pg_reload_conf()")
     until(lambda: fresh(database)["replay_lag_s"] == 0)
-    database.close()
+    database.session.close()
 
 
 def test_a_stopped_server_is_unknown_and_a_restarted_one_is_read_at_once(servers: Servers) -> None:
@@ -209,7 +209,7 @@ def test_a_half_dropped_database_has_no_age_and_any_name_is_read(servers: Server
         session.execute("UPDATE pg_database SET datname = 'café' WHERE datname = 'latin'")
 
     facts = fresh(database)
-    database.close()
+    database.session.close()
 
     assert (facts["oldest_database"], facts["xid_age"] // 1_000_000) == ("caf\ufffd", 1)
 
@@ -227,4 +227,4 @@ def test_the_session_outlasts_a_query_that_is_cancelled(servers: Servers) -> Non
             database.read()
 
     assert fresh(database)["connections"] > 0
-    database.close()
+    database.session.close()

@@ -83,7 +83,7 @@ def recording(node: Node, tmp_path: Path) -> Iterator[Recording]:
     logins = FailedLogins(files)
     with contextlib.ExitStack() as stack:
         yield Recording(node, files, logins, Recorder("db1", activity, files, logins), stack)
-    activity.close()
+    activity.session.close()
     files.close()
     clients = "FROM pg_stat_activity WHERE usename = 'shop'"
     until(lambda: not node.sql(f"SELECT pg_terminate_backend(pid) {clients}"))
@@ -175,7 +175,7 @@ def test_failed_logins_are_read_from_the_log_with_known_names_only(
     for line in log.read_bytes()[begin:].decode().splitlines():
         if (head := re.match(r"\[(\d\d+)\]", line)) is not None:  # the journal knows the true writer
             pid = int(head[1])
-        recording.logins.note(Entry(time.time(), line, pid))
+        recording.logins.read(Entry(time.time(), line, pid))
     recording.top()
 
     failures = recording.logins.report(0, 1 << 40)["failures"]
@@ -196,7 +196,8 @@ def test_on_a_full_volume_samples_stay_readable_and_recording_resumes(node: Node
     with contextlib.ExitStack() as stack:
         stack.callback(subprocess.run, ("umount", str(volume)), check=True)
         files = stack.enter_context(contextlib.closing(HourFiles(volume / "load", 1 << 30)))
-        activity = stack.enter_context(contextlib.closing(Activity(lambda: connect(node, "primacy_monitor"))))
+        activity = Activity(lambda: connect(node, "primacy_monitor"))
+        stack.callback(activity.session.close)
         logins = FailedLogins(files)
         recording = Recording(node, files, logins, Recorder("db1", activity, files, logins), stack)
         recording.top()

@@ -22,7 +22,7 @@ from failover_agent.adapters.postgres.plan import PostgresPlan
 from failover_agent.errors import DrillFailed, DrillRefused, PeerSilent
 from primacy.node.drill import __main__ as commands
 from primacy.node.drill import node as nodes
-from primacy.node.drill.notes import LOCK_S, Drill, Notes
+from primacy.node.drill.items import LOCK_S, Drill, DrillItems
 from primacy.node.drill.observer import Observer
 from primacy.node.drill.participant import take_part
 from primacy.node.drill.plan import Plan
@@ -73,7 +73,7 @@ class Agents:
 
     def __init__(self, meanwhile: Callable[[], object] = lambda: None, sick: str = "") -> None:
         self.meanwhile, self.sick, self.holder, self.epoch = meanwhile, sick, "db1", 1
-        self.notes = Notes(MemoryLeaseStore(), time.time)
+        self.items = DrillItems(MemoryLeaseStore(), time.time)
 
     def cluster(self, _timeout_s: float = 0) -> dict[str, Any]:
         members = [{"name": n, "state": "running" if n == self.holder else "streaming"} for n in NAMES]
@@ -88,7 +88,7 @@ class Agents:
 
 class ScriptedNode(nodes.Node):
     def __init__(self, name: str, agents: Agents, server: PostgresPlan) -> None:
-        self.name, self.control, self.notes, self.postgres = name, agents, agents.notes, server
+        self.name, self.control, self.items, self.postgres = name, agents, agents.items, server
         self.config = SimpleNamespace(
             cluster="shop",
             counting=[SimpleNamespace(name=member) for member in NAMES],
@@ -107,7 +107,7 @@ class ScriptedNode(nodes.Node):
 
 def begun(agents: Agents, name: str = "first", **changes: Any) -> Drill:
     drill = replace(Drill(name, SWITCHOVER, "alice", time.time(), time.time() + LOCK_S), **changes)
-    agents.notes.lock(drill)
+    agents.items.lock(drill)
     return drill
 
 
@@ -123,8 +123,8 @@ def drilled(agents: Agents, server: PostgresPlan, monkeypatch: pytest.MonkeyPatc
     for part in parts:
         part.join()
     assert ask(server, LEFT) == []
-    agents.notes.check_free("nat")
-    return agents.notes.reports()[0]
+    agents.items.check_free("nat")
+    return agents.items.reports()[0]
 
 
 def test_a_clean_switchover_passes(server: PostgresPlan, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -162,7 +162,7 @@ def test_a_scheduled_drill_does_not_break_logical_replication(
         ask(server, "DROP PUBLICATION orders")
 
     assert bool(joined) == (not reason)
-    assert reason in node.notes.reports()[0]["reasons"][0]
+    assert reason in node.items.reports()[0]["reasons"][0]
 
 
 def test_one_missing_row_fails_the_drill(server: PostgresPlan, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -195,7 +195,7 @@ def test_without_its_observer_a_drill_causes_no_fault_and_leaves_nothing(server:
     drill = begun(agents, step="writing", until=time.time() - 1, fault_by=time.time() + 60, verifier="x")
     primary = ScriptedNode("db1", agents, server)
     primary.create_login(drill)
-    agents.notes.tell("db1", drill, "prepared")
+    agents.items.save_progress("db1", drill, "prepared")
 
     take_part(primary, drill.id)
 
@@ -210,5 +210,5 @@ def test_the_lock_admits_one_drill_until_it_expires_and_a_window_is_claimed_once
     with pytest.raises(DrillRefused):
         begun(agents, "third")
     with pytest.raises(DrillFailed):
-        agents.notes.update(expired)
-    assert [agents.notes.claim_window(at) for at in (100, 100, 200)] == [True, False, True]
+        agents.items.update(expired)
+    assert [agents.items.claim_window(at) for at in (100, 100, 200)] == [True, False, True]

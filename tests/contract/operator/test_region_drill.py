@@ -18,7 +18,7 @@ import psycopg
 import pytest
 
 from primacy.node.drill import node as nodes
-from primacy.node.drill.notes import LOCK_S, Drill, Notes
+from primacy.node.drill.items import LOCK_S, Drill, DrillItems
 from primacy.node.drill.observer import Observer
 from primacy.node.drill.participant import take_part
 from primacy.node.drill.plan import Plan
@@ -39,7 +39,7 @@ class Pair(nodes.Node):
 
     def __init__(self, place: Path, port: int) -> None:
         self.place, self.port, self.writer, self.switched = place, port, "shop", list[str]()
-        self.name, self.control, self.notes = "db1", self, Notes(MemoryLeaseStore(), time.time)
+        self.name, self.control, self.items = "db1", self, DrillItems(MemoryLeaseStore(), time.time)
         version, ca = int(newest_bin_dir().parts[4]), place / "ca.crt"
         self.postgres = replace(PLAN, version=version, socket_dir=place / "shop", port=port, tls_ca=ca)
         here, there = ([SimpleNamespace(name="db1", address=address)] for address in ADDRESSES.values())
@@ -81,12 +81,12 @@ class Pair(nodes.Node):
 
     def drilled(self) -> dict[str, Any]:
         drill = Drill("first", REGION, "alice", time.time(), time.time() + LOCK_S)
-        self.notes.lock(drill)
+        self.items.lock(drill)
         part = threading.Thread(target=take_part, args=(self, drill.id))
         part.start()
         Observer(self, drill).run()
         part.join()
-        return self.notes.reports()[0]
+        return self.items.reports()[0]
 
 
 @pytest.fixture

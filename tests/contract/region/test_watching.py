@@ -51,7 +51,7 @@ def findings(world: World, host: str) -> set[str]:
 def lag_s(world: World, host: str) -> object:
     plan = world.nodes[host].plan
     database = Database(lambda: psycopg.connect(host=str(plan.socket_dir), port=plan.port, user=USER), {})
-    with closing(database):
+    with closing(database.session):
         database.read()
     return pair.with_lag(world.status(host), {"db1": database.facts()})["lag_s"]
 

@@ -20,7 +20,7 @@ from failover_agent.core.model import Server, ServerState
 from failover_agent.errors import LeaseMovedOn
 from failover_agent.ports import Clock, Postgres
 from primacy.common.wait import poll
-from primacy.node.ctl.doctor.host import look_again
+from primacy.node.ctl.doctor.host import observe_with_retries
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import two_nodes
 from tests.support.world import World
@@ -65,7 +65,7 @@ def pair(request: pytest.FixtureRequest) -> Iterator[Pair]:
 
 
 def look(postgres: Postgres) -> Server:
-    seen = look_again(lambda: postgres.observe(fresh=True))
+    seen = observe_with_retries(lambda: postgres.observe(fresh=True))
     assert isinstance(seen, Server), seen
     return seen
 

@@ -16,7 +16,7 @@ from failover_agent.adapters.postgres.data_dir.seen_timeline import SeenTimeline
 from failover_agent.core.failover.seals import Position
 from failover_agent.core.model import Server, ServerState
 from failover_agent.errors import PostgresFailed
-from primacy.node.ctl.doctor.host import look_again
+from primacy.node.ctl.doctor.host import observe_with_retries
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, all_received, look, two_nodes, until
 
@@ -104,7 +104,7 @@ def test_a_standby_that_starts_again_soon_after_a_failover_knows_its_timeline(
     again = LocalPostgres(db1.plan, db1.unit, SystemClock())
     assert on_disk.read_control(db1.plan).timeline == 1, "else this shows nothing"
     again.start_standby("")
-    seen = look_again(again.observe)
+    seen = observe_with_retries(again.observe)
     assert isinstance(seen, Server)
     assert seen.timeline == 2
     assert seen.received_lsn >= had
@@ -142,7 +142,7 @@ def test_a_standby_that_still_replays_after_a_restart_has_all_of_its_wal_and_sea
     again = LocalPostgres(db1.plan, db1.unit, SystemClock())
     set_apply_delay(db1, "1h")
     again.start_standby("")
-    seen = look_again(again.observe)
+    seen = observe_with_retries(again.observe)
     assert isinstance(seen, Server)
     assert seen.timeline == 2
     assert seen.received_lsn >= had

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from failover_agent.errors import ClockRateUnbound
-from primacy.node.ctl.doctor import time_sync
+from primacy.node.ctl.doctor import clock_rate
 from primacy.node.ctl.doctor.clock_rate import CHRONY, TimeSync
 
 
@@ -38,25 +38,25 @@ def written(files: Path, ago_s: float) -> None:
 
 
 def test_chrony_with_its_limits(host: Path) -> None:
-    assert time_sync.look(host) == TimeSync(CHRONY, 500, 400, outdated=False)
+    assert clock_rate.time_service(host) == TimeSync(CHRONY, 500, 400, outdated=False)
 
 
 def test_a_file_that_chronyd_has_not_read_yet(host: Path) -> None:
     written(host, ago_s=0)
 
-    assert time_sync.look(host).outdated
+    assert clock_rate.time_service(host).outdated
 
 
 def test_another_service(host: Path) -> None:
     program(host, "systemctl", "printf 'inactive\\nactive\\ninactive\\ninactive\\ninactive\\n'")
 
-    assert time_sync.look(host).unit == "systemd-timesyncd.service"
+    assert clock_rate.time_service(host).unit == "systemd-timesyncd.service"
 
 
 def test_a_configuration_that_chronyd_refuses_is_an_error_and_no_verdict(host: Path) -> None:
     program(host, "chronyd", "echo 'Invalid syntax at line 3' >&2; exit 1")
 
     with pytest.raises(ClockRateUnbound) as refused:
-        time_sync.look(host)
+        clock_rate.time_service(host)
 
     assert "line 3" in refused.value.value

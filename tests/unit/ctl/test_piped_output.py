@@ -92,7 +92,7 @@ def test_a_failed_check_keeps_message_and_remedy(agent: OneAgent, monkeypatch: p
 @pytest.mark.parametrize("reader_has_left", [False, True])
 def test_neither_latin_1_nor_a_reader_that_leaves_fails_a_command(reader_has_left: bool) -> None:
     program = (
-        "from primacy.node.ctl import ctl, output\n"
+        "from primacy.node.ctl import main as ctl, output\n"
         "ctl.main.command('arrow')(lambda: output.stdout_console().print('\\u2192'))\n"
         "ctl.main(['arrow'])"
     )

@@ -45,7 +45,7 @@ class Cluster:
         return [body for path, body in self.agent.asked if path == "/switchover"]
 
     def state(self, late_s: float = 0) -> str:
-        return str(schedule.as_of(schedule.read(self.store) or {}, AT + late_s)["state"])
+        return str(schedule.as_of(schedule.ITEM.read(self.store) or {}, AT + late_s)["state"])
 
 
 @pytest.fixture

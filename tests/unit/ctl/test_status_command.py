@@ -108,7 +108,7 @@ def test_watch_outlasts_the_agent_and_ends_when_its_reader_leaves(agent: OneAgen
         (
             "writer",
             0.25,
-            ["writer in term 3", "far in eu-west-1", "streaming, lag 2.0 kiB and 0.25 s", "3 h ago"],
+            ["writer in term 3", "far in eu-west-1", "streaming, lag 2.0 KiB and 0.25 s", "3 h ago"],
         ),
         (
             "standby",

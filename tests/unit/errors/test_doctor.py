@@ -32,7 +32,7 @@ from failover_agent.errors import (
 from primacy.common.threads import Threads
 from primacy.node.ctl.doctor import inspect_host
 from primacy.node.ctl.doctor.checks import Check, Finding, Result, examine, problems
-from primacy.node.ctl.doctor.host import LOOKS, look_again
+from primacy.node.ctl.doctor.host import ATTEMPTS, observe_with_retries
 from primacy.node.ctl.main import main
 
 CHECK_ON = SourceDestCheckOn.about("check of eni-1", value="on", expected="off", hint="Switch it off.")
@@ -59,13 +59,13 @@ def test_results_come_in_the_order_of_the_checks_whoever_ends_first() -> None:
     assert problems(results) == ()
 
 
-@pytest.mark.parametrize(("silences", "seen"), [(0, True), (LOOKS - 1, True), (LOOKS, False)])
+@pytest.mark.parametrize(("silences", "seen"), [(0, True), (ATTEMPTS - 1, True), (ATTEMPTS, False)])
 def test_a_server_is_silent_only_where_several_looks_meet_silence(silences: int, seen: bool) -> None:
     """One look is bounded by a second, and on a busy machine that is no proof."""
     server = Server(ServerState.STANDBY)
     answers: Iterator[Server | Unknown] = iter([*[Unknown("it does not answer")] * silences, server])
 
-    assert (look_again(lambda: next(answers)) == server) is seen
+    assert (observe_with_retries(lambda: next(answers)) == server) is seen
 
 
 def test_a_check_that_hangs_is_named_and_hides_nothing() -> None:
@@ -205,28 +205,28 @@ def port(authority: Authority) -> Iterator[int]:
         listeners.close()
 
 
-def greet(authority: Authority, port: int, name: str, behind_s: float = 0.0) -> inspect_host.PeerProbe:
+def probe(authority: Authority, port: int, name: str, behind_s: float = 0.0) -> inspect_host.PeerProbe:
     cert, key = authority.certificate("db1", "127.0.0.1")
     member = Member(name, "127.0.0.1", "a", "i-1")
     context = client_context(authority.ca, cert, key)
-    return inspect_host.greet(member, port, context, 60.0, lambda: time.time() - behind_s)
+    return inspect_host.probe_peer(member, port, context, 60.0, lambda: time.time() - behind_s)
 
 
 @pytest.mark.parametrize("behind_s", [0.0, 100.0, -100.0])
 def test_another_agents_clock_is_learnt_from_its_answer(
     authority: Authority, port: int, behind_s: float
 ) -> None:
-    greeting = greet(authority, port, "db2", behind_s)
+    result = probe(authority, port, "db2", behind_s)
 
-    assert greeting.report.name == "db2"
-    assert abs(greeting.clock_ahead_s - behind_s) < 30, "whole seconds, and a slow machine"
+    assert result.report.name == "db2"
+    assert abs(result.clock_ahead_s - behind_s) < 30, "whole seconds, and a slow machine"
 
 
 def test_an_agent_that_is_silent_or_somebody_else_is_named(authority: Authority, port: int) -> None:
     found: list[AgentError] = []
     for name, at in (("db3", port), ("db2", 1)):
         with pytest.raises(PeerSilent) as silent:
-            greet(authority, at, name)
+            probe(authority, at, name)
         found.append(silent.value)
 
     assert found[0].value == "answers as db2"

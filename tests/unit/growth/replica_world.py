@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field, replace
 
-from primacy.node.monitor.replicas import note
+from primacy.node.monitor.replicas import item
 from primacy.node.monitor.replicas.decision import decide
 from primacy.node.monitor.replicas.model import Load, Node, Orders, Plan, Policy, Seen
 
@@ -80,7 +80,7 @@ class World:
             self.plan = decide(self.plan, seen, self.policy)
             for name, one in self.plan.replicas.items():
                 self._act(name, self.hosts[name], one.state)
-        self.plan = note.plan({"plan": note.as_text(self.plan)})
+        self.plan = item.plan({"plan": item.as_text(self.plan)})
         return self
 
     def _act(self, name, host, state):
@@ -99,5 +99,5 @@ class World:
         self.orders = replace(self.orders, **changes)
 
     def failing(self):
-        found = note.describe({"plan": note.as_text(self.plan)}, self.policy, self.now)
+        found = item.describe({"plan": item.as_text(self.plan)}, self.policy, self.now)
         return [one["name"] for one in found["replicas"] if one["failing"]]

@@ -12,7 +12,7 @@ from failover_agent.errors import ReplicasRefused
 from failover_agent.journal import Journal
 from primacy.controller import replicas as controller
 from primacy.node.ctl.replicas import order
-from primacy.node.monitor.replicas import autoscaler, lifecycle, note
+from primacy.node.monitor.replicas import autoscaler, item, lifecycle
 from primacy.node.monitor.replicas.meter import Meter
 from primacy.node.monitor.replicas.model import Policy
 
@@ -52,7 +52,7 @@ class Cluster:
         return [self.lab.state(one) for one in self.ids.values()]
 
     def states(self):
-        return [one.state for one in note.plan(note.read(self.store)).replicas.values()]
+        return [one.state for one in item.plan(item.ITEM.read(self.store)).replicas.values()]
 
     def status(self):
         members = [
@@ -75,14 +75,13 @@ class Cluster:
                 node=node, members=members, autoscaling=POLICY, state_dir=self.place / node
             ),
             status=self.status,
-            notes=lambda: self.store,
+            store=lambda: self.store,
+            aws_client=lambda *_: self.ec2,
             ask=lambda *_: {"serves": True, "cpu_percent": 0, "sessions": 0, "open_sessions": 0},
             connect=print,
             journal=Journal(time.time),
         )
-        made = autoscaler.Autoscaler(monitor)
-        made._ec2 = lambda: self.ec2
-        return made
+        return autoscaler.Autoscaler(monitor)
 
     def rounds(self, count):
         for _ in range(count):
@@ -153,7 +152,7 @@ def test_a_playbook_starts_the_replicas_but_not_one_that_somebody_stopped(cluste
     for configured, skipped in (([], ("read1",)), (["read1"], ())):
         assert hold(cluster) == {}
         controller.release(cluster.item, configured)
-        assert note.orders(note.read(cluster.store)).skipped == skipped
+        assert item.orders(item.ITEM.read(cluster.store)).skipped == skipped
 
 
 @pytest.mark.parametrize(("state", "is_extended"), [("clone 40%", True), ("streaming", False)])
@@ -164,7 +163,7 @@ def test_a_hold_outlasts_a_clone(cluster, state, is_extended):
     status["members"][-1]["state"] = state
     cluster.status = lambda: status
     cluster.rounds(1)
-    assert (note.orders(note.read(cluster.store)).held_until > until) == is_extended
+    assert (item.orders(item.ITEM.read(cluster.store)).held_until > until) == is_extended
 
 
 def test_a_refused_start_is_reported(cluster, lab):
@@ -176,7 +175,7 @@ def test_a_refused_start_is_reported(cluster, lab):
         order(cluster.store, POLICY, 1)
         primary.run_once()
         primary.run_once()
-        found = note.describe(note.read(cluster.store), POLICY, time.time())["replicas"]
+        found = item.describe(item.ITEM.read(cluster.store), POLICY, time.time())["replicas"]
         assert list(hold(cluster)) == ["read1", "read2"]
     finally:
         quotas.request_service_quota_increase(**quota, DesiredValue=64)
@@ -187,7 +186,7 @@ def test_a_refused_start_is_reported(cluster, lab):
 def test_a_count_above_the_maximum_is_refused(cluster):
     with pytest.raises(ReplicasRefused):
         order(cluster.store, POLICY, 3)
-    assert note.read(cluster.store) is None
+    assert item.ITEM.read(cluster.store) is None
 
 
 def test_stolen_time_is_busy_and_waiting_for_a_volume_is_not(tmp_path):

@@ -9,8 +9,9 @@ import pytest
 from botocore.exceptions import ClientError
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
+from primacy.common.errors import Failure
 from primacy.node.monitor.cloudwatch import logs
-from primacy.node.monitor.cloudwatch.logs import Forwarder, NotForwarded
+from primacy.node.monitor.cloudwatch.logs import Forwarder
 
 HOUR_S = 3600
 # Like journalctl, it continues at the next entry if that of the cursor is gone.
@@ -102,7 +103,7 @@ def test_empty_binary_and_oversized_lines_hold_nothing_back(node):
 
     binary, twice, large, last = node.forward()
 
-    assert (binary, twice, last) == ("a\ufffd", "twice", "last")
+    assert (binary, twice, last) == ("a\\xff", "twice given", "last")
     assert set(large.removesuffix(logs.CUT)) == {"é"}
 
 
@@ -139,7 +140,7 @@ def test_a_deleted_stream_is_created_again_and_a_deleted_group_is_awaited(node):
 
     node.client.delete_log_group(logGroupName=node.group)
     node.write("c")
-    with pytest.raises(NotForwarded):
+    with pytest.raises(Failure, match=r"^NotForwarded: "):
         node.forward()
     node.client.create_log_group(logGroupName=node.group)
     assert node.forward() == ["c"]

@@ -9,10 +9,11 @@ from types import SimpleNamespace
 import pytest
 from tests.support import pair_status
 
+from primacy.common.errors import Failure
 from primacy.node.monitor.alerts.tracking import Active, described
 from primacy.node.monitor.events import deliver, notice_changes
 from primacy.node.monitor.events.outbox import MOST, RESOLVED_AFTER_S, Outbox
-from primacy.node.monitor.events.targets import Events, NotDelivered, configured
+from primacy.node.monitor.events.targets import Events, Rejected, configured
 
 NODES = ("db1", "db2", "db3")
 T0 = time.time() - 10_000
@@ -104,7 +105,7 @@ def test_another_monitor_sends_in_its_turn_what_a_dead_one_did_not(monitors, rec
 def test_an_event_that_was_not_acknowledged_outlives_a_restart(monitors, receiver, status):
     receiver.status = status
     monitors.notice(10, SLOT)
-    with pytest.raises(NotDelivered) as failed:
+    with pytest.raises(Failure, match=r"^NotDelivered: ") as failed:
         monitors.deliver()
 
     receiver.status = 200
@@ -188,7 +189,7 @@ def test_an_alert_that_returns_is_sent_although_the_monitor_that_resolved_it_is_
 def test_an_event_whose_content_is_rejected_is_kept_and_holds_back_no_other(monitors, receiver):
     receiver.rejects = "test"
     monitors.notice(10, SLOT)
-    with pytest.raises(NotDelivered):
+    with pytest.raises(Rejected):
         monitors.deliver()
     assert receiver.states() == ["firing"]
 
@@ -201,7 +202,7 @@ def test_an_alert_that_was_rejected_is_still_resolved_after_it_has_fired(monitor
     receiver.rejects = "firing"
     for at, alerts in [(10, [SLOT]), (20, []), (20 + RESOLVED_AFTER_S, [])]:
         monitors.notice(at, *alerts)
-    with pytest.raises(NotDelivered):
+    with pytest.raises(Rejected):
         monitors.deliver()
 
     receiver.rejects = ""

@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 
-from primacy.node.monitor.events.targets import NotDelivered, Rejected, _publish
+from primacy.common.errors import Failure
+from primacy.node.monitor.events.targets import Rejected, _publish
 
 TEXTS = ("summary", "node", "subject", "detail", "action", "runbook", "key", "id")
 
@@ -55,6 +56,6 @@ def test_refused_content_is_told_from_a_missing_topic_so_that_other_events_pass(
 
     with pytest.raises(Rejected):
         _publish(sns, topic, alert("x") | {"numbers": list(range(100_000))})
-    with pytest.raises(NotDelivered) as missing:
+    with pytest.raises(Failure, match=r"^NotDelivered: ") as missing:
         _publish(sns, topic + "-gone", alert("x"))
     assert not isinstance(missing.value, Rejected)

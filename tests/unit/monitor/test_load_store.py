@@ -202,7 +202,7 @@ def test_only_the_first_error_of_a_process_can_be_a_failed_login(files: HourFile
         (8, "[8] 28P01 10.0.0.2 a@b c FATAL:  password authentication failed"),
         (8, "[8] 28P01 10.0.0.2 a@b c DETAIL:  Connection matched"),
     ):
-        logins.note(Entry(T, line, pid))
+        logins.read(Entry(T, line, pid))
     logins.write()
 
     assert [(one["host"], one["count"]) for one in logins.report(T, T + 1)["failures"]] == [("10.0.0.2", 1)]
@@ -212,7 +212,7 @@ def test_a_restarted_monitor_counts_no_login_twice(files: HourFiles) -> None:
     for entries in (2, 3):
         logins = FailedLogins(files)
         for pid in range(entries):
-            logins.note(Entry(T + pid, f"[{pid}] 28P01 ::1 a@b c FATAL:  x", pid))
+            logins.read(Entry(T + pid, f"[{pid}] 28P01 ::1 a@b c FATAL:  x", pid))
         logins.write()
 
     assert (logins.total, logins.report(T, T + 9)["total"]) == (1, 3)

@@ -1,1 +1,1 @@
-"""Command-line entry points: the daemon, failoverctl and the WAL archive wrappers."""
+"""`failoverctl`, the operator's command on a node, and the timer of scheduled switchovers."""

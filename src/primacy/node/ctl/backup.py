@@ -19,7 +19,14 @@ from failover_agent.errors import AgentError, BackupElsewhere, SnapshotRefused
 from primacy.node.backup.checks import STALE_S
 from primacy.node.backup.restore.targets import BACKUP_NAME
 from primacy.node.ctl.control import control_client
-from primacy.node.ctl.output import confirm, json_option, print_json, report_errors, stdout_console
+from primacy.node.ctl.output import (
+    confirm,
+    node_command,
+    print_json,
+    respond,
+    stdout_console,
+    yes_option,
+)
 from primacy.node.ctl.table import in_bytes
 from primacy.node.monitor import pair
 
@@ -41,42 +48,42 @@ def backup() -> None:
 
 @backup.command()
 @click.option("--usd-per-gib", default=USD_PER_GIB, help="S3 price per GiB-month.", show_default=True)
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def status(path: Path, usd_per_gib: float, as_json: bool) -> None:
     """Show the point-in-time recovery window, any WAL gaps, the storage cost and the next backup."""
     from primacy.node.backup import settings
     from primacy.node.backup.repository import Repository
 
-    known = settings.load()
-    repository = Repository(known)
-    seen, checked, now = repository.catalog(all_wal=True), repository.checks(), time.time()
+    backup_settings = settings.load()
+    repository = Repository(backup_settings)
+    catalog, checked, now = repository.catalog(all_wal=True), repository.checks(), time.time()
     partner = _partner(path)
     writer = partner.get("writer") if partner.get("state") == "standby" else None
-    seen = replace(seen, term=partner["term"]) if partner.get("state") == "writer" else seen
-    backups, wal_stored = seen.all_backups(), sum(version.wal_stored for version in seen.versions())
+    catalog = replace(catalog, term=partner["term"]) if partner.get("state") == "writer" else catalog
+    backups, wal_stored = catalog.all_backups(), sum(version.wal_stored for version in catalog.versions())
     last = max(backups, key=lambda b: b.ended, default=None)
-    due = seen.due(now, known.hours())
-    told = {
-        **_window(seen.major_version, repository.restorable(seen)),
-        "earlier_versions": [_window(one.major_version, repository.restorable(one)) for one in seen.earlier],
-        "last_backup": _plain(last) | {"age_s": max(0, round(now - last.ended))} if last else None,
+    due = catalog.due(now, backup_settings.hours())
+    result = {
+        **_window(catalog.major_version, repository.restorable(catalog)),
+        "earlier_versions": [
+            _window(one.major_version, repository.restorable(one)) for one in catalog.earlier
+        ],
+        "last_backup": _as_json(last) | {"age_s": max(0, round(now - last.ended))} if last else None,
         "backups": len(backups),
         "stored_bytes": sum(b.stored for b in backups),
         "wal_bytes": wal_stored,
         "usd_per_month": round((sum(b.stored for b in backups) + wal_stored) / (1 << 30) * usd_per_gib, 2),
-        "retention_days": known.retention_days,
-        "window": known.window,
+        "retention_days": backup_settings.retention_days,
+        "window": backup_settings.window,
         "next": {"kind": KINDS[due.kind], "at": _iso(due.at), "why": due.why},
         "taken_by": writer,
         "verified": _check(checked.read, now),
         "proved": _check(checked.restored, now),
     }
     if as_json:
-        print_json(told)
+        print_json(result)
     else:
-        _show(told)
+        _show(result)
 
 
 def _partner(path: Path) -> Mapping[str, Any]:
@@ -115,16 +122,16 @@ def _gap_lines(window: Mapping[str, Any]) -> list[str]:
     return lines
 
 
-def _show(told: Mapping[str, Any]) -> None:
+def _show(result: Mapping[str, Any]) -> None:
     console = stdout_console(soft_wrap=True)
-    earlier = [window for window in told.get("earlier_versions", ()) if window["earliest"]]
-    if told["earliest"]:
-        lines = [f"point-in-time recovery is possible from {told['earliest']} to {told['latest']}"]
-    elif told["taken_by"]:
+    earlier = [window for window in result.get("earlier_versions", ()) if window["earliest"]]
+    if result["earliest"]:
+        lines = [f"point-in-time recovery is possible from {result['earliest']} to {result['latest']}"]
+    elif result["taken_by"]:
         lines = ["this standby cluster has no backups of its own"]
     else:
         lines = [f"[red]nothing {'since the major upgrade ' if earlier else ''}can be restored yet[/]"]
-    lines += _gap_lines(told)
+    lines += _gap_lines(result)
     for window in earlier:
         lines.append(
             f"PostgreSQL {window['major_version']} can be restored into a new cluster,"
@@ -132,28 +139,30 @@ def _show(told: Mapping[str, Any]) -> None:
         )
         lines += _gap_lines(window)
     console.print("\n".join(lines))
-    if last := told["last_backup"]:
+    if last := result["last_backup"]:
         age = f"{last['age_s'] // 3600} h {last['age_s'] % 3600 // 60} min ago"
         console.print(f"last backup: {last['kind']}, {age}, database size {in_bytes(last['size_bytes'])}")
         if last["damaged"]:
             console.print("[red]it contains pages with checksum failures: the database is corrupt[/]")
-    stored = in_bytes(told["stored_bytes"])
+    stored, wal = in_bytes(result["stored_bytes"]), in_bytes(result["wal_bytes"])
     console.print(
-        f"backups: {told['backups']}, using {stored}; retention period {told['retention_days']} days"
+        f"backups: {result['backups']}, using {stored}; retention period {result['retention_days']} days"
     )
     console.print(
-        f"cost: about {told['usd_per_month']:.2f} USD/month, including {in_bytes(told['wal_bytes'])} of WAL;"
+        f"cost: about {result['usd_per_month']:.2f} USD/month, including {wal} of WAL;"
         " excluding named backups, and deleted files that S3 keeps for a week"
     )
-    if told["taken_by"]:
-        console.print(f"next: when this cluster becomes the writer; {told['taken_by']} takes the backups now")
+    if result["taken_by"]:
+        console.print(
+            f"next: when this cluster becomes the writer; {result['taken_by']} takes the backups now"
+        )
         return
-    for line in (_read_line(told["verified"]), _proof_line(told["proved"])):
-        console.print(line)
-    console.print(f"next: {told['next']['kind']} at {told['next']['at']} ({told['next']['why']})")
+    console.print(_verification_line(result["verified"]))
+    console.print(_restore_test_line(result["proved"]))
+    console.print(f"next: {result['next']['kind']} at {result['next']['at']} ({result['next']['why']})")
 
 
-def _read_line(check: Mapping[str, Any] | None) -> str:
+def _verification_line(check: Mapping[str, Any] | None) -> str:
     if not check:
         return "files: not verified yet; verification runs weekly"
     if check["wrong"]:
@@ -161,7 +170,7 @@ def _read_line(check: Mapping[str, Any] | None) -> str:
     return _unless_old(check, f"files: all intact at {check['ended']}")
 
 
-def _proof_line(check: Mapping[str, Any] | None) -> str:
+def _restore_test_line(check: Mapping[str, Any] | None) -> str:
     if not check:
         return "restore: never tested; run playbooks/prove_backup.yml"
     if check["wrong"]:
@@ -175,23 +184,21 @@ def _unless_old(check: Mapping[str, Any], line: str) -> str:
 
 
 @backup.command("list")
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def list_all(_path: Path, as_json: bool) -> None:
     """List the regular backups, and the named backups that are kept until you delete them."""
     from primacy.node.backup import settings
     from primacy.node.backup.repository import Repository
 
-    known = settings.load()
-    backups = [_plain(b) for b in Repository(known).catalog(all_wal=False).all_backups()]
-    snapshots = _snapshots(known).all()
+    repository = Repository(settings.load())
+    backups = [_as_json(b) for b in repository.catalog(all_wal=False).all_backups()]
+    named = repository.named.all()
     if as_json:
-        versions = sorted({one.get("major_version", "") for one in (*backups, *snapshots)} - {""})
-        print_json({"backups": backups, "snapshots": snapshots, "major_versions": versions})
+        versions = sorted({one.get("major_version", "") for one in (*backups, *named)} - {""})
+        print_json({"backups": backups, "snapshots": named, "major_versions": versions})
         return
     table = Table("backup", "kind", "version", "ended", "database", "stored", box=None, pad_edge=False)
-    for one in (*backups, *snapshots):
+    for one in (*backups, *named):
         table.add_row(
             str(one.get("name") or one["label"]),
             "named" if "name" in one else str(one["kind"]),
@@ -206,47 +213,43 @@ def list_all(_path: Path, as_json: bool) -> None:
 @backup.command()
 @click.argument("name", required=False)
 @click.option("--hurry", is_flag=True, help="Do not throttle the backup, even if it slows clients down.")
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def create(path: Path, name: str | None, hurry: bool, as_json: bool) -> None:
     """Take an incremental backup, or with NAME a full one that is kept until deleted. Run on the primary."""
     from primacy.node.backup.repository import Repository
     from primacy.node.backup.runner import BackupRunner, NotAllowed, Permission
 
-    words = f"create {_checked(name)}" if name else "create"
-    known = _settings_of_primary(path, words)
+    arguments = f"create {_checked(name)}" if name else "create"
+    backup_settings = _settings_of_primary(path, arguments)
+    repository = Repository(backup_settings)
     if name:
-        _refuse_taken(name, _snapshots(known))
+        _refuse_taken(name, repository.named)
     kind = ("full", "--archive-copy") if name else ("incr",)
-    earlier = Repository(known).catalog(all_wal=False).all_backups()
+    earlier = repository.catalog(all_wal=False).all_backups()
+    runner = BackupRunner(backup_settings, Permission(backup_settings.agent), paced=not hurry)
     try:
-        BackupRunner(known, Permission(known.agent), paced=not hurry).backup(*kind, earlier=earlier)
+        runner.backup(*kind, earlier=earlier)
     except NotAllowed as why:
-        raise _elsewhere(str(why), "", words) from why
-    made = max(Repository(known).catalog(all_wal=False).backups, key=lambda b: b.ended)
-    told = ({"name": name} if name else {}) | _plain(made)
+        raise _elsewhere(str(why), "", arguments) from why
+    taken = max(repository.catalog(all_wal=False).backups, key=lambda b: b.ended)
+    result = ({"name": name} if name else {}) | _as_json(taken)
     if name:
-        _snapshots(known).keep(name, told)
-    if as_json:
-        print_json(told)
-    else:
-        what = f"named backup {name}" if name else f"backup {made.label}"
-        click.echo(f"{what} completed at {told['ended']}, database size {in_bytes(made.size)}")
+        repository.named.keep(name, result)
+    what = f"named backup {name}" if name else f"backup {taken.label}"
+    respond(as_json, result, f"{what} completed at {result['ended']}, database size {in_bytes(taken.size)}")
 
 
 @backup.command()
 @click.argument("name")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@json_option
-@click.pass_obj
-@report_errors
+@yes_option
+@node_command
 def delete(path: Path, name: str, yes: bool, as_json: bool) -> None:
     """Delete the named backup NAME. Regular backups expire automatically. Run on the primary."""
-    known = _settings_of_primary(path, f"delete {_checked(name)}")
-    snapshots = _snapshots(known)
-    there = _found(snapshots, name)
-    if there is None:
+    from primacy.node.backup.repository import Repository
+
+    named = Repository(_settings_of_primary(path, f"delete {_checked(name)}")).named
+    existing = _found(named, name)
+    if existing is None:
         raise SnapshotRefused.about(
             f"named backup {name}",
             value="not found",
@@ -254,60 +257,51 @@ def delete(path: Path, name: str, yes: bool, as_json: bool) -> None:
             hint="`failoverctl backup list` shows the names. Regular backups expire automatically.",
         )
     if not yes:
-        confirm(f"Delete the named backup {name} ({there.get('ended', 'incomplete')})?", name)
-    snapshots.delete(name)
-    if as_json:
-        print_json({"name": name, "deleted": True})
-    else:
-        click.echo(f"deleted the named backup {name}")
+        confirm(f"Delete the named backup {name} ({existing.get('ended', 'incomplete')})?", name)
+    named.delete(name)
+    respond(as_json, {"name": name, "deleted": True}, f"deleted the named backup {name}")
 
 
-def _settings_of_primary(path: Path, words: str) -> Settings:
+def _settings_of_primary(path: Path, arguments: str) -> Settings:
     """Load the backup settings. On a standby, raises BackupElsewhere with the command for the primary."""
     from failover_agent.adapters import archive
     from primacy.node.backup import settings
     from primacy.node.control_client import ControlClient
 
-    known = settings.load()
+    backup_settings = settings.load()
     agent = configuration.load(path)
     control_socket = agent.run_dir / "control.sock"
     if why := archive.ask(str(control_socket), "/backup")[0]:
         cluster = ControlClient(control_socket).cluster()
         writer = f"the primary of {cluster['partner']['cluster']}" if pair.is_standby_cluster(cluster) else ""
-        raise _elsewhere(why, writer or str(cluster.get("holder") or ""), words)
-    return replace(known, agent=str(control_socket))
+        raise _elsewhere(why, writer or str(cluster.get("holder") or ""), arguments)
+    return replace(backup_settings, agent=str(control_socket))
 
 
-def _elsewhere(why: str, primary: str, words: str) -> BackupElsewhere:
+def _elsewhere(why: str, primary: str, arguments: str) -> BackupElsewhere:
     where = f"On {primary}" if primary else "On the primary"
     return BackupElsewhere.about(
         "the cluster's backups",
         value=why,
         expected="the primary, the only node that writes them",
-        hint=f"{where}, as root, type: failoverctl backup {words}",
+        hint=f"{where}, as root, type: failoverctl backup {arguments}",
     )
 
 
-def _snapshots(known: Settings) -> NamedBackups:
-    from primacy.node.backup.repository import Repository
-
-    return Repository(known).named
-
-
-def _refuse_taken(name: str, snapshots: NamedBackups) -> None:
+def _refuse_taken(name: str, named: NamedBackups) -> None:
     """Raise SnapshotRefused if the name is in use. The name of an incomplete backup can be reused."""
-    there = _found(snapshots, name)
-    if there and "label" in there:
+    existing = _found(named, name)
+    if existing and "label" in existing:
         raise SnapshotRefused.about(
             f"named backup {name}",
-            value=f"exists already, taken at {there['ended']}",
+            value=f"exists already, taken at {existing['ended']}",
             expected="a new name",
             hint=f"Choose another name, or run `failoverctl backup delete {name}` first.",
         )
 
 
-def _found(snapshots: NamedBackups, name: str) -> dict[str, Any] | None:
-    return next((one for one in snapshots.all() if one["name"] == name), None)
+def _found(named: NamedBackups, name: str) -> dict[str, Any] | None:
+    return next((one for one in named.all() if one["name"] == name), None)
 
 
 def _checked(name: str) -> str:
@@ -322,16 +316,16 @@ def _checked(name: str) -> str:
     return name
 
 
-def _plain(made: Backup) -> dict[str, Any]:
+def _as_json(taken: Backup) -> dict[str, Any]:
     return {
-        "label": made.label,
-        "kind": KINDS[made.kind],
-        "ended": _iso(made.ended),
-        "size_bytes": made.size,
-        "stored_bytes": made.stored,
-        "timeline": made.timeline,
-        "damaged": made.damaged,
-        "major_version": made.major_version,
+        "label": taken.label,
+        "kind": KINDS[taken.kind],
+        "ended": _iso(taken.ended),
+        "size_bytes": taken.size,
+        "stored_bytes": taken.stored,
+        "timeline": taken.timeline,
+        "damaged": taken.damaged,
+        "major_version": taken.major_version,
     }
 
 

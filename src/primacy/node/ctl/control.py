@@ -21,5 +21,5 @@ def control_client(config_path: Path) -> ControlClient:
 def lease_store(config_path: Path, timeout_s: float = STORE_S) -> LeaseStore:
     from failover_agent.adapters.aws.lease_store import open_store
 
-    known = config.load(config_path)
-    return open_store(known.partition, **known.store.model_dump(), timeout_s=timeout_s)
+    agent = config.load(config_path)
+    return open_store(agent.partition, **agent.store.model_dump(), timeout_s=timeout_s)

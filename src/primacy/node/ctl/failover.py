@@ -11,17 +11,20 @@ import click
 from failover_agent.errors import LossNotAccepted
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.orders import operator, reason_option
-from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
+from primacy.node.ctl.output import (
+    confirm,
+    node_command,
+    respond,
+    yes_option,
+)
 
 
 @click.command()
 @click.option("--to", "target", required=True, help="The standby to promote.")
 @click.option("--accept-loss", is_flag=True, help="Accept losing the commits that this standby lacks.")
 @reason_option
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@json_option
-@click.pass_obj
-@report_errors
+@yes_option
+@node_command
 def failover(path: Path, target: str, accept_loss: bool, reason: str, yes: bool, as_json: bool) -> None:
     """Promote a standby even though it lacks commits of the failed primary. Refused while a primary exists.
 
@@ -31,28 +34,29 @@ def failover(path: Path, target: str, accept_loss: bool, reason: str, yes: bool,
     control = control_client(path)
     answer = control.order("failover", to=target, accept_loss=False)
     lost, waits_for = answer["lost"], answer.get("waits_for")
-    told = (
+    loss = (
         f"the lease last recorded {lost['lease_lsn']} on timeline {lost['lease_timeline']},"
         f" {target} has {lost['lsn']} on timeline {lost['timeline']}: {lost['bytes']} bytes are missing,"
         " plus anything written after the last lease renewal"
     )
     if waits_for:
-        told += f"; automatic failover is blocked: {waits_for}"
+        loss += f"; automatic failover is blocked: {waits_for}"
     if not accept_loss:
-        raise _loss_not_accepted(target, told, answer)
-    click.echo(told, err=True)
+        raise _loss_not_accepted(target, loss, answer)
+    click.echo(loss, err=True)
     if not yes:
         confirm(f"Promote {target} and lose this data permanently?", "a failover with loss")
     outcome = control.order("failover", to=target, accept_loss=True, by=operator(), reason=reason)
-    if as_json:
-        print_json(outcome)
-    else:
-        click.echo(f"{target} is the primary in epoch {outcome.get('epoch')}; DynamoDB records the loss")
+    respond(
+        as_json,
+        outcome,
+        f"{target} is the primary in epoch {outcome.get('epoch')}; DynamoDB records the loss",
+    )
 
 
-def _loss_not_accepted(target: str, told: str, answer: Mapping[str, Any]) -> LossNotAccepted:
+def _loss_not_accepted(target: str, loss: str, answer: Mapping[str, Any]) -> LossNotAccepted:
     error = LossNotAccepted(
-        told,
+        loss,
         hint="Recover the failed node, or run the command again with --accept-loss. Nothing was changed.",
         object=f"failover to {target}",
         value=f"{answer['lost']['bytes']} bytes are missing",

@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from primacy.node.ctl.control import lease_store
-from primacy.node.ctl.output import json_option, print_json, report_errors
+from primacy.node.ctl.output import node_command, print_json
 
 TIMEOUT_S = 10.0
 
@@ -22,9 +22,7 @@ TIMEOUT_S = 10.0
     metavar="N",
     help="Show the last N changes. The last 100 are kept.",
 )
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def history(path: Path, limit: int, as_json: bool) -> None:
     """List the changes of primary, newest first, with cause, phases, time without a primary and data loss.
 

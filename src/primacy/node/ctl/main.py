@@ -26,10 +26,11 @@ from primacy.node.ctl.history import history
 from primacy.node.ctl.output import (
     Commands,
     confirm,
-    json_option,
+    node_command,
     print_json,
-    report_errors,
+    respond,
     stdout_console,
+    yes_option,
 )
 from primacy.node.ctl.region import region
 from primacy.node.ctl.reinit import reinit
@@ -69,9 +70,7 @@ def main(context: click.Context, path: Path) -> None:
 
 @main.command()
 @click.option("--mode", type=click.Choice(get_args(Mode)), default=None, help="The mode to switch to.")
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def config(path: Path, mode: str | None, as_json: bool) -> None:
     """Show which standbys a commit waits for, or change the cluster's replication mode without a restart.
 
@@ -80,38 +79,30 @@ def config(path: Path, mode: str | None, as_json: bool) -> None:
     control = control_client(path)
     switched = control.order("mode", mode=mode) if mode else {}
     cluster = _cluster_in(control, mode) if mode else control.cluster()
-    told = {"changed": bool(switched.get("changed")), "before": switched.get("before")} if mode else {}
-    now = switched.get("mode", cluster["mode"])
-    told |= {"mode": now, "sync": cluster["sync"], "read_here": cluster["mode"] == now}
-    if not told["read_here"]:
-        told["sync"] = None  # it describes the previous mode
+    result = {"changed": bool(switched.get("changed")), "before": switched.get("before")} if mode else {}
+    current = switched.get("mode", cluster["mode"])
+    is_read = cluster["mode"] == current  # otherwise `sync` describes the previous mode
+    result |= {"mode": current, "sync": cluster["sync"] if is_read else None, "read_here": is_read}
     if as_json:
-        print_json(told)
+        print_json(result)
         return
     console = stdout_console()
-    if mode:
-        before = f"was {told['before']}" if told["changed"] else "unchanged"
-        console.print(f"mode {mode} ({before})")
-    else:
-        console.print(f"mode {told['mode']}")
-    console.print(table.sync_line(cluster) if told["read_here"] else table.not_read_yet(cluster["mode"]))
+    change = f"was {result['before']}" if result.get("changed") else "unchanged"
+    console.print(f"mode {mode} ({change})" if mode else f"mode {current}")
+    console.print(table.sync_line(cluster) if is_read else table.not_read_yet(cluster["mode"]))
 
 
 def _cluster_in(control: ControlClient, mode: str) -> dict[str, Any]:
     """Return the cluster's status once this node has read the new mode, or after READ_S without it."""
-    cluster = control.cluster()
     for _ in poll(READ_S, every_s=0.2):
-        if cluster["mode"] == mode:
+        if (cluster := control.cluster())["mode"] == mode:
             break
-        cluster = control.cluster()
     return cluster
 
 
 @main.command()
 @click.argument("decides", type=click.Choice(get_args(Stack)), required=False)
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def stack(path: Path, decides: str | None, as_json: bool) -> None:
     """Show or change which stack chooses the primary: the agents or Pacemaker.
 
@@ -119,65 +110,48 @@ def stack(path: Path, decides: str | None, as_json: bool) -> None:
     """
     control = control_client(path)
     outcome = control.order("stack", stack=decides) if decides else {"stack": control.cluster()["stack"]}
-    told: dict[str, Any] = {name: outcome[name] for name in ("stack", "before", "changed") if name in outcome}
-    if as_json:
-        print_json(told)
-    else:
-        click.echo(table.stack_told(told))
+    result = {name: value for name, value in outcome.items() if name in ("stack", "before", "changed")}
+    respond(as_json, result, table.describe_stack(result))
 
 
 @main.command()
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def pause(path: Path, as_json: bool) -> None:
     """Pause automatic failover for maintenance, and show when the pause began.
 
     `switchover` and `failover` still work. Safe to repeat, on any node.
     """
-    _tell_pause(control_client(path).order("pause", pause=True), as_json)
+    _print_pause(control_client(path).order("pause", pause=True), as_json)
 
 
 @main.command()
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def resume(path: Path, as_json: bool) -> None:
     """Resume automatic failover. Works on any node, even if the primary is down and its lease has expired."""
-    _tell_pause(control_client(path).order("pause", pause=False), as_json)
+    _print_pause(control_client(path).order("pause", pause=False), as_json)
 
 
-def _tell_pause(outcome: dict[str, object], as_json: bool) -> None:
-    if as_json:
-        names = ("paused", "since", "before", "before_since", "changed")
-        print_json({name: outcome.get(name) for name in names})
-    else:
-        click.echo(table.pause_told(outcome))
+def _print_pause(outcome: dict[str, object], as_json: bool) -> None:
+    names = ("paused", "since", "before", "before_since", "changed")
+    respond(as_json, {name: outcome.get(name) for name in names}, table.describe_pause(outcome))
 
 
 @main.command()
 @click.argument("node")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@json_option
-@click.pass_obj
-@report_errors
+@yes_option
+@node_command
 def unfence(path: Path, node: str, yes: bool, as_json: bool) -> None:
     """Let a fenced node rejoin: start its instance, or restore its subnet's original network ACL."""
     if not yes:
         confirm(f"Let {node} rejoin the cluster?", f"unfencing {node}")
     outcome = control_client(path).order("unfence", name=node)
-    if as_json:
-        print_json(outcome)
-    else:
-        click.echo(f"{node} ({outcome.get('instance')}) is unfenced and can rejoin")
+    respond(as_json, outcome, f"{node} ({outcome.get('instance')}) is unfenced and can rejoin")
 
 
 @main.command("confirm-fenced")
 @click.argument("node")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@json_option
-@click.pass_obj
-@report_errors
+@yes_option
+@node_command
 def confirm_fenced(path: Path, node: str, yes: bool, as_json: bool) -> None:
     """Confirm that NODE is powered off or isolated, so that a failover waiting for its fencing continues.
 
@@ -187,56 +161,42 @@ def confirm_fenced(path: Path, node: str, yes: bool, as_json: bool) -> None:
         question = f"Are you sure that {node} is off or isolated? If not, only its own gate prevents writes"
         confirm(question, f"marking {node} as fenced")
     outcome = control_client(path).order("confirm-fenced", name=node)
-    if as_json:
-        print_json(outcome)
-    else:
-        click.echo(f"{node} is marked as fenced, without verification")
+    respond(as_json, outcome, f"{node} is marked as fenced, without verification")
 
 
 @main.command("gate-table")
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def print_gate_table(path: Path, as_json: bool) -> None:
     """Print the nftables table of the closed gate, as failover-gate.service loads it at boot."""
     from failover_agent.adapters.linux.gate_table import table_text
     from failover_agent.gate_plan import gate_plan
 
     text = table_text(gate_plan(configuration.load(path)))
-    if as_json:
-        print_json({"table": text})
-    else:
-        click.echo(text, nl=False)
+    respond(as_json, {"table": text}, text.removesuffix("\n"))
 
 
 @main.command("adopt", hidden=True)
 @click.argument("system_identifier")
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def adopt_data(path: Path, system_identifier: str, as_json: bool) -> None:
     """Prepare an existing data directory to become the cluster's first node. Used by the playbooks."""
     from failover_agent.plans import postgres_plan
     from primacy.node.ctl import adopt
 
-    made = adopt.prepare(postgres_plan(configuration.load(path)), system_identifier)
-    if as_json:
-        print_json({"system_identifier": system_identifier, "changed": made})
-    else:
-        click.echo(f"{system_identifier} {'was made' if made else 'is'} ready")
+    changed = adopt.prepare(postgres_plan(configuration.load(path)), system_identifier)
+    respond(
+        as_json,
+        {"system_identifier": system_identifier, "changed": changed},
+        f"{system_identifier} {'was changed' if changed else 'is'} ready",
+    )
 
 
 @main.command("check-config")
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def check_config(path: Path, as_json: bool) -> None:
     """Validate the agent's configuration file."""
     configuration.load(path)
-    if as_json:
-        print_json({"path": str(path), "valid": True})
-    else:
-        click.echo(f"{path} is valid")
+    respond(as_json, {"path": str(path), "valid": True}, f"{path} is valid")
 
 
 @main.command()
@@ -244,9 +204,9 @@ def check_config(path: Path, as_json: bool) -> None:
 @click.pass_obj
 def doctor(path: Path, as_json: bool) -> None:
     """Check everything this node depends on, without changing it. The exit status is 1 if a check fails."""
-    from primacy.node.ctl.doctor.command import look
+    from primacy.node.ctl.doctor.command import run_doctor
 
-    look(path, as_json)
+    run_doctor(path, as_json)
 
 
 @main.command()
@@ -257,9 +217,7 @@ def doctor(path: Path, as_json: bool) -> None:
     metavar="FILE",
     help="Repeat a saved decision with this release's rules. `failoverctl history` names the files.",
 )
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def explain(path: Path, name: tuple[str, ...], snapshot: Path | None, as_json: bool) -> None:
     """Explain an error, a state, an alarm or a setting: what it means and what to do.
 
@@ -278,22 +236,9 @@ def explain(path: Path, name: tuple[str, ...], snapshot: Path | None, as_json: b
         explain_node(config.node, control_client(path), as_json)
 
 
-main.add_command(status)
-main.add_command(switchover)
-main.add_command(failover)
-main.add_command(backup)
-main.add_command(drain)
-main.add_command(undrain)
-main.add_command(history)
-main.add_command(reinit)
-main.add_command(replicas)
-main.add_command(restore)
-main.add_command(take_clients)
-main.add_command(region)
-main.add_command(top)
-main.add_command(upgrade)
-main.add_command(verify)
-main.add_command(wait)
+_ROUTINE = (status, switchover, failover, drain, undrain, history, reinit, replicas, top, wait)
+for _command in (*_ROUTINE, backup, restore, upgrade, verify, region, take_clients):
+    main.add_command(_command)
 
 
 if __name__ == "__main__":

@@ -15,6 +15,7 @@ import click
 from rich.console import Console
 
 from failover_agent.errors import AgentError, LossNotAccepted, NotConfirmed
+from primacy.common.errors import Failure
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -23,6 +24,7 @@ R = TypeVar("R")
 json_option = click.option(
     "--json", "as_json", is_flag=True, help="Print one JSON document: the result, or the error's fields."
 )
+yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 
 
 class _PipedConsole(Console):
@@ -51,8 +53,8 @@ class Commands(click.Group):
             if error.filename or error.errno not in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
                 raise
             _discard_output()  # or Python would try again when it exits
-            hint = "HINT: Redirect it elsewhere. The command itself may have been carried out."
-            sys.exit(f"cannot write the output: {error.strerror}\n{hint}")
+            hint = "Redirect it elsewhere. The command itself may have been carried out."
+            sys.exit(str(Failure("OutputNotWritten", f"cannot write the output: {error.strerror}", hint)))
 
 
 def stdout_console(min_width: int = 0, soft_wrap: bool = False) -> Console:
@@ -69,7 +71,7 @@ def report_errors(command: Callable[P, R]) -> Callable[P, R]:
     """
 
     @functools.wraps(command)
-    def told(*args: P.args, **kwargs: P.kwargs) -> R:
+    def reporting(*args: P.args, **kwargs: P.kwargs) -> R:
         try:
             return command(*args, **kwargs)
         except AgentError as error:
@@ -79,7 +81,17 @@ def report_errors(command: Callable[P, R]) -> Callable[P, R]:
                 print_json({**more, **error.fields()})
             sys.exit(1)
 
-    return told
+    return reporting
+
+
+def node_command(command: Callable[..., None]) -> Callable[..., None]:
+    """Give a command --json and the path of the agent's configuration file, and report its errors."""
+    return json_option(click.pass_obj(report_errors(command)))
+
+
+def respond(as_json: bool, document: Mapping[str, Any], text: str) -> None:
+    """Print a command's result, for programs or for people."""
+    click.echo(json.dumps(document, indent=2) if as_json else text)
 
 
 def print_json(document: Mapping[str, Any]) -> None:

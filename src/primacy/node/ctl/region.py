@@ -11,7 +11,12 @@ import click
 from failover_agent.errors import LossNotAccepted
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.orders import operator, reason_option
-from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
+from primacy.node.ctl.output import (
+    confirm,
+    node_command,
+    respond,
+    yes_option,
+)
 
 GONE = (
     "Write only in this cluster, and lose the partner's commits that have not arrived? Unless the witness"
@@ -25,8 +30,6 @@ AFTER_GONE = {  # by the answer's `witnessed`, which older agents omit
     None: "detached by an older agent. The partner's instances must never run again: it would accept writes",
 }
 
-yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-
 
 @click.group()
 def region() -> None:
@@ -34,13 +37,11 @@ def region() -> None:
 
 
 @region.command()
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def attach(path: Path, as_json: bool) -> None:
     """Make this cluster the writer of a new pair. site.yml runs this; the partner then copies the data."""
     outcome = control_client(path).order("region", step="attach")
-    _tell(outcome, as_json, f"attached, in term {outcome['term']}")
+    respond(as_json, outcome, f"attached, in term {outcome['term']}")
 
 
 @region.command()
@@ -49,9 +50,7 @@ def attach(path: Path, as_json: bool) -> None:
 )
 @reason_option
 @yes_option
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def switchover(path: Path, target: str, reason: str, yes: bool, as_json: bool) -> None:
     """Make the standby cluster the writer, without losing a commit. Run it in either cluster.
 
@@ -63,21 +62,19 @@ def switchover(path: Path, target: str, reason: str, yes: bool, as_json: bool) -
             "a region switchover",
         )
     outcome = control_client(path).order("region", step="switchover", to=target, by=operator(), reason=reason)
-    told = f"{outcome['writer']} is the writer in term {outcome['term']}"
+    text = f"{outcome['writer']} is the writer in term {outcome['term']}"
     if outcome["changed"]:
-        told += f"; {outcome['primary']} served after {outcome['outage_s']:.1f} s"
+        text += f"; {outcome['primary']} served after {outcome['outage_s']:.1f} s"
     if lost := outcome.get("lost_logical_slots"):
-        told += f"\nthese logical slots do not exist there: {', '.join(lost)}"
-    _tell(outcome, as_json, told)
+        text += f"\nthese logical slots do not exist there: {', '.join(lost)}"
+    respond(as_json, outcome, text)
 
 
 @region.command()
 @click.option("--accept-loss", is_flag=True, help="Accept losing the commits that have not arrived here.")
 @reason_option
 @yes_option
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def takeover(path: Path, accept_loss: bool, reason: str, yes: bool, as_json: bool) -> None:
     """Make this standby cluster the writer, because the partner is lost or cut off. Safe to repeat.
 
@@ -87,19 +84,19 @@ def takeover(path: Path, accept_loss: bool, reason: str, yes: bool, as_json: boo
     control = control_client(path)
     outcome = control.order("region", step="takeover", accept_loss=False)
     if "loss" in outcome:
-        told = _describe(outcome["loss"])
+        text = _describe(outcome["loss"])
         if not accept_loss:
-            raise _loss_not_accepted(told, outcome)
-        click.echo(told, err=True)
+            raise _loss_not_accepted(text, outcome)
+        click.echo(text, err=True)
         if not yes:
             confirm("Write in this cluster, and lose that data?", "a takeover")
         click.echo("taking over: this can take 20 s", err=True)
         outcome = control.order("region", step="takeover", accept_loss=True, by=operator(), reason=reason)
-    told = f"{outcome['writer']} is the writer in term {outcome['term']}, on {outcome['primary']}"
+    text = f"{outcome['writer']} is the writer in term {outcome['term']}, on {outcome['primary']}"
     if loss := outcome.get("loss"):
-        told += f"\nany WAL after {loss['lsn']} on timeline {loss['timeline']} is lost here"
-        told += "; the partner saves it in diverged/ when it rejoins"
-    _tell(outcome, as_json, told)
+        text += f"\nany WAL after {loss['lsn']} on timeline {loss['timeline']} is lost here"
+        text += "; the partner saves it in diverged/ when it rejoins"
+    respond(as_json, outcome, text)
 
 
 @region.command()
@@ -117,9 +114,7 @@ def takeover(path: Path, accept_loss: bool, reason: str, yes: bool, as_json: boo
 )
 @reason_option
 @yes_option
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def detach(
     path: Path, partner_is_gone: bool, independent_copy: bool, reason: str, yes: bool, as_json: bool
 ) -> None:
@@ -133,17 +128,10 @@ def detach(
         confirm(f"{question} Only a new full copy can pair the clusters again.", "detaching")
     flags = {"partner_is_gone": partner_is_gone, "independent_copy": independent_copy}
     outcome = control_client(path).order("region", step="detach", **flags, by=operator(), reason=reason)
-    told = "detached; remove primacy_partner from both inventories, and run playbooks/site.yml with each"
+    text = "detached; remove primacy_partner from both inventories, and run playbooks/site.yml with each"
     if partner_is_gone:
-        told = AFTER_GONE[outcome.get("witnessed")]
-    _tell(outcome, as_json, told if outcome["changed"] else "this cluster is not attached")
-
-
-def _tell(outcome: Mapping[str, Any], as_json: bool, text: str) -> None:
-    if as_json:
-        print_json(outcome)
-    else:
-        click.echo(text)
+        text = AFTER_GONE[outcome.get("witnessed")]
+    respond(as_json, outcome, text if outcome["changed"] else "this cluster is not attached")
 
 
 def _describe(loss: Mapping[str, Any]) -> str:
@@ -166,9 +154,9 @@ def _describe(loss: Mapping[str, Any]) -> str:
     return "\n".join(lines)
 
 
-def _loss_not_accepted(told: str, outcome: Mapping[str, Any]) -> LossNotAccepted:
+def _loss_not_accepted(text: str, outcome: Mapping[str, Any]) -> LossNotAccepted:
     error = LossNotAccepted(
-        told,
+        text,
         hint="Wait for the partner, or run the command again with --accept-loss. Nothing was changed.",
         object="takeover from the partner",
         value="commits may be missing",

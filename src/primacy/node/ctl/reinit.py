@@ -13,7 +13,12 @@ import click
 from failover_agent.errors import AgentError, ReinitFailed
 from primacy.common.wait import poll
 from primacy.node.ctl.control import control_client
-from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
+from primacy.node.ctl.output import (
+    confirm,
+    node_command,
+    respond,
+    yes_option,
+)
 
 SILENT_S = 120.0  # enough for an agent's restart or a reboot
 WAITS = {"requested": "waiting for the primary's permit", "copied": "copied; waiting until it streams"}
@@ -22,7 +27,7 @@ Answer = dict[str, Any]
 
 @click.command()
 @click.argument("node")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @click.option("--no-wait", is_flag=True, help="Return once NODE has accepted the request.")
 @click.option(
     "--accept-single-copy",
@@ -35,9 +40,7 @@ Answer = dict[str, Any]
     metavar="SECONDS",
     help="Stop waiting after this long, with exit status 1; the rebuild continues. Default: no limit.",
 )
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def reinit(
     path: Path,
     node: str,
@@ -57,10 +60,10 @@ def reinit(
     """
     control = control_client(path)
 
-    def ask(step: str) -> Answer:
+    def request(step: str) -> Answer:
         return control.order("reinit", name=node, step=step, accept_single_copy=accept_single_copy)
 
-    answer = ask("check")
+    answer = request("check")
     warnings = answer["warnings"]
     for warning in warnings:
         click.echo(warning, err=True)
@@ -68,31 +71,30 @@ def reinit(
         if not yes:
             question = f"Stop PostgreSQL on {node} and replace its data with a copy of {answer['source']}?"
             confirm(question, f"rebuilding {node}")
-        answer = ask("begin")
+        answer = request("begin")
     if not no_wait:
-        answer = follow(node, lambda: ask("look"), poll(math.inf if timeout is None else timeout, 1.0))
+        answer = follow(node, lambda: request("look"), poll(math.inf if timeout is None else timeout, 1.0))
     done = answer["step"] == "streaming"
-    if as_json:
-        print_json({"ok": True, "node": node, "source": answer["source"], "done": done, "warnings": warnings})
-    elif done:
-        click.echo(f"{node} is rebuilt and follows {answer['source']}")
-        click.echo("Its old data directory is kept as *.kept-TIME. Delete it when you no longer need it.")
-    else:
-        click.echo(
-            f"{node} is being rebuilt from {answer['source']}; `failoverctl status` shows the progress"
-        )
+    source = answer["source"]
+    text = (
+        f"{node} is rebuilt and follows {source}\n"
+        "Its old data directory is kept as *.kept-TIME. Delete it when you no longer need it."
+        if done
+        else f"{node} is being rebuilt from {source}; `failoverctl status` shows the progress"
+    )
+    respond(as_json, {"ok": True, "node": node, "source": source, "done": done, "warnings": warnings}, text)
 
 
 def follow(
-    node: str, look: Callable[[], Answer], turns: Iterable[object], now: Callable[[], float] = time.monotonic
+    node: str, read: Callable[[], Answer], turns: Iterable[object], now: Callable[[], float] = time.monotonic
 ) -> Answer:
     """Print the progress at each of `turns`, and return once `node` streams. Raises ReinitFailed."""
-    shown, heard_at = "", now()
+    shown, answered_at = "", now()
     for _turn in turns:
         try:
-            answer, heard_at = look(), now()
+            answer, answered_at = read(), now()
         except AgentError:
-            if now() - heard_at >= SILENT_S:
+            if now() - answered_at >= SILENT_S:
                 break
             text = "no answer from the agent; still waiting"
         else:

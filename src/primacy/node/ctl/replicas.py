@@ -11,10 +11,15 @@ import click
 from rich.markup import escape
 
 from failover_agent.errors import ReplicasRefused
+from primacy.common.wait import wait_until
 from primacy.node.ctl.control import lease_store
 from primacy.node.ctl.orders import operator
-from primacy.node.ctl.output import json_option, print_json, report_errors, stdout_console
-from primacy.node.monitor.replicas import note
+from primacy.node.ctl.output import (
+    node_command,
+    print_json,
+    stdout_console,
+)
+from primacy.node.monitor.replicas import item
 from primacy.node.monitor.replicas.model import Policy
 from primacy.node.schedule import utc
 
@@ -28,9 +33,7 @@ TAKEN_UP_S = 20.0
 @click.command()
 @click.option("--count", type=click.IntRange(min=0), metavar="N", help="Run N replicas, whatever the load.")
 @click.option("--auto", is_flag=True, help="Follow the load again; also ends a failed playbook's hold.")
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def replicas(path: Path, count: int | None, auto: bool, as_json: bool) -> None:
     """Show which read replicas are running, stopped or draining, and why; or set their number.
 
@@ -40,14 +43,14 @@ def replicas(path: Path, count: int | None, auto: bool, as_json: bool) -> None:
 
     if auto and count is not None:
         raise click.UsageError("give either --count or --auto, not both")
-    known = config.load(config.DEFAULT_PATH)
-    if not known.replicas:
+    settings = config.load(config.DEFAULT_PATH)
+    if not settings.replicas:
         raise _refused("it has none", "replicas", "Set primacy_replicas in the inventory and run site.yml.")
     store = lease_store(path)
     if auto or count is not None:
-        order(store, known.autoscaling, count)
-        _await_decision(store, time.time())
-    found = note.describe(note.read(store), known.autoscaling, time.time())
+        order(store, settings.autoscaling, count)
+        wait_until(lambda: _is_taken_up(store), TAKEN_UP_S, 1.0)  # so that the output shows the effect
+    found = item.describe(item.ITEM.read(store), settings.autoscaling, time.time())
     if as_json:
         print_json(found)
     else:
@@ -60,25 +63,21 @@ def order(store: LeaseStore, policy: Policy, count: int | None) -> None:
         hint = "Raise `max` of primacy_replicas and run site.yml, which builds the others."
         raise _refused(f"--count {count}", f"at most {policy.max}", hint)
     values = {"count": "", "held_until": "0"} if count is None else {"count": str(count), "by": operator()}
-    if not any(note.change(store, note.read(store), **values) for _ in range(ATTEMPTS)):
+    if not any(item.change(store, item.ITEM.read(store), **values) for _ in range(ATTEMPTS)):
         raise _refused("their item in DynamoDB keeps changing", "one change at a time", "Run it again.")
 
 
-def _await_decision(store: LeaseStore, since: float) -> None:
-    """Wait a little for the autoscaler, so that the output shows the order's effect."""
-    while time.time() - since < TAKEN_UP_S:
-        found = note.read(store)
-        if note.plan(found).count == note.orders(found).count:
-            return
-        time.sleep(1)
+def _is_taken_up(store: LeaseStore) -> bool:
+    attributes = item.ITEM.read(store)
+    return item.plan(attributes).count == item.orders(attributes).count
 
 
 def lines(found: Mapping[str, Any], now: float) -> Iterator[str]:
-    """Describe the result of `note.describe`, with rich's markup."""
+    """Describe the result of `item.describe`, with rich's markup."""
     manual = "" if found["count"] is None else "; `failoverctl replicas --auto` follows the load again"
     wanted = f"{found['wanted']} wanted ({found['min']} to {found['max']}): {escape(found['why'])}{manual}"
     yield f"replicas: {wanted}" + (f"; now {found['load']}" if found["load"] else "")
-    if now - (found["decided_at"] or 0) > note.SILENT_S:
+    if now - (found["decided_at"] or 0) > item.SILENT_S:
         yield "[red]  the autoscaler is not deciding; see `journalctl -u failover-monitor` on the primary[/]"
     if found["held_until"]:
         yield f"[yellow]  none is stopped until a playbook ends, or until {utc(found['held_until'])}[/]"

@@ -10,13 +10,18 @@ from typing import Any
 import click
 
 from failover_agent.errors import ScheduleRefused
+from primacy.common.units import duration
 from primacy.node import schedule
 from primacy.node.backup.restore import times
 from primacy.node.control_client import ANOTHER_RELEASE, ControlClient, Refused
 from primacy.node.ctl.control import control_client, lease_store
 from primacy.node.ctl.orders import operator, reason_option
-from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
-from primacy.node.ctl.table import duration
+from primacy.node.ctl.output import (
+    confirm,
+    node_command,
+    respond,
+    yes_option,
+)
 from primacy.node.monitor import pair
 
 TIMER = Path("/etc/systemd/system/timers.target.wants/failover-schedule.timer")
@@ -37,10 +42,8 @@ FURTHEST_DAYS = 366
 )
 @click.option("--cancel", is_flag=True, help="Cancel the scheduled switchover, or dismiss one that failed.")
 @reason_option
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@json_option
-@click.pass_obj
-@report_errors
+@yes_option
+@node_command
 def switchover(
     path: Path,
     *,
@@ -74,10 +77,7 @@ def switchover(
         outcome, text = _schedule(path, target, _time(at), reason, yes)
     else:
         outcome, text = _now(control_client(path), target, reason, yes)
-    if as_json:
-        print_json(outcome)
-    else:
-        click.echo(text)
+    respond(as_json, outcome, text)
     if dry_run and not outcome["possible"]:
         sys.exit(1)
 
@@ -155,7 +155,7 @@ def _schedule(path: Path, target: str, at: int, reason: str, yes: bool) -> tuple
         )
     checked = check(control_client(path), target)
     store = lease_store(path)
-    before = schedule.read(store)
+    before = schedule.ITEM.read(store)
     if before and schedule.is_open(other := schedule.as_of(before, time.time())):
         raise ScheduleRefused.about(
             "scheduled switchover",
@@ -170,7 +170,7 @@ def _schedule(path: Path, target: str, at: int, reason: str, yes: bool) -> tuple
         when = f"{schedule.utc(at)}, in {duration(at - time.time())}"
         question = f"Switch over to {target or 'the best standby'} at {when}? This ends all client sessions"
         confirm(question, "a scheduled switchover")
-    note = {
+    item = {
         "state": "scheduled",
         "at": str(at),
         "to": target,
@@ -178,15 +178,15 @@ def _schedule(path: Path, target: str, at: int, reason: str, yes: bool) -> tuple
         "reason": reason,
         "outcome": "",
     }
-    schedule.write(store, note, before)
-    scheduled = schedule.as_of(note, time.time())
+    schedule.write(store, item, before)
+    scheduled = schedule.as_of(item, time.time())
     return {"changed": True, "switchover": scheduled}, schedule.describe(scheduled)
 
 
 def _cancel(path: Path) -> tuple[dict[str, Any], str]:
     store, now = lease_store(path), time.time()
-    note = schedule.read(store)
-    if note is None or not schedule.needs_attention(found := schedule.as_of(note, now), now):
+    item = schedule.ITEM.read(store)
+    if item is None or not schedule.needs_attention(found := schedule.as_of(item, now), now):
         return {"changed": False, "switchover": None}, "no switchover is scheduled"
     if found["state"] == "started":
         raise ScheduleRefused.about(
@@ -195,8 +195,8 @@ def _cancel(path: Path) -> tuple[dict[str, Any], str]:
             expected="one that has not started",
             hint="Follow it with `failoverctl status --watch`.",
         )
-    cancelled = {**note, "state": "cancelled", "outcome": f"cancelled by {operator()}"}
-    schedule.write(store, cancelled, note)
+    cancelled = {**item, "state": "cancelled", "outcome": f"cancelled by {operator()}"}
+    schedule.write(store, cancelled, item)
     text = schedule.describe(found | {"state": "cancelled", "outcome": ""})
     if found["state"] != "scheduled":
         text = f"dismissed: {schedule.describe(found)}"

@@ -9,6 +9,7 @@ from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
+from primacy.common.units import duration, size
 from primacy.hosts.healthy import HEALTHY, is_parked
 from primacy.node.ctl import replicas
 from primacy.node.monitor import pair
@@ -145,14 +146,6 @@ def _count(things: list[str], noun: str) -> str:
     return f"{len(things)} {noun}{'' if len(things) == 1 else 's'}"
 
 
-def duration(seconds: float) -> str:
-    """Format a duration in the largest unit of which it has at least two."""
-    for unit, size_s in (("days", 86400), ("h", 3600), ("min", 60)):
-        if seconds >= 2 * size_s:
-            return f"{seconds / size_s:.0f} {unit}"
-    return f"{max(seconds, 0):.0f} s"
-
-
 def certificate_lines(members: list[dict[str, Any]], now: float) -> list[str]:
     """Warn of certificates that expire soon, with one line for each kind."""
     soon: dict[str, dict[str, float]] = {}
@@ -202,7 +195,7 @@ def not_read_yet(mode: str) -> str:
     )
 
 
-def stack_told(outcome: dict[str, Any]) -> str:
+def describe_stack(outcome: dict[str, Any]) -> str:
     """Describe which stack chooses the primary, and whether that has just changed."""
     who = {"agents": "the agents choose the primary", "pacemaker": "Pacemaker chooses the primary"}
     now = who[str(outcome["stack"])]
@@ -211,7 +204,7 @@ def stack_told(outcome: dict[str, Any]) -> str:
     return f"{now} from now on" if outcome["changed"] else f"{now} (unchanged)"
 
 
-def pause_told(outcome: dict[str, Any]) -> str:
+def describe_pause(outcome: dict[str, Any]) -> str:
     """Describe the outcome of `pause` or `resume`."""
     changed, before = outcome.get("changed"), outcome.get("before_since")
     if outcome.get("paused"):
@@ -238,7 +231,7 @@ def _members(members: list[dict[str, Any]]) -> Table:
             str(member["name"]),
             str(member["az"]),
             role or str(member["role"]),
-            f"[{colour}]{state}[/]{_late(member)}{_marks(member)}",
+            f"[{colour}]{state}[/]{_delay(member)}{_marks(member)}",
             in_bytes(member.get("lag_bytes")),
             in_bytes(member.get("replay_lag_bytes")),
             _or_dash(member.get("timeline")),
@@ -247,7 +240,7 @@ def _members(members: list[dict[str, Any]]) -> Table:
     return table
 
 
-def _late(member: dict[str, Any]) -> str:
+def _delay(member: dict[str, Any]) -> str:
     """Return the suffix that shows a delayed standby's apply delay."""
     minutes = member.get("replay_delay_min") if member.get("role") == "standby" else 0
     return f", {minutes} min delay" if minutes else ""
@@ -271,10 +264,10 @@ def _endpoints(endpoints: list[dict[str, Any]], follows: bool) -> Table:
             table.add_row(*who, "-", "-", "unused in a standby cluster")
             continue
         zones = endpoint.get("zones") or []
-        ways: dict[tuple[str, str], list[str]] = {}
+        routes: dict[tuple[str, str], list[str]] = {}
         for zone in zones:
-            ways.setdefault((zone["node"], zone["because"]), []).append(zone["az"] or zone["table_id"])
-        for (node, because), places in ways.items() or [(("", ""), [])]:
+            routes.setdefault((zone["node"], zone["because"]), []).append(zone["az"] or zone["table_id"])
+        for (node, because), places in routes.items() or [(("", ""), [])]:
             every = len(places) == len(zones) > 1
             table.add_row(
                 *who,
@@ -297,12 +290,7 @@ def _egresses(zones: list[dict[str, Any]]) -> Table:
 
 
 def in_bytes(count: object) -> str:
-    if not isinstance(count, int):
-        return "-"
-    for unit, size in (("GiB", 1 << 30), ("MiB", 1 << 20), ("kiB", 1 << 10)):
-        if count >= size:
-            return f"{count / size:.1f} {unit}"
-    return f"{count} B"
+    return size(count) if isinstance(count, int) else "-"
 
 
 def _or_dash(value: object) -> str:

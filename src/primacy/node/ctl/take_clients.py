@@ -8,15 +8,17 @@ import click
 
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.orders import operator, reason_option
-from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
+from primacy.node.ctl.output import (
+    confirm,
+    node_command,
+    respond,
+)
 
 
 @click.command("take-clients")
 @reason_option
 @click.option("--yes", is_flag=True, help="Confirm that the other generation's instances are stopped.")
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def take_clients(path: Path, reason: str, yes: bool, as_json: bool) -> None:
     """Serve the clients in this generation, because the other one is lost for good.
 
@@ -29,9 +31,5 @@ def take_clients(path: Path, reason: str, yes: bool, as_json: bool) -> None:
             "taking the clients",
         )
     outcome = control_client(path).order("take-clients", other_is_stopped=True, by=operator(), reason=reason)
-    if as_json:
-        print_json(outcome)
-    else:
-        click.echo(
-            f"generation {outcome['generation']} {'now' if outcome['changed'] else 'already'} has the clients"
-        )
+    when = "now" if outcome["changed"] else "already"
+    respond(as_json, outcome, f"generation {outcome['generation']} {when} has the clients")

@@ -13,6 +13,7 @@ from primacy.common import logfmt
 from primacy.node import schedule
 from primacy.node.control_client import ControlClient
 from primacy.node.ctl.control import control_client, lease_store
+from primacy.node.items import Attributes
 
 if TYPE_CHECKING:
     from failover_agent.ports import LeaseStore
@@ -20,25 +21,25 @@ if TYPE_CHECKING:
 
 def run_if_due(store: LeaseStore, control: ControlClient, now: Callable[[], float]) -> None:
     """Take the scheduled switchover one step further, if its time has come. Raises AgentError."""
-    note = schedule.read(store)
-    if note is None or note["state"] != "scheduled" or now() < int(note["at"]):
+    item = schedule.ITEM.read(store)
+    if item is None or item["state"] != "scheduled" or now() < int(item["at"]):
         return
-    if (found := schedule.as_of(note, now()))["state"] == "missed":
-        _record(store, note, "missed", found["outcome"])
+    if (found := schedule.as_of(item, now()))["state"] == "missed":
+        _record(store, item, "missed", found["outcome"])
         return
     cluster = control.cluster()
     if cluster["paused"]:
-        _record(store, note, "scheduled", "failover is paused")
-    elif note["to"] and note["to"] == cluster["holder"]:
-        _record(store, note, "done", f"{note['to']} was already the primary")
-    elif why_not := _why_not(control, note["to"]):
-        _record(store, note, "scheduled", why_not)
+        _record(store, item, "scheduled", "failover is paused")
+    elif item["to"] and item["to"] == cluster["holder"]:
+        _record(store, item, "done", f"{item['to']} was already the primary")
+    elif why_not := _why_not(control, item["to"]):
+        _record(store, item, "scheduled", why_not)
     else:
-        started = _record(store, note, "started", "")  # from here on, a crash means that it never runs
-        if now() > int(note["at"]) + schedule.GRACE_S:
+        started = _record(store, item, "started", "")  # from here on, a crash means that it never runs
+        if now() > int(item["at"]) + schedule.GRACE_S:
             _record(store, started, "missed", "the checks before it took too long")
         else:
-            _record(store, started, *_switch_over(control, note))
+            _record(store, started, *_switch_over(control, item))
 
 
 def _why_not(control: ControlClient, to: str) -> str:
@@ -48,19 +49,18 @@ def _why_not(control: ControlClient, to: str) -> str:
         return str(error.args[0])
 
 
-def _switch_over(control: ControlClient, note: schedule.Note) -> tuple[str, str]:
+def _switch_over(control: ControlClient, item: Attributes) -> tuple[str, str]:
     try:
-        done = control.order("switchover", to=note["to"], by=note["by"], reason=note["reason"])
+        done = control.order("switchover", to=item["to"], by=item["by"], reason=item["reason"])
     except AgentError as error:
         return "failed", str(error.args[0])
     return "done", f"{done['target']} took over from {done['from']}"
 
 
-def _record(store: LeaseStore, note: schedule.Note, state: str, outcome: str) -> schedule.Note:
-    changed = {**note, "state": state, "outcome": outcome}
-    schedule.write(store, changed, note)
-    sys.stdout.write(f"{logfmt.line('scheduled-switchover', changed)}\n")
-    sys.stdout.flush()
+def _record(store: LeaseStore, item: Attributes, state: str, outcome: str) -> Attributes:
+    changed = {**item, "state": state, "outcome": outcome}
+    schedule.write(store, changed, item)
+    print(logfmt.line("scheduled-switchover", changed), flush=True)
     return changed
 
 

@@ -34,9 +34,9 @@ _DURATION = re.compile(
 
 def parse_since(text: str) -> int:
     """Return Unix seconds for a time, or negative seconds for a duration. Raises click.BadParameter."""
-    words = text.lower().strip().removeprefix("-").removesuffix("ago")
-    if words and not _DURATION.sub("", words):
-        seconds = sum(float(number) * UNITS_S[unit[0]] for number, unit in _DURATION.findall(words))
+    typed = text.lower().strip().removeprefix("-").removesuffix("ago")
+    if typed and not _DURATION.sub("", typed):
+        seconds = sum(float(number) * UNITS_S[unit[0]] for number, unit in _DURATION.findall(typed))
         if seconds >= 1:
             return -round(seconds)
     with contextlib.suppress(ValueError):

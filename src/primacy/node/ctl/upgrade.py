@@ -10,19 +10,25 @@ from typing import Any
 
 import click
 
+from failover_agent import config
 from failover_agent.errors import AgentError, UpgradeFailed
 from primacy.common.wait import poll
 from primacy.node.ctl.control import control_client
-from primacy.node.ctl.output import confirm, json_option, print_json, report_errors
+from primacy.node.ctl.output import (
+    confirm,
+    node_command,
+    print_json,
+    yes_option,
+)
 
-LOOK_S = 0.5
-UNHEARD_S = 15.0  # by then every node knows of an order, unless the primary died with it
+POLL_S = 0.5
+PROPAGATION_S = 15.0  # by then every node knows of an order, unless the primary died with it
 LATE_S = 180.0  # beyond the limit: for the agents' restarts, or a failover after an undo
 Status = dict[str, Any]
 
 
 @click.command()
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @click.option("--no-wait", is_flag=True, help="Return once the primary has accepted the request.")
 @click.option(
     "--undo-after",
@@ -31,9 +37,7 @@ Status = dict[str, Any]
     metavar="SECONDS",
     help="Return to the old version if the new data directories are not built by then. Default: 300.",
 )
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def upgrade(path: Path, yes: bool, no_wait: bool, undo_after: float, as_json: bool) -> None:
     """Upgrade to the major version for which `upgrade_postgresql.yml` has prepared every node.
 
@@ -54,20 +58,18 @@ def upgrade(path: Path, yes: bool, no_wait: bool, undo_after: float, as_json: bo
         attempt, begun = last["attempt"], last["begun"]
     changed = begun or last["state"] != "done"
     if changed and not no_wait:
-        last = follow(attempt, control.cluster, poll(math.inf, LOOK_S), undo_after + LATE_S)
+        last = follow(attempt, control.cluster, poll(math.inf, POLL_S), undo_after + LATE_S)
     if as_json:
         print_json({**last, "ok": True, "changed": changed})
     else:
-        click.echo(_told(last))
+        click.echo(_describe(last))
 
 
 def _is_prepared(path: Path) -> bool:
-    from failover_agent import config
-
     return bool(control_client(path).order("upgrade", node=config.load(path).node)["to_version"])
 
 
-def _told(last: Status) -> str:
+def _describe(last: Status) -> str:
     if last["state"] != "done":
         return f"the upgrade to {last['to_version']} is in progress; `failoverctl upgrade` follows it"
     steps = ", ".join(f"{step} {seconds:.1f} s" for step, seconds in last["seconds"].items())
@@ -77,7 +79,7 @@ def _told(last: Status) -> str:
 
 def follow(
     attempt: str,
-    look: Callable[[], Status],
+    read: Callable[[], Status],
     turns: Iterable[object],
     limit_s: float,
     now: Callable[[], float] = time.monotonic,
@@ -86,14 +88,14 @@ def follow(
     shown, began = "", now()
     for _turn in turns:
         try:
-            status = look()
+            status = read()
         except AgentError:
             text = "no answer from the agent; still waiting"
         else:
             last: Status = status.get("upgrade") or {}
             serves = any(member["state"] == "running" for member in status["members"])
             if last.get("attempt") != attempt:
-                if serves and now() - began > UNHEARD_S:
+                if serves and now() - began > PROPAGATION_S:
                     raise _undone("the primary failed before any standby took part")
                 text = "ordered"
             elif last["state"] == "done":

@@ -13,7 +13,7 @@ import click
 
 from failover_agent import config as configuration
 from primacy.node.ctl.control import control_client
-from primacy.node.ctl.output import json_option, print_json, report_errors
+from primacy.node.ctl.output import node_command, print_json
 from primacy.node.ctl.table import in_bytes
 
 if TYPE_CHECKING:
@@ -44,9 +44,7 @@ SHOWN_DIFFERENCES = 10
     metavar="SECONDS",
     help="How long to wait for a standby's replay, a checkpoint or a lock.",
 )
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def verify(
     path: Path, nodes: tuple[str, ...], quick: bool, indexes: bool, max_rate: int, timeout: int, as_json: bool
 ) -> None:

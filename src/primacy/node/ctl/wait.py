@@ -9,7 +9,7 @@ import click
 from failover_agent.errors import AgentError, ClusterNotWhole
 from primacy.hosts import healthy as health
 from primacy.node.ctl.control import control_client
-from primacy.node.ctl.output import json_option, print_json, report_errors
+from primacy.node.ctl.output import node_command, respond
 from primacy.node.monitor import pair
 
 
@@ -24,9 +24,7 @@ from primacy.node.monitor import pair
     metavar="SECONDS",
     help="Default 300; 0 checks once, which can take 10 s.",
 )
-@json_option
-@click.pass_obj
-@report_errors
+@node_command
 def wait(
     path: Path, healthy: bool, nodes: tuple[str, ...], routed: bool, timeout: float, as_json: bool
 ) -> None:
@@ -57,7 +55,4 @@ def wait(
             expected=f"one {head} and streaming standbys",
             hint=ClusterNotWhole.remedy,
         )
-    if as_json:
-        print_json(status)
-    else:
-        click.echo(f"{status['holder']} is the {head}")
+    respond(as_json, status, f"{status['holder']} is the {head}")

@@ -7,18 +7,19 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any
 
 import click
 
 from failover_agent import config
 from failover_agent.errors import AgentError, DrillFailed
+from primacy.common.wait import poll
 from primacy.node.backup.window import parse_weekly_window
 from primacy.node.ctl.output import print_json, report_errors
 from primacy.node.drill import faults, participant
+from primacy.node.drill.items import LOCK_S, Drill
 from primacy.node.drill.node import Node
-from primacy.node.drill.notes import LOCK_S, Drill
 from primacy.node.drill.observer import Observer
 from primacy.node.drill.plan import KINDS, Plan, check_unattended, refused
 from primacy.node.drill.report import Report, drill_id
@@ -26,6 +27,7 @@ from primacy.node.drill.writer import check_unpublished
 from primacy.node.monitor import pair
 
 SCHEDULE = "the schedule"
+FOLLOW_S = 20.0
 kind_argument = click.argument("kind", type=click.Choice(KINDS))
 id_argument = click.argument("wanted")
 
@@ -79,10 +81,10 @@ def begin(node: Node, kind: str, by: str, confirmed: tuple[str, ...]) -> dict[st
 
 def _lock(node: Node, drill: Drill) -> None:
     """Take the lock, and store the report that stands unless the observer replaces it."""
-    node.notes.lock(drill)
+    node.items.lock(drill)
     report = Report(drill.id, drill.plan.kind, node.config.cluster, drill.by, drill.began_at, result="failed")
     report.reasons.append(f"the observer {drill.plan.observer} did not finish the drill")
-    node.notes.keep(asdict(report))
+    node.items.save_report(report)
 
 
 def _plan(node: Node, kind: str) -> Plan:
@@ -111,7 +113,7 @@ def join(node: Node, wanted: str) -> dict[str, Any]:
 def take_part(wanted: str) -> None:
     """Run this node's part."""
     node = _node()
-    drill, parts = node.notes.read()
+    drill, parts = node.items.read()
     # An observer that rejoins has lost its measurements; the lock then expires.
     if drill and drill.id == wanted and drill.plan.observer == node.name and node.name not in parts:
         threading.Thread(target=Observer(node, drill).run).start()
@@ -124,7 +126,7 @@ def take_part(wanted: str) -> None:
 @answers
 def nat_fault(node: Node, wanted: str, failed: str) -> dict[str, Any]:
     """Record that the fault begins, and print the script for the NAT instance, which runs no agent."""
-    drill, _ = node.notes.read()
+    drill, _ = node.items.read()
     if drill is None or drill.id != wanted:
         raise DrillFailed(f"drill {wanted} is not running", hint="See `primacy drill --list`.")
     try:
@@ -132,7 +134,7 @@ def nat_fault(node: Node, wanted: str, failed: str) -> dict[str, Any]:
             raise DrillFailed(failed, hint=DrillFailed.remedy)
         participant.announce_fault(node, drill)
     except AgentError as error:
-        node.notes.tell(drill.plan.victim, drill, "refused", error.args[0])
+        node.items.save_progress(drill.plan.victim, drill, "refused", error.args[0])
         return {}
     return {"script": faults.script("nat", drill.plan.hold_s, drill.fault_by)}
 
@@ -143,14 +145,13 @@ def nat_fault(node: Node, wanted: str, failed: str) -> dict[str, Any]:
 @answers
 def follow(node: Node, wanted: str, seen: int) -> dict[str, Any]:
     """Print the drill's progress, and its report once it has one."""
-    for _ in range(20):
-        drill, _parts = node.notes.read()
+    for _ in poll(FOLLOW_S, every_s=1.0):  # DynamoDB notifies no one
+        drill, _parts = node.items.read()
         if drill is None or drill.id != wanted or not drill.is_running(time.time()):
             log = drill.log if drill and drill.id == wanted else []
-            return {"step": "ended", "log": log, "report": next(iter(node.notes.reports(wanted)), None)}
+            return {"step": "ended", "log": log, "report": next(iter(node.items.reports(wanted)), None)}
         if len(drill.log) > seen:
             break
-        time.sleep(1)  # DynamoDB notifies no one
     assert drill is not None
     return {"step": drill.step, "log": drill.log}
 
@@ -159,9 +160,9 @@ def follow(node: Node, wanted: str, seen: int) -> dict[str, Any]:
 @answers
 def list_reports(node: Node) -> dict[str, Any]:
     """Print the running drill and the reports, newest first."""
-    drill, _ = node.notes.read()
+    drill, _ = node.items.read()
     running = drill.id if drill and drill.is_running(time.time()) else None
-    return {"running": running, "reports": [one for one in node.notes.reports() if one["id"] != running]}
+    return {"running": running, "reports": [one for one in node.items.reports() if one["id"] != running]}
 
 
 @main.command()
@@ -173,17 +174,16 @@ def scheduled(window: str) -> None:
     node = _node()
     if node.config.me.replica or pair.is_standby_cluster(node.status()):
         return
-    if (opened_at := parse_weekly_window(window).opened_at(now)) is not None and node.notes.claim_window(
-        opened_at
-    ):
+    opened_at = parse_weekly_window(window).opened_at(now)
+    if opened_at is not None and node.items.claim_window(opened_at):
         try:
             new = _new(node, "switchover", SCHEDULE)
             check_unattended(new.plan)
             _lock(node, new)
         except AgentError as error:
             report = Report(drill_id("switchover", now), "switchover", node.config.cluster, SCHEDULE, now)
-            node.notes.keep(asdict(report) | {"reasons": [error.args[0]]})
-    drill, parts = node.notes.read()
+            node.items.save_report(replace(report, reasons=[error.args[0]]))
+    drill, parts = node.items.read()
     if drill and drill.by == SCHEDULE and drill.is_running(time.time()) and node.name not in parts:
         node.join(drill.id)
 

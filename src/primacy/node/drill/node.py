@@ -5,8 +5,7 @@ from __future__ import annotations
 import json
 import sys
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any
 
@@ -14,16 +13,15 @@ import psycopg
 from psycopg import sql
 
 from failover_agent.adapters.aws.lease_store import open_store
-from failover_agent.adapters.postgres.access import session
 from failover_agent.config import Config
 from failover_agent.errors import DrillFailed, NoAgent
 from failover_agent.plans import postgres_plan
 from primacy.common import programs
 from primacy.common.wait import poll
 from primacy.node.control_client import ControlClient
-from primacy.node.drill.notes import Drill, Notes
+from primacy.node.drill.items import Drill, DrillItems
 from primacy.node.drill.plan import Plan, plan, refused, unhealthy
-from primacy.node.drill.writer import LOGIN, TABLE
+from primacy.node.drill.writer import LOGIN, TABLE, superuser_session
 
 COMMAND_S = 60.0
 REQUEST_S = 5.0
@@ -45,7 +43,7 @@ class Node:
         self.config, self.name, self.postgres = config, config.node, postgres_plan(config)
         self.control = ControlClient(config.run_dir / "control.sock")
         store = open_store(config.partition, **config.store.model_dump(), timeout_s=REQUEST_S)
-        self.notes = Notes(store, time.time)
+        self.items = DrillItems(store, time.time)
 
     def status(self) -> dict[str, Any] | None:
         try:
@@ -53,10 +51,10 @@ class Node:
         except NoAgent:
             return None
 
-    def ctl(self, *words: str, timeout_s: float = COMMAND_S) -> dict[str, Any]:
+    def ctl(self, *arguments: str, timeout_s: float = COMMAND_S) -> dict[str, Any]:
         """Return the JSON of a failoverctl command: its result, or its error's fields."""
         try:
-            done = programs.run(("/usr/local/bin/failoverctl", *words, "--json"), timeout_s=timeout_s)
+            done = programs.run(("/usr/local/bin/failoverctl", *arguments, "--json"), timeout_s=timeout_s)
         except programs.TookTooLong as late:
             return {"message": str(late)}
         try:
@@ -72,7 +70,7 @@ class Node:
 
     def plan(self, kind: str) -> Plan:
         """Plan a drill without changing anything. Raises AgentError."""
-        self.notes.check_free(kind)
+        self.items.check_free(kind)
         dry_run, config = self.ctl("switchover", "--dry-run"), self.config
         status = settled(self.control.cluster)
         return plan(kind, status, dry_run, config.fence_policy(), config.timing().ttl_s)
@@ -93,7 +91,7 @@ class Node:
         """Create the writer's login and table, replacing those of an earlier drill. Raises psycopg.Error."""
         expires = datetime.fromtimestamp(drill.began_at + LONGEST_S, UTC).isoformat()
         create = sql.SQL(f"CREATE ROLE {LOGIN} LOGIN CONNECTION LIMIT 20 PASSWORD {{}} VALID UNTIL {{}}")
-        with self._superuser() as connection:
+        with superuser_session(self.postgres) as connection:
             _drop(connection)
             connection.execute(create.format(drill.verifier, expires))
             connection.execute(f"GRANT CONNECT ON DATABASE postgres TO {LOGIN}")
@@ -104,18 +102,11 @@ class Node:
 
     def drop_login(self) -> bool:
         """Drop the login and the table if this is the primary. True if it is."""
-        with self._superuser() as connection:
+        with superuser_session(self.postgres) as connection:
             if connection.execute("SELECT 1 WHERE pg_is_in_recovery()").fetchall():
                 return False
             _drop(connection)
             return True
-
-    @contextmanager
-    def _superuser(self) -> Iterator[psycopg.Connection[Any]]:
-        """Yield a local session for one transaction."""
-        limit = {"statement_timeout": "10s"}
-        with session.connect(self.postgres, LOGIN, connect_timeout_s=5, more=limit) as made:
-            yield made
 
 
 def _drop(connection: psycopg.Connection[Any]) -> None:

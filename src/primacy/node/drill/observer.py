@@ -14,8 +14,8 @@ import psycopg
 from failover_agent.errors import DrillFailed
 from primacy.common.scram import scram_verifier
 from primacy.common.wait import poll
+from primacy.node.drill.items import LOCK_S, Drill, Part
 from primacy.node.drill.node import Node
-from primacy.node.drill.notes import LOCK_S, Drill, Part
 from primacy.node.drill.plan import unhealthy
 from primacy.node.drill.region import LEG_S
 from primacy.node.drill.report import Report, broken_promises, longest_gap_s, pauses_s
@@ -26,7 +26,7 @@ STEP_S = 30.0
 FAULT_S = 45.0  # for the victim to begin
 SWITCHOVER_S = 150.0
 RECOVERY_S = 1800.0  # includes a rewind, or the wait before a NAT instance is used again
-LOOK_S = 0.5
+POLL_S = 0.5
 
 
 class Observer:
@@ -63,13 +63,13 @@ class Observer:
         self._advance("doctor passes on every node", step="preparing", verifier=verifier)
         self._wait(lambda: self._unless(self._plan.primary, "prepared", "did not create the login"), STEP_S)
         if self._plan.kind == "region":
-            self._wait(self._no_way_to_partner, STEP_S)
+            self._wait(self._partner_login_problem, STEP_S)
         self._writer.start()
         hint = "primacy_client_cidrs must include the nodes"
         self._wait(lambda: self._no_write_since(0.0) and f"{self._no_write_since(0.0)} ({hint})", STEP_S)
         way = "to the primary of either cluster" if self._writer.addresses else "through the writer endpoint"
-        said = f"{self._node.name} is writing {way}"
-        self._advance(said, step="writing", fault_by=time.time() + FAULT_S)
+        line = f"{self._node.name} is writing {way}"
+        self._advance(line, step="writing", fault_by=time.time() + FAULT_S)
 
     def _measure(self) -> None:
         plan, report, writing_at = self._plan, self._report, time.monotonic()
@@ -107,13 +107,13 @@ class Observer:
         """Point the writer at the holders of both leases: only these can become the primary."""
         config, status = self._node.config, self._node.status()
         assert config.partner is not None, "the plan requires one"
-        known = {member.name: member.address for member in config.members}
-        known |= {f"{config.partner.cluster}.{one.name}": one.address for one in config.partner.members}
+        addresses = {member.name: member.address for member in config.members}
+        addresses |= {f"{config.partner.cluster}.{one.name}": one.address for one in config.partner.members}
         holders = (status["holder"], status["partner"]["holder"]) if status else ("",)
-        if all(holder in known for holder in holders):
-            self._writer.addresses = [known[holder] for holder in holders]
+        if all(holder in addresses for holder in holders):
+            self._writer.addresses = [addresses[holder] for holder in holders]
 
-    def _no_way_to_partner(self) -> str:
+    def _partner_login_problem(self) -> str:
         self._follow_holders()
         addresses = self._writer.addresses
         why = self._writer.why_no_login(addresses[1]) if addresses else "it is not the standby leader"
@@ -170,8 +170,8 @@ class Observer:
 
     def _store_report(self) -> str:
         try:
-            self._node.notes.keep(asdict(self._report))
-            self._node.notes.update(replace(self._drill, step="ended", verifier=""))
+            self._node.items.save_report(self._report)
+            self._node.items.update(replace(self._drill, step="ended", verifier=""))
         except DrillFailed as error:
             return str(error.args[0])
         return ""
@@ -184,21 +184,19 @@ class Observer:
         status = self._node.status() or {"endpoints": ()}
         return any(e["name"] == "writer" and e["target"] == self._node.name for e in status["endpoints"])
 
-    def _advance(self, said: str, **changes: Any) -> None:
+    def _advance(self, line: str, **changes: Any) -> None:
         """Change the drill's state. The next wait writes it."""
-        self._drill = replace(self._drill, log=[*self._drill.log, said], **changes)
+        self._drill = replace(self._drill, log=[*self._drill.log, line], **changes)
 
     def _wait(self, wrong: Callable[[], str], timeout_s: float, *, watch: bool = True) -> None:
         """Renew the lock until nothing is wrong. Raises DrillFailed; with `watch`, also if a host fails."""
-        for _ in poll(timeout_s, LOOK_S):
-            with contextlib.suppress(
-                DrillFailed
-            ):  # the fault may affect DynamoDB, and the lock lasts a while
+        for _ in poll(timeout_s, POLL_S):
+            with contextlib.suppress(DrillFailed):  # the fault may affect DynamoDB; the lock lasts a while
                 if self._drill != self._stored or self._drill.until - time.time() < LOCK_S - STEP_S:
                     self._drill = replace(self._drill, until=time.time() + LOCK_S)
-                    self._node.notes.update(self._drill)
+                    self._node.items.update(self._drill)
                     self._stored = self._drill
-                self._parts = self._node.notes.read()[1]
+                self._parts = self._node.items.read()[1]
             if watch and (reasons := [part.why for part in self._parts.values() if part.why]):
                 if any(part.state == "failed" for part in self._parts.values()):
                     self._report.result = "failed"

@@ -11,17 +11,17 @@ from failover_agent.errors import AgentError, DrillFailed
 from primacy.common import programs
 from primacy.common.wait import poll
 from primacy.node.drill import faults, region
+from primacy.node.drill.items import Drill
 from primacy.node.drill.node import COMMAND_S, LONGEST_S, Node, settled
-from primacy.node.drill.notes import Drill
-from primacy.node.drill.observer import LOOK_S
+from primacy.node.drill.observer import POLL_S
 from primacy.node.drill.plan import unhealthy
 
 
 def take_part(node: Node, drill_id: str) -> None:
     """Follow the drill until it ends or its lock expires. A node that rejoins repeats nothing."""
-    for _ in poll(LONGEST_S, LOOK_S):
+    for _ in poll(LONGEST_S, POLL_S):
         with contextlib.suppress(DrillFailed):  # DynamoDB is unreachable, as it is for a victim
-            drill, parts = node.notes.read()
+            drill, parts = node.items.read()
             if drill is None or drill.id != drill_id:
                 return
             if not drill.is_running(time.time()):
@@ -30,7 +30,7 @@ def take_part(node: Node, drill_id: str) -> None:
                 return
             state = parts[node.name].state if node.name in parts else ""
             if outcome := _step(node, drill, state):
-                _tell(node, drill, *outcome)
+                _save_progress(node, drill, *outcome)
 
 
 def _step(node: Node, drill: Drill, state: str) -> tuple[str, str] | None:
@@ -59,7 +59,7 @@ def announce_fault(node: Node, drill: Drill) -> None:
         wrong.append("the time for it has passed")
     if wrong:
         raise DrillFailed(f"no fault was caused: {'; '.join(wrong)}", hint="See `failoverctl status`.")
-    node.notes.tell(drill.plan.victim, drill, "fault")
+    node.items.save_progress(drill.plan.victim, drill, "fault")
 
 
 def _cause(node: Node, drill: Drill) -> tuple[str, str]:
@@ -78,10 +78,10 @@ def _cause(node: Node, drill: Drill) -> tuple[str, str]:
     return ("done", "") if done.ok else ("failed", f"{node.name}: the fault failed: {done.error_line()}")
 
 
-def _tell(node: Node, drill: Drill, state: str, why: str) -> None:
-    for _ in poll(COMMAND_S, LOOK_S):
+def _save_progress(node: Node, drill: Drill, state: str, why: str) -> None:
+    for _ in poll(COMMAND_S, POLL_S):
         with contextlib.suppress(DrillFailed):
-            return node.notes.tell(node.name, drill, state, why)
+            return node.items.save_progress(node.name, drill, state, why)
     return None
 
 

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import Any
 
 from failover_agent.core.failover.fencing import Fencing
 from failover_agent.errors import DrillRefused
 from primacy.hosts.healthy import problems
 from primacy.node.monitor import pair
-
-Json = Mapping[str, Any]
+from primacy.node.monitor.pair import Json
 
 KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent", "region")
 FAILURES = ("power-loss", "cut-off", "agent")  # the primary does not hand over
@@ -68,24 +66,24 @@ def plan(kind: str, status: Json, dry_run: Json, fencing: Fencing, ttl_s: float)
     observer = max(standbys, key=lambda name: (name != successor, name))  # the least likely to be promoted
     victim = _nat(status) if kind == "nat" else primary
     hold_s = {"switchover": 0, "nat": NAT_HOLD_S}.get(kind, max(SHORTEST_HOLD_S, round(3 * ttl_s)))
-    made = Plan(kind, victim, observer, primary, successor, status["epoch"], status["mode"], hold_s)
-    made.notices.extend(_notices(made, dry_run, fencing))
+    planned = Plan(kind, victim, observer, primary, successor, status["epoch"], status["mode"], hold_s)
+    planned.notices.extend(_notices(planned, dry_run, fencing))
     if kind != "nat":
-        made.lost_slots.extend(
+        planned.lost_slots.extend(
             slot
             for one in dry_run["standbys"]
             if one["name"] == successor
             for slot in one["lost_logical_slots"]
         )
-    return made
+    return planned
 
 
-def check_unattended(made: Plan) -> None:
+def check_unattended(planned: Plan) -> None:
     """Raise DrillRefused if the drill would destroy something, which needs an operator's yes."""
-    if made.lost_slots:
-        value = f"promoting {made.successor} would lose the logical slots {', '.join(made.lost_slots)}"
+    if planned.lost_slots:
+        value = f"promoting {planned.successor} would lose the logical slots {', '.join(planned.lost_slots)}"
         hint = "Run `primacy drill switchover`, which asks, or unset primacy_drill_window."
-        raise refused(made.kind, value, "a scheduled drill that loses nothing", hint)
+        raise refused(planned.kind, value, "a scheduled drill that loses nothing", hint)
 
 
 def refused(kind: str, value: str, expected: str, hint: str) -> DrillRefused:
@@ -145,25 +143,27 @@ def _nat(status: Json) -> str:
     return str(victim)
 
 
-def _notices(made: Plan, dry_run: Json, fencing: Fencing) -> Iterator[str]:
-    victim, hold_s = made.victim, made.hold_s
+def _notices(planned: Plan, dry_run: Json, fencing: Fencing) -> Iterator[str]:
+    victim, hold_s = planned.victim, planned.hold_s
     yield {
-        "switchover": f"{victim} hands over to {made.successor}.",
+        "switchover": f"{victim} hands over to {planned.successor}.",
         "power-loss": f"{victim} drops off the network and reboots at once, without flushing its disks.",
         "cut-off": f"{victim} drops all network traffic for {hold_s} s.",
         "agent": f"The agent of {victim} is stopped for {hold_s} s.",
         "nat": f"{victim} forwards nothing for {hold_s} s.",
-    }[made.kind]
-    if made.kind == "nat":
+    }[planned.kind]
+    if planned.kind == "nat":
         yield "Database clients should notice nothing. Outbound connections from its zones break repeatedly."
         return
     yield "Sessions on the primary end, open transactions roll back, and writes fail until it is replaced."
     yield f"{victim} returns as a standby, and stays one."
     for standby in dry_run["standbys"]:
-        if standby["lost_logical_slots"] and (made.kind in FAILURES or standby["name"] == made.successor):
+        if standby["lost_logical_slots"] and (
+            planned.kind in FAILURES or standby["name"] == planned.successor
+        ):
             slots = ", ".join(standby["lost_logical_slots"])
             yield f"Promoting {standby['name']} LOSES the logical replication slots {slots}."
-    if made.kind in FAILURES and made.mode == "async":
+    if planned.kind in FAILURES and planned.mode == "async":
         yield "The mode is async: your applications' commits that no standby has received yet will be LOST."
-    if made.kind in FAILURES and fencing.method != "none":
+    if planned.kind in FAILURES and fencing.method != "none":
         yield f"Fencing stops and starts {victim}'s instance. Writes wait for EC2, possibly for minutes."

@@ -8,7 +8,8 @@ from collections.abc import Callable
 from failover_agent.errors import DrillFailed
 from primacy.common.wait import poll
 from primacy.node.drill.node import Node
-from primacy.node.drill.plan import Json, Plan, unhealthy
+from primacy.node.drill.plan import Plan, unhealthy
+from primacy.node.monitor.pair import Json
 
 LEG_S = 300.0  # for the former writer to follow, and for each switchover
 AGAIN_S = 2.0

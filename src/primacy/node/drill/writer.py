@@ -9,6 +9,7 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Sequence
+from typing import Any
 
 import psycopg
 from psycopg.conninfo import make_conninfo
@@ -23,6 +24,7 @@ LOGIN = "primacy_drill"  # also the schema
 TABLE = f"{LOGIN}.writes"
 _INSERT = f"INSERT INTO {TABLE} VALUES (%s)"  # noqa: S608  # a constant
 _SELECT = f"SELECT id FROM {TABLE}"  # noqa: S608  # a constant
+_PUBLICATIONS = "SELECT pubname FROM pg_publication WHERE puballtables"
 INTERVAL_S = 0.05
 CONNECT_S = 2.0  # of one attempt; attempts overlap
 STOP_S = 10.0
@@ -32,13 +34,15 @@ _TCP = "keepalives_idle=1 keepalives_interval=1 keepalives_count=1 tcp_user_time
 Connection = psycopg.AsyncConnection[tuple[int]]
 
 
+def superuser_session(postgres: PostgresPlan) -> psycopg.Connection[Any]:
+    return session.connect(postgres, LOGIN, connect_timeout_s=5, more={"statement_timeout": "10s"})
+
+
 def check_unpublished(postgres: PostgresPlan, kind: str) -> None:
     """Raise DrillRefused if the rows would be published, which stops a subscriber without the table."""
     try:
-        with session.connect(postgres, LOGIN, connect_timeout_s=5, more={"statement_timeout": "10s"}) as made:
-            names = [
-                name for (name,) in made.execute("SELECT pubname FROM pg_publication WHERE puballtables")
-            ]
+        with superuser_session(postgres) as connection:
+            names = [name for (name,) in connection.execute(_PUBLICATIONS)]
     except psycopg.Error as error:
         value = f"PostgreSQL does not answer: {' '.join(str(error).split())}"
         raise refused(kind, value, "a healthy cluster", "See `failoverctl status`.") from error
@@ -76,9 +80,8 @@ class Writer:
     def missing(self) -> int:
         """Count the acknowledged rows that the primary lacks. Raises psycopg.Error or OSError."""
         rows = {row for row, _ in self.acknowledged.copy()}
-        with psycopg.connect(
-            self._to(self.addresses[0]) if self.addresses else self._conninfo()
-        ) as connection:
+        conninfo = self._to(self.addresses[0]) if self.addresses else self._conninfo()
+        with psycopg.connect(conninfo) as connection:
             return len(rows - {row for (row,) in connection.execute(_SELECT)})
 
     def why_no_login(self, address: str) -> str:

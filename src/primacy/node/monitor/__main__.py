@@ -24,14 +24,14 @@ PARTS: tuple[str, ...] = (
     "load",
     "scheduled",
     "history",
-    "replicas",
-    "alerts",
+    "replicas.autoscaler",
+    "alerts.watcher",
     "events",
-    "cloudwatch",
+    "cloudwatch.tasks",
     "writer_dns",
 )
 RESTART_JOURNALCTL_S = 5.0
-LOOK_EVERY_S = 5.0
+CHECK_EVERY_S = 5.0
 IDLE_S = 20  # longer than peers and Prometheus pause, because a TLS handshake costs more than an answer
 ROLLED_BACK = 3  # an exit status after which systemd does not restart the monitor
 
@@ -70,7 +70,7 @@ def run_until_stopped(stopping: threading.Event, program: Path) -> int:
     The agent of such a release never answers the monitor, which would report that there is no primary.
     """
     missed = 0
-    while not stopping.wait(LOOK_EVERY_S):
+    while not stopping.wait(CHECK_EVERY_S):
         missed = 0 if program.exists() else missed + 1
         if missed > 1:
             click.echo(f"{program} is no longer installed; stopping", err=True)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from contextlib import closing
 from http import HTTPStatus
 from http.client import HTTPException
 from pathlib import Path
@@ -11,7 +10,7 @@ from typing import Any
 from urllib.parse import urlencode
 
 from failover_agent.errors import NoMonitor
-from primacy.node.control_client import UnixConnection
+from primacy.node.control_client import read_socket
 
 SOCKET = Path("/run/failover-monitor/monitor.sock")
 TIMEOUT_S = 10.0
@@ -21,14 +20,6 @@ def target(path: str, query: dict[str, object]) -> str:
     """Return the path with its query string, without the parameters that are None."""
     given = urlencode({name: value for name, value in query.items() if value is not None})
     return f"{path}?{given}" if given else path
-
-
-def read_socket(socket: Path, path: str, timeout_s: float) -> tuple[int, bytes]:
-    """Return the status and body of a GET request. Raises OSError or HTTPException."""
-    with closing(UnixConnection(socket, timeout_s)) as connection:
-        connection.request("GET", path)
-        response = connection.getresponse()
-        return response.status, response.read()
 
 
 class MonitorClient:

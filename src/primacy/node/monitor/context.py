@@ -9,21 +9,23 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from http import HTTPStatus
 from http.client import HTTPException
-from typing import Any
+from typing import Any, TypeVar
 
 import psycopg
 import urllib3
 from prometheus_client.core import GaugeMetricFamily, Metric
 
-from failover_agent.adapters.aws.client import CredentialsAhead
+from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.aws.lease_store import DynamoLeaseStore, open_store
 from failover_agent.adapters.http.checks import STATUS_SOCKET
 from failover_agent.adapters.http.peers import client_context
 from failover_agent.adapters.postgres.access import session
 from failover_agent.core.lease.turns import partition_key
 from failover_agent.journal import Journal
+from primacy.common.errors import Failure
 from primacy.common.journal import Entry, Follower
-from primacy.node.monitor.client import read_socket, target
+from primacy.node.control_client import read_socket
+from primacy.node.monitor.client import target
 from primacy.node.monitor.config import MonitorConfig
 
 ROLE = "primacy_monitor"
@@ -31,6 +33,15 @@ FRESH_S = 2.0
 TIMEOUT_S = 3.0
 
 Answer = Callable[[Mapping[str, str]], object]
+T = TypeVar("T")
+
+
+def gauge(name: str, meaning: str, label: str, values: Mapping[str, float]) -> Metric:
+    """Return a gauge that has one sample for each value of its label."""
+    family = GaugeMetricFamily(name, meaning, labels=[label])
+    for labelled, value in values.items():
+        family.add_metric([labelled], float(value))
+    return family
 
 
 class Monitor:
@@ -46,8 +57,8 @@ class Monitor:
         self._failing: dict[str, bool] = {}
         self._status_lock = threading.Lock()
         self._status: tuple[float, dict[str, Any] | None] = (float("-inf"), None)
-        self.credentials = functools.cache(CredentialsAhead)  # shared, because every refresh costs CPU time
-        self.notes = functools.cache(self._open_store)
+        self.credentials = functools.cache(aws.CredentialsAhead)  # shared, because a refresh costs CPU time
+        self.store = functools.cache(self._open_store)
         self._peers = functools.cache(self._open_peers)
 
     def every(self, name: str, interval_s: float, work: Callable[[], object]) -> None:
@@ -56,24 +67,33 @@ class Monitor:
         threading.Thread(target=self._repeat, args=(name, interval_s, work), name=name, daemon=True).start()
 
     def _repeat(self, name: str, interval_s: float, work: Callable[[], object]) -> None:
+        def turn() -> bool:
+            work()
+            return True
+
         began = time.monotonic()
         while not self.stopping.is_set():
-            try:
-                work()
-                self.journal.resolved(name)
-                self._failing[name] = False
-            except Exception as error:  # one part's failure must not stop the others, or its own next turn
-                self.journal.problem(name, f"{type(error).__name__}: {error}")
-                self._failing[name] = True
+            self._failing[name] = not self.guarded(name, turn)
             self.stopping.wait(interval_s - (time.monotonic() - began) % interval_s)
 
+    def guarded(self, what: str, work: Callable[[], T]) -> T | None:
+        """Return the result of `work`, or log its error and return None: it must not stop other work."""
+        try:
+            result = work()
+        except Exception as error:
+            named = error if isinstance(error, Failure) else f"{type(error).__name__}: {error}"
+            self.journal.problem(what, str(named))
+            return None
+        self.journal.resolved(what)
+        return result
+
     def _task_metrics(self) -> Iterator[Metric]:
-        failing = GaugeMetricFamily(
-            "primacy_monitor_task_failing", "1 while a periodic task of the monitor fails", labels=["task"]
+        yield gauge(
+            "primacy_monitor_task_failing",
+            "1 while a periodic task of the monitor fails",
+            "task",
+            self._failing.copy(),
         )
-        for name, fails in self._failing.copy().items():
-            failing.add_metric([name], float(fails))
-        yield failing
 
     def is_failing(self, name: str) -> bool:
         """True if the last turn of this task raised an exception."""
@@ -140,6 +160,11 @@ class Monitor:
             connect_timeout=int(TIMEOUT_S),
             options=session.unprivileged(postgres.version, {"statement_timeout": f"{TIMEOUT_S:g}s"}),
         )
+
+    def aws_client(self, service: str, endpoint_url: str, timeout_s: float, region: str = "") -> Any:
+        """Create a client, by default in the cluster's region."""
+        place = {"region": region or self.config.store.region, "endpoint_url": endpoint_url}
+        return aws.client(service, **place, timeout_s=timeout_s, credentials=self.credentials())
 
     def _open_store(self) -> DynamoLeaseStore:
         store = self.config.store.model_dump()

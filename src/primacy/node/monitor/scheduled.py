@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from failover_agent.errors import StoreUnreachable
 from primacy.node import schedule
+from primacy.node.items import Attributes
 
 if TYPE_CHECKING:
     from failover_agent.ports import LeaseStore
@@ -23,41 +24,41 @@ POLL_S = 20.0
 
 
 class Scheduled:
-    """After a failed read, requests get the last known note at once, so that `status` stays quick."""
+    """After a failed read, requests get the last known item at once, so that `status` stays quick."""
 
     def __init__(self, store: Callable[[], LeaseStore], idle: Path) -> None:
         self._idle = idle
         self._store = store
-        self._note: schedule.Note | None = None
+        self._item: Attributes | None = None
         self._stale = False
         self._read_at: float | None = None
 
     def answer(self, query: Mapping[str, str]) -> dict[str, object]:
-        """With `cached`, answer from the last poll, and as of its time: the note may have changed since."""
+        """With `cached`, answer from the last poll, and as of its time: the item may have changed since."""
         cached = "cached" in query
         if not self._stale and not cached:
             self._read()
-        read_at, note = self._read_at, self._note
+        read_at, item = self._read_at, self._item
         at = read_at if cached and read_at else time.time()
-        return {"switchover": schedule.as_of(note, at) if note else None, "stale": self._stale or not read_at}
+        return {"switchover": schedule.as_of(item, at) if item else None, "stale": self._stale or not read_at}
 
     def poll(self) -> None:
         self._read()
-        note = self._note
-        if note and note["state"] == "scheduled" and int(note["at"]) < time.time() + 2 * POLL_S:
+        item = self._item
+        if item and item["state"] == "scheduled" and int(item["at"]) < time.time() + 2 * POLL_S:
             self._idle.unlink(missing_ok=True)
         else:
             self._idle.touch()
 
     def _read(self) -> None:
         try:
-            self._note, self._stale = schedule.read(self._store()), False
+            self._item, self._stale = schedule.ITEM.read(self._store()), False
             self._read_at = time.time()
         except StoreUnreachable:
             self._stale = True
 
 
 def start(monitor: Monitor) -> None:
-    scheduled = Scheduled(monitor.notes, monitor.config.run_dir / IDLE)
+    scheduled = Scheduled(monitor.store, monitor.config.run_dir / IDLE)
     monitor.route("/scheduled", scheduled.answer)
     monitor.every("scheduled", POLL_S, scheduled.poll)

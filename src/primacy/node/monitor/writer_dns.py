@@ -21,6 +21,7 @@ from primacy.node.monitor.config import WriterDns
 from primacy.node.monitor.context import Monitor
 from primacy.node.monitor.pair import Json
 
+CONTROL_PLANE_REGION = "us-east-1"  # Route 53 has no other
 TTL_S = 5
 TURN_S = 1.0  # asks only the local agent, unless a check is due
 NEW_PRIMARY_S = 60.0
@@ -128,12 +129,7 @@ def start(monitor: Monitor) -> None:
     if config.writer_dns is None or config.node in config.replicas:
         return
     route53 = functools.partial(
-        aws.client,
-        "route53",
-        region="us-east-1",  # the only one of its control plane
-        endpoint_url=config.writer_dns.endpoint_url,
-        timeout_s=TIMEOUT_S,
-        credentials=monitor.credentials(),
+        monitor.aws_client, "route53", config.writer_dns.endpoint_url, TIMEOUT_S, CONTROL_PLANE_REGION
     )
     address = config.address_of(config.node)
     members = {member.address for member in config.members}

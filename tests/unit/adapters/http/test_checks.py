@@ -16,7 +16,7 @@ from tests.unit.adapters.http.test_listeners import PRIMARY, REPORT, STANDBY
 from failover_agent.adapters.http.checks import Checks
 from failover_agent.adapters.http.server import HttpServers
 from failover_agent.core.model import NodeReport, Unknown
-from primacy.node.monitor.client import read_socket
+from primacy.node.control_client import read_socket
 
 SERVES = dataclasses.replace(REPORT, server=PRIMARY, serving=True)
 TAKES_READERS = dataclasses.replace(REPORT, server=STANDBY, reads_open=True)

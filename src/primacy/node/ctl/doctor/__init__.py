@@ -1,6 +1,6 @@
 """The checks of `failoverctl doctor`. They only read, and need no running agent.
 
-Write permissions are tested with requests that cannot change anything (adapters.aws.inspect).
+Write permissions are tested with requests that cannot change anything (`inspect_aws`).
 """
 
 from __future__ import annotations
@@ -10,14 +10,11 @@ from failover_agent.config import Config
 from failover_agent.core.timings import impossible, relations
 from primacy.node.ctl.doctor.checks import Check, Finding
 from primacy.node.ctl.doctor.cloud import Cloud
-from primacy.node.ctl.doctor.host import Host
-from primacy.node.ctl.doctor.pacemaker import pacemaker
+from primacy.node.ctl.doctor.host import Host, pacemaker
 from primacy.node.ctl.doctor.partner import PartnerChecks
 from primacy.node.ctl.doctor.peers import PeerChecks
 from primacy.node.ctl.doctor.store import Store
 from primacy.node.storage import settings as storage_settings
-
-__all__ = ["checks"]
 
 
 def checks(config: Config, unit: Unit | None = None) -> tuple[Check, ...]:
@@ -34,7 +31,7 @@ def checks(config: Config, unit: Unit | None = None) -> tuple[Check, ...]:
         Check("certificate", host.certificate),
         Check("disk", host.disk),
         Check("store", store.reached),
-        Check("store rights", store.rights),
+        Check("store rights", store.permissions),
         Check("lease", store.lease),
         Check("data directory", store.data_directory),
         Check("postgresql", host.postgresql),
@@ -46,8 +43,8 @@ def checks(config: Config, unit: Unit | None = None) -> tuple[Check, ...]:
         Check("interface", cloud.interface),
         Check("routes", lambda: cloud.routes(store.item_or_none())),
         Check("addresses", cloud.addresses),
-        Check("route rights", cloud.rights),
-        Check("way out", cloud.way_out),
+        Check("route rights", cloud.permissions),
+        Check("way out", cloud.egress),
         Check("fencing", cloud.fencing),
         *([Check("replicas", cloud.replicas)] if any(member.replica for member in config.members) else []),
         *([Check("storage", cloud.storage)] if storage_settings.PATH.exists() else []),

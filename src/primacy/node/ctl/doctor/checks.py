@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+import functools
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from typing import ParamSpec, TypeVar
 
 from failover_agent.errors import AgentError, CheckTookTooLong
 from failover_agent.ports import Clock
 from primacy.common.threads import Workers
+
+P = ParamSpec("P")
+K = TypeVar("K")
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,7 +27,7 @@ class Finding:
 @dataclass(frozen=True, slots=True)
 class Check:
     name: str
-    look: Callable[[], Finding]  # an AgentError that it raises also counts as a finding
+    run: Callable[[], Finding]  # an AgentError that it raises also counts as a finding
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,40 +42,31 @@ class Result:
 
 def examine(checks: Sequence[Check], workers: Workers, clock: Clock, deadline_s: float) -> tuple[Result, ...]:
     """Run the checks and return their results in the same order."""
-    until = clock.now() + deadline_s
-    boxes = [_Box(check) for check in checks]
-    for box in boxes:
-        workers.start(f"check-{box.check.name}", box.run)
-    for box in boxes:
-        clock.wait(box.done, max(0.0, until - clock.now()))
-    return tuple(
-        Result(box.check.name, box.finding or _too_long(box.check.name, deadline_s)) for box in boxes
-    )
+    until, done = clock.now() + deadline_s, [threading.Event() for _ in checks]
+    findings = [_too_long(check.name, deadline_s) for check in checks]
+
+    def run(number: int) -> None:
+        findings[number] = _finding_of(checks[number])
+        done[number].set()
+
+    for number, check in enumerate(checks):
+        workers.start(f"check-{check.name}", functools.partial(run, number))
+    for event in done:
+        clock.wait(event, max(0.0, until - clock.now()))
+    return tuple(Result(check.name, finding) for check, finding in zip(checks, findings, strict=True))
 
 
-class _Box:
-    def __init__(self, check: Check) -> None:
-        self.check = check
-        self.done = threading.Event()
-        self.finding: Finding | None = None
-
-    def run(self) -> None:
-        try:
-            self.finding = self.check.look()
-        except AgentError as error:
-            self.finding = Finding("", (error,))
-        except Exception as error:  # a bug in one check must not hide the results of the others
-            self.finding = Finding("", (_mistake(self.check.name, error),))
-        self.done.set()
-
-
-def _mistake(name: str, error: Exception) -> AgentError:
-    return AgentError.about(
-        f"check {name}",
-        value=f"{type(error).__name__}: {error}",
-        expected="the check to complete",
-        hint="Run `failoverctl doctor` as root on a database node. If you did, report this as a bug.",
-    )
+def _finding_of(check: Check) -> Finding:
+    try:
+        result = attempt(check.run)
+    except Exception as error:  # a bug in one check must not hide the results of the others
+        result = AgentError.about(
+            f"check {check.name}",
+            value=f"{type(error).__name__}: {error}",
+            expected="the check to complete",
+            hint="Run `failoverctl doctor` as root on a database node. If you did, report this as a bug.",
+        )
+    return result if isinstance(result, Finding) else Finding("", (result,))
 
 
 def _too_long(name: str, deadline_s: float) -> Finding:
@@ -81,10 +79,39 @@ def _too_long(name: str, deadline_s: float) -> Finding:
     return Finding("", (error,))
 
 
+def attempt(call: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T | AgentError:
+    """Return the call's result or its error, so that one failure does not hide the next."""
+    try:
+        return call(*args, **kwargs)
+    except AgentError as error:
+        return error
+
+
+def attempt_all(call: Callable[[K], T], arguments: Sequence[K]) -> list[T | AgentError]:
+    """Attempt the call with each of the arguments, in parallel."""
+    with ThreadPoolExecutor(max(len(arguments), 1)) as pool:
+        return list(pool.map(lambda argument: attempt(call, argument), arguments))
+
+
+def errors_among(results: Iterable[object]) -> tuple[AgentError, ...]:
+    return tuple(result for result in results if isinstance(result, AgentError))
+
+
+def once(observe: Callable[[], T]) -> Callable[[], T]:
+    """Share one observation among the checks. One that raises is repeated for the next check."""
+    cached, lock = functools.cache(observe), threading.Lock()
+
+    def shared() -> T:
+        with lock:
+            return cached()
+
+    return shared
+
+
 def problems(results: Sequence[Result]) -> tuple[AgentError, ...]:
     """Return each problem once, even if several checks found it."""
-    told: dict[tuple[str, str], AgentError] = {}
+    distinct: dict[tuple[str, str], AgentError] = {}
     for result in results:
         for error in result.finding.errors:
-            told.setdefault((type(error).__name__, error.object), error)
-    return tuple(told.values())
+            distinct.setdefault((type(error).__name__, error.object), error)
+    return tuple(distinct.values())

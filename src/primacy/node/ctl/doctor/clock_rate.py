@@ -1,13 +1,20 @@
-"""Check that this host's clock rate stays within what the lease assumes (core.timings). Pure."""
+"""Check that this host's clock rate stays within what the lease assumes (core.timings)."""
 
 from __future__ import annotations
 
+import time
 from dataclasses import dataclass
+from pathlib import Path
 
+from failover_agent.adapters.linux.systemd import unit_states
 from failover_agent.core.timings import DRIFT_PPM, SLEW_PPM
 from failover_agent.errors import ClockRateUnbound
+from primacy.common import programs
 
 CHRONY = "chrony.service"
+OTHERS = ("systemd-timesyncd.service", "ntpsec.service", "ntp.service", "openntpd.service")
+CHRONY_FILES = Path("/etc/chrony")
+TIMEOUT_S = 5.0
 CHRONY_SLEW_PPM, CHRONY_DRIFT_PPM = 83_333.333, 500_000.0  # chrony's defaults
 LIMITS = f"chrony with maxslewrate {SLEW_PPM} and maxdrift {DRIFT_PPM} or less"
 
@@ -20,6 +27,36 @@ class TimeSync:
     slew_ppm: float = CHRONY_SLEW_PPM
     drift_ppm: float = CHRONY_DRIFT_PPM
     outdated: bool = False  # it started before its configuration was last changed
+
+
+def time_service(files: Path = CHRONY_FILES) -> TimeSync:
+    """Return the active time service. Raises AgentError if chronyd cannot print its configuration."""
+    states = unit_states((CHRONY, *OTHERS))
+    unit = next((name for name, state in states.items() if state == "active"), "")
+    if unit != CHRONY:
+        return TimeSync(unit)
+    configuration = _run("chronyd", "-p", "-f", str(files / "chrony.conf"))
+    slew_ppm, drift_ppm = limits(configuration)
+    started_us = int(_run("systemctl", "show", "-P", "ExecMainStartTimestampMonotonic", CHRONY))
+    started_at = time.time() - time.monotonic() + started_us / 1e6
+    return TimeSync(CHRONY, slew_ppm, drift_ppm, outdated=started_at < last_change(files))
+
+
+def last_change(files: Path) -> float:
+    """Return the last change of the files that chronyd reads only at startup, unlike sources.d."""
+    read = [files / "chrony.conf", files / "conf.d", *(files / "conf.d").glob("*.conf")]
+    return max(path.stat().st_mtime for path in read if path.exists())
+
+
+def _run(*argv: str) -> str:
+    try:
+        if (done := programs.run(argv, timeout_s=TIMEOUT_S)).ok:
+            return done.out
+        why = done.error_line()
+    except (programs.TookTooLong, OSError) as error:
+        why = str(error)
+    hint = "Correct the file it names, then `systemctl restart chrony`."
+    raise _error(f"`{' '.join(argv)}` fails: {why}", hint, expected="chrony's configuration")
 
 
 def limits(configuration: str) -> tuple[float, float]:
@@ -52,5 +89,5 @@ def unbound(sync: TimeSync) -> tuple[ClockRateUnbound, ...]:
     return ()
 
 
-def _error(value: str, hint: str) -> ClockRateUnbound:
-    return ClockRateUnbound.about("rate of this host's clock", value=value, expected=LIMITS, hint=hint)
+def _error(value: str, hint: str, expected: str = LIMITS) -> ClockRateUnbound:
+    return ClockRateUnbound.about("rate of this host's clock", value=value, expected=expected, hint=hint)

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import functools
-import threading
-from collections.abc import Callable, Sequence
 from typing import Any
 
 from failover_agent.adapters.aws import client as aws
@@ -13,9 +11,8 @@ from failover_agent.adapters.aws.fencing import IsolateSubnet, StopInstance
 from failover_agent.config import Config
 from failover_agent.core.model import LeaseItem, Unknown
 from failover_agent.core.monitoring import diagnostics
-from failover_agent.core.monitoring.diagnostics import Errors, TableSeen
-from failover_agent.errors import AgentError, Ec2Unreachable
-from primacy.node.ctl.doctor.checks import Finding
+from failover_agent.errors import Ec2Unreachable
+from primacy.node.ctl.doctor.checks import Finding, attempt, errors_among, once
 from primacy.node.ctl.doctor.inspect_aws import Ec2Inspector
 from primacy.node.ctl.doctor.peers import PeerChecks
 from primacy.node.storage import settings as storage_settings
@@ -39,24 +36,13 @@ def client(service: str, region: str, endpoint_url: str) -> Any:  # botocore's c
     )
 
 
-def every(looks: Sequence[Callable[[], Errors]]) -> Errors:
-    """Run all checks and collect their errors, returned or raised, so that one does not hide another."""
-    found: list[AgentError] = []
-    for look in looks:
-        try:
-            found += look()
-        except AgentError as error:
-            found.append(error)
-    return tuple(found)
-
-
 class Cloud:
     def __init__(self, config: Config, neighbours: PeerChecks) -> None:
         self._config = config
         self._neighbours = neighbours
-        self._ec2 = Ec2Inspector(functools.partial(client, "ec2", config.ec2.region, config.ec2.endpoint_url))
-        self._lock = threading.Lock()
-        self._seen: tuple[TableSeen, ...] | None = None
+        self._client = functools.partial(client, "ec2", config.ec2.region, config.ec2.endpoint_url)
+        self._ec2 = Ec2Inspector(self._client)
+        self._tables = once(lambda: self._ec2.tables(config.ec2.route_table_ids))
 
     def interface(self) -> Finding:
         interface_id = self._config.instance.interface_id
@@ -87,18 +73,19 @@ class Cloud:
         networks = ", ".join(sorted({cidr for table in tables for cidr in table.vpc_cidrs}))
         return Finding(f"{', '.join(e.vip for e in endpoints)}; the VPC has {networks}", tuple(errors))
 
-    def rights(self) -> Finding:
+    def permissions(self) -> Finding:
         vip = self._config.endpoints[0].vip  # the permission is per route table, so any address works
-        looks = [functools.partial(self._may_route, table, vip) for table in self._tables()]
-        return Finding(f"ec2:ReplaceRoute, ec2:CreateRoute on {len(looks)} route tables", every(looks))
+        tables, interface_id = self._tables(), self._config.instance.interface_id
+        errors = errors_among(attempt(self._ec2.prove_may_route, one, vip, interface_id) for one in tables)
+        return Finding(f"ec2:ReplaceRoute, ec2:CreateRoute on {len(tables)} route tables", errors)
 
-    def way_out(self) -> Finding:
+    def egress(self) -> Finding:
         """Check that this node can inspect the NAT instances, and report each route table's default route."""
         config = self._config
         if config.ec2.way_out != "nat-instances":
             return Finding(f"{config.ec2.way_out}: no agent repairs it")
         seen = Ec2Egress(
-            functools.partial(client, "ec2", config.ec2.region, config.ec2.endpoint_url),
+            self._client,
             cluster=config.cluster,
             table_ids=config.ec2.route_table_ids,
             members={member.instance_id: member.name for member in config.counting},
@@ -117,42 +104,24 @@ class Cloud:
         config, others = self._config, [m for m in self._config.counting if m.name != self._config.node]
         if config.fencing.method == "none" or config.me.replica:
             return Finding("nobody is fenced")
-        ec2 = functools.partial(client, "ec2", config.ec2.region, config.ec2.endpoint_url)
         fence = (
-            StopInstance(ec2, request_timeout_s=API_TIMEOUT_S)
+            StopInstance(self._client, request_timeout_s=API_TIMEOUT_S)
             if config.fencing.method == "stop-instance"
-            else IsolateSubnet(ec2, acl_id=config.fencing.acl_id, request_timeout_s=API_TIMEOUT_S)
+            else IsolateSubnet(self._client, acl_id=config.fencing.acl_id, request_timeout_s=API_TIMEOUT_S)
         )
-        looks = [functools.partial(_may_fence, fence, m.instance_id) for m in others]
+        errors = errors_among(attempt(fence.prove, m.instance_id) for m in others)
         names = ", ".join(m.name for m in others) or "nobody"
-        return Finding(f"{config.fencing.method} of {names}", every(looks))
+        return Finding(f"{config.fencing.method} of {names}", errors)
 
     def replicas(self) -> Finding:
         """Check that this node's monitor is permitted to start and stop the read replicas."""
-        config, replicas = self._config, [member for member in self._config.members if member.replica]
-        ec2 = functools.partial(client, "ec2", config.ec2.region, config.ec2.endpoint_url)
-        stop = StopInstance(ec2, request_timeout_s=API_TIMEOUT_S)
-        looks = [functools.partial(_may_fence, stop, member.instance_id) for member in replicas]
-        return Finding(f"may start and stop {', '.join(member.name for member in replicas)}", every(looks))
+        replicas = [member for member in self._config.members if member.replica]
+        stop = StopInstance(self._client, request_timeout_s=API_TIMEOUT_S)
+        errors = errors_among(attempt(stop.prove, member.instance_id) for member in replicas)
+        return Finding(f"may start and stop {', '.join(member.name for member in replicas)}", errors)
 
     def storage(self) -> Finding:
         """Check that this node is permitted to grow its data volume."""
-        known, ec2 = storage_settings.load(storage_settings.PATH), self._config.ec2
-        volumes.prove_may_grow(client("ec2", ec2.region, ec2.endpoint_url), known.volumes[known.node])
-        return Finding(f"ec2:ModifyVolume on {known.volumes[known.node]}, up to {known.max_gib} GiB")
-
-    def _may_route(self, table: TableSeen, vip: str) -> Errors:
-        self._ec2.prove_may_route(table, vip, self._config.instance.interface_id)
-        return ()
-
-    def _tables(self) -> tuple[TableSeen, ...]:
-        """Return the route tables, fetched once for all checks. Raises AgentError."""
-        with self._lock:
-            if self._seen is None:
-                self._seen = self._ec2.tables(self._config.ec2.route_table_ids)
-            return self._seen
-
-
-def _may_fence(fence: StopInstance | IsolateSubnet, instance_id: str) -> Errors:
-    fence.prove(instance_id)
-    return ()
+        settings = storage_settings.load(storage_settings.PATH)
+        volumes.prove_may_grow(self._client(), settings.volumes[settings.node])
+        return Finding(f"ec2:ModifyVolume on {settings.volumes[settings.node]}, up to {settings.max_gib} GiB")

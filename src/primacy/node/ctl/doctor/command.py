@@ -22,11 +22,11 @@ from primacy.node.ctl.table import show_problems
 DEADLINE_S = 30.0
 
 
-def look(path: Path, as_json: bool) -> NoReturn:
+def run_doctor(path: Path, as_json: bool) -> NoReturn:
     """Run all checks, print the results, and exit with status 1 if any failed."""
     progress = Console(stderr=True)
     with progress.status("checking this node, DynamoDB, the network and the other nodes"):
-        node, results = _examined(path)
+        node, results = _examine(path)
     found = [error.fields() for error in problems(results)]
     if as_json:
         plain = {
@@ -42,7 +42,7 @@ def look(path: Path, as_json: bool) -> NoReturn:
     sys.exit(1 if found else 0)
 
 
-def _examined(path: Path) -> tuple[str, Sequence[Result]]:
+def _examine(path: Path) -> tuple[str, Sequence[Result]]:
     try:
         config = configuration.load(path)
         wanted = checks(config)

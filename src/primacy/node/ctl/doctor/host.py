@@ -2,35 +2,35 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Callable
 
 from failover_agent.adapters.linux.clock import SystemClock
 from failover_agent.adapters.linux.gate import NftGate
 from failover_agent.adapters.linux.systemd import Unit, unit_states
+from failover_agent.adapters.pacemaker import inspect as pacemaker_state
 from failover_agent.adapters.postgres import LocalPostgres
 from failover_agent.adapters.postgres.data_dir.interrupted import is_half_rewound
 from failover_agent.adapters.postgres.data_dir.on_disk import refuse_half_cloned
 from failover_agent.config import Config
-from failover_agent.core.model import Server, ServerState, Unknown
+from failover_agent.core.model import LeaseItem, Server, ServerState, Unknown
 from failover_agent.core.monitoring import diagnostics
 from failover_agent.core.monitoring.problems import half_rewound, postgres_silent
-from failover_agent.errors import AgentError, from_fields
+from failover_agent.errors import from_fields
 from failover_agent.gate_plan import gate_plan
 from failover_agent.plans import postgres_plan
 from primacy.node.control_client import ControlClient
-from primacy.node.ctl.doctor import clock_rate, inspect_host, time_sync
-from primacy.node.ctl.doctor.checks import Finding
+from primacy.node.ctl.doctor import clock_rate, inspect_host
+from primacy.node.ctl.doctor.checks import Finding, attempt, once
 
 GATE_UNIT, AGENT_UNIT = "failover-gate.service", "failover-agent.service"
 RUNS = (ServerState.STANDBY, ServerState.PRIMARY)
-LOOKS = 5  # each attempt times out after a second, which is short on a host that is starved of CPU
+ATTEMPTS = 5  # each attempt times out after a second, which is short on a host that is starved of CPU
 
 
-def look_again(observe: Callable[[], Server | Unknown]) -> Server | Unknown:
+def observe_with_retries(observe: Callable[[], Server | Unknown]) -> Server | Unknown:
     """Observe PostgreSQL, with retries while it does not respond."""
-    for _ in range(LOOKS - 1):
+    for _ in range(ATTEMPTS - 1):
         if not isinstance(seen := observe(), Unknown):
             return seen
     return observe()
@@ -40,28 +40,21 @@ class Host:
     def __init__(self, config: Config, unit: Unit) -> None:
         self._config = config
         self.plan = postgres_plan(config)
-        self._postgres = LocalPostgres(self.plan, unit, SystemClock())
-        self._lock = threading.Lock()
-        self._seen: Server | Unknown | None = None
+        postgres = LocalPostgres(self.plan, unit, SystemClock())
+        self._observe = once(lambda: observe_with_retries(postgres.observe))
 
     def server(self) -> Server:
         """Observe PostgreSQL once for all checks. Raises AgentError: no response, or incomplete data."""
         if is_half_rewound(self.plan):
             raise half_rewound(str(self.plan.data_dir))
-        with self._lock:
-            if self._seen is None:
-                self._seen = look_again(self._postgres.observe)
-        if isinstance(self._seen, Unknown):
-            raise self._seen.cause or postgres_silent(self._seen)
-        if self._seen.state is ServerState.ABSENT:
+        if isinstance(server := self._observe(), Unknown):
+            raise server.cause or postgres_silent(server)
+        if server.state is ServerState.ABSENT:
             refuse_half_cloned(self.plan.data_dir)
-        return self._seen
+        return server
 
     def has_no_data(self) -> bool:
-        try:
-            return self.server().state is ServerState.ABSENT
-        except AgentError:
-            return False
+        return isinstance(server := attempt(self.server), Server) and server.state is ServerState.ABSENT
 
     def postgresql(self) -> Finding:
         """Check that PostgreSQL, if it is running, accepts the agent's connection on the Unix socket."""
@@ -92,7 +85,7 @@ class Host:
 
     def clock_rate(self) -> Finding:
         """Check that time synchronization cannot change the clock's rate by more than the lease assumes."""
-        sync = time_sync.look()
+        sync = clock_rate.time_service()
         found = f"set by {sync.unit or 'nobody here'}"
         if sync.unit == clock_rate.CHRONY:
             found += f", maxslewrate {sync.slew_ppm:g}, maxdrift {sync.drift_ppm:g}"
@@ -109,3 +102,11 @@ class Host:
         cluster = ControlClient(self._config.run_dir / "control.sock").cluster()
         errors = tuple(from_fields(fields) for fields in cluster.get("problems", ()))
         return Finding(f"rule {cluster.get('rule', 'not told')}", errors)
+
+
+def pacemaker(item: LeaseItem | None) -> Finding:
+    """Check Pacemaker, if the lease names it as the stack."""
+    if item is None or item.stack != "pacemaker":
+        return Finding("the agents decide")
+    errors = diagnostics.pacemaker_is_able(pacemaker_state.look(), item)
+    return Finding("decides, has quorum, and can fence" if not errors else "", errors)

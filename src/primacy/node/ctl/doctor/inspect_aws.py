@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import functools
 import ipaddress
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, TypeVar
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import Any
 
 from botocore.exceptions import BotoCoreError, ClientError
 
@@ -17,8 +18,6 @@ from failover_agent.adapters.aws import client as aws
 from failover_agent.adapters.aws.lease_item import PARTITION_KEY, SORT_KEY
 from failover_agent.core.monitoring.diagnostics import TableSeen
 from failover_agent.errors import ApiRefused
-
-T = TypeVar("T")
 
 _WOULD_SUCCEED = "DryRunOperation"
 
@@ -31,11 +30,8 @@ class Ec2Inspector:
 
     def source_dest_check(self, interface_id: str) -> bool:
         """True if the source/destination check is enabled. Raises AgentError."""
-        answer = _ask(
-            "ec2:DescribeNetworkInterfaces",
-            f"interface {interface_id}",
-            lambda: self._client().describe_network_interfaces(NetworkInterfaceIds=[interface_id]),
-        )
+        with _calling("ec2:DescribeNetworkInterfaces", f"interface {interface_id}"):
+            answer = self._client().describe_network_interfaces(NetworkInterfaceIds=[interface_id])
         return bool(answer["NetworkInterfaces"][0]["SourceDestCheck"])
 
     def tables(self, ids: Sequence[str]) -> tuple[TableSeen, ...]:
@@ -43,42 +39,29 @@ class Ec2Inspector:
         if not ids:
             return ()
         by_id = [{"Name": "route-table-id", "Values": list(ids)}]
-        answer = _ask(
-            "ec2:DescribeRouteTables",
-            "the route tables",
-            lambda: self._client().describe_route_tables(Filters=by_id),
-        )
+        with _calling("ec2:DescribeRouteTables", "the route tables"):
+            answer = self._client().describe_route_tables(Filters=by_id)
         return tuple(_table(found) for found in answer["RouteTables"])
 
     def prove_may_route(self, table: TableSeen, vip: str, interface_id: str) -> None:
         """Verify that routes of `table` may be changed. Raises RightMissing, or another AgentError."""
         destination = str(ipaddress.ip_network(vip))
         family = "DestinationCidrBlock" if ":" not in destination else "DestinationIpv6CidrBlock"
-        wish = {
+        request = {
             "RouteTableId": table.id,
             family: destination,
             "NetworkInterfaceId": table.targets.get(destination) or interface_id,
             "DryRun": True,
         }
-        for action in ("ReplaceRoute", "CreateRoute"):
-            self._dry_run(action, wish)
-
-    def _dry_run(self, action: str, wish: Mapping[str, Any]) -> None:
-        method = {"ReplaceRoute": "replace_route", "CreateRoute": "create_route"}[action]
-        try:
-            getattr(self._client(), method)(**wish)
-        except ClientError as error:
-            if aws.code_of(error) != _WOULD_SUCCEED:
-                raise aws.fault(error, about=str(wish["RouteTableId"]), action=f"ec2:{action}") from error
-        except (BotoCoreError, OSError) as error:
-            raise aws.fault(error, about=str(wish["RouteTableId"]), action=f"ec2:{action}") from error
-        else:
-            raise ApiRefused.about(
-                f"DryRun of ec2:{action}",
-                value="the response says that it was carried out",
-                expected=_WOULD_SUCCEED,
-                hint="This is not EC2's API: correct `ec2.endpoint_url` in agent.yml.",
-            )
+        for action, method in (("ReplaceRoute", "replace_route"), ("CreateRoute", "create_route")):
+            with _calling(f"ec2:{action}", table.id, expected=_WOULD_SUCCEED):
+                getattr(self._client(), method)(**request)
+                raise ApiRefused.about(
+                    f"DryRun of ec2:{action}",
+                    value="the response says that it was carried out",
+                    expected=_WOULD_SUCCEED,
+                    hint="This is not EC2's API: correct `ec2.endpoint_url` in agent.yml.",
+                )
 
 
 def prove_may_write(client: Any, table: str, cluster: str) -> None:
@@ -89,22 +72,19 @@ def prove_may_write(client: Any, table: str, cluster: str) -> None:
         "ConditionExpression": "attribute_exists(#cluster) AND attribute_not_exists(#cluster)",
         "ExpressionAttributeNames": {"#cluster": PARTITION_KEY},
     }
-    try:
+    with _calling("dynamodb:PutItem", f"table {table}", expected="ConditionalCheckFailedException"):
         client.put_item(**request)
-    except ClientError as error:
-        if aws.code_of(error) != "ConditionalCheckFailedException":
-            raise aws.fault(error, about=f"table {table}", action="dynamodb:PutItem") from error
-    except (BotoCoreError, OSError) as error:
-        raise aws.fault(error, about=f"table {table}", action="dynamodb:PutItem") from error
-    else:
         raise AssertionError("DynamoDB accepted a contradictory condition")
 
 
-def _ask(action: str, about: str, call: Callable[[], T]) -> T:
+@contextmanager
+def _calling(action: str, about: str, expected: str | None = None) -> Iterator[None]:
+    """Turn a call's error into an AgentError, unless it has the `expected` code, which ends the block."""
     try:
-        return call()
+        yield
     except (ClientError, BotoCoreError, OSError) as error:
-        raise aws.fault(error, about=about, action=action) from error
+        if not (isinstance(error, ClientError) and aws.code_of(error) == expected):
+            raise aws.fault(error, about=about, action=action) from error
 
 
 def _table(found: Mapping[str, Any]) -> TableSeen:

@@ -79,7 +79,7 @@ class PeerProbe:
     clock_ahead_s: float
 
 
-def greet(
+def probe_peer(
     member: Member,
     port: int,
     context: ssl.SSLContext,
@@ -92,9 +92,9 @@ def greet(
     )
     try:
         with pool:
-            asked = wall()
+            sent_at = wall()
             response = pool.request("GET", "/status")
-            heard = wall()
+            received_at = wall()
         if response.status != HTTPStatus.OK:
             raise ValueError(f"status {response.status}")
         report = decode(NodeReport, response.json())
@@ -104,7 +104,7 @@ def greet(
     if report.name != member.name:
         raise _silent(member, port, f"answers as {report.name}")
     # The header is truncated to whole seconds: half a second is the best estimate of the rest.
-    return PeerProbe(report, theirs + 0.5 - (asked + heard) / 2)
+    return PeerProbe(report, theirs + 0.5 - (sent_at + received_at) / 2)
 
 
 def _silent(member: Member, port: int, value: str) -> PeerSilent:

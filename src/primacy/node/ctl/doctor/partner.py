@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import threading
 from collections.abc import Callable
 
 from failover_agent.adapters.linux.clock import SystemClock
@@ -27,8 +26,7 @@ from failover_agent.json_values import NotUnderstood, decode
 from failover_agent.partner_wiring import make_partner_peers, open_witness
 from failover_agent.plans import postgres_plan
 from failover_agent.ports import witness
-from primacy.common.threads import Threads
-from primacy.node.ctl.doctor.checks import Check, Finding
+from primacy.node.ctl.doctor.checks import Check, Finding, attempt, attempt_all, errors_among, once
 from primacy.node.ctl.doctor.cloud import API_TIMEOUT_S, client
 from primacy.node.ctl.doctor.host import RUNS
 from primacy.node.ctl.doctor.inspect_aws import prove_may_write
@@ -44,59 +42,42 @@ SELECT (SELECT setting::bigint FROM pg_settings WHERE name = 'max_slot_wal_keep_
 class PartnerChecks:
     def __init__(self, config: Config, partner: PartnerPart, lease: Callable[[], LeaseItem | None]) -> None:
         self._config, self._partner, self._lease = config, partner, lease
-        self._lock = threading.Lock()
-        self._answers: dict[str, PartnerAnswer | AgentError] = {}
+        self._answers = once(self._ask_all)
 
     def checks(self) -> list[Check]:
-        looks = {"partner": self._agents, "partner logins": self._logins, "witness": self._witness}
+        checks = {"partner": self._agents, "partner logins": self._logins, "witness": self._witness}
         if self._config.me.replica:  # it never leads, so the partner does not admit it
-            del looks["partner logins"]
+            del checks["partner logins"]
         else:
-            looks["partner slot"] = self._slot
-        return [Check(name, functools.partial(self._once_attached, look)) for name, look in looks.items()]
+            checks["partner slot"] = self._slot
+        return [Check(name, functools.partial(self._once_attached, check)) for name, check in checks.items()]
 
-    def _once_attached(self, look: Callable[[], Finding]) -> Finding:
-        try:
-            finding = look()
-        except AgentError as error:
-            finding = Finding("", (error,))
+    def _once_attached(self, check: Callable[[], Finding]) -> Finding:
+        result = attempt(check)
+        finding = result if isinstance(result, Finding) else Finding("", (result,))
         if not finding.errors or ((item := self._lease()) and item.is_paired):
             return finding
         return Finding(f"not attached; {'; '.join(str(error.args[0]) for error in finding.errors)}")
 
     def _agents(self) -> Finding:
         """Check that each of the partner's agents answers, and knows this cluster as its partner."""
-        answers = self._asked()
+        answers = self._answers()
         found = [f"{name} {a.report.version}" for name, a in answers.items() if isinstance(a, PartnerAnswer)]
-        silent = tuple(answer for answer in answers.values() if isinstance(answer, AgentError))
-        return Finding(f"{', '.join(found)} answer" if found else "", silent)
+        return Finding(f"{', '.join(found)} answer" if found else "", errors_among(answers.values()))
 
     def _logins(self) -> Finding:
         """Check the replication port, the logins and the major version of each server that runs there."""
         plan = postgres_plan(self._config)
         running = [
             name
-            for name, answer in self._asked().items()
+            for name, answer in self._answers().items()
             if isinstance(answer, PartnerAnswer)
             if isinstance(server := answer.report.server, Server) and server.state in RUNS
         ]
-        errors: list[AgentError] = []
-
-        def login(name: str, role: str) -> None:
-            try:
-                if (version := prove_login(plan, name, role)) != plan.version:
-                    raise ConfigRefused.about(
-                        f"PostgreSQL on {name}",
-                        value=f"version {version}",
-                        expected=f"version {plan.version}, as here",
-                        hint="Physical replication needs one major version. Rebuild the standby cluster.",
-                    )
-            except AgentError as error:
-                errors.append(error)
-
-        Threads().all([functools.partial(login, n, role) for n in running for role in (REPLICATOR, REWINDER)])
+        pairs = [(name, role) for name in running for role in (REPLICATOR, REWINDER)]
+        errors = errors_among(attempt_all(lambda pair: _check_login(plan, *pair), pairs))
         found = f"PostgreSQL {plan.version} on {', '.join(running)}" if running else "no server runs there"
-        return Finding("" if errors else found, tuple(sorted(errors, key=lambda error: error.object)))
+        return Finding("" if errors else found, errors)
 
     def _slot(self) -> Finding:
         return Finding(slot_room(postgres_plan(self._config)))
@@ -118,30 +99,36 @@ class PartnerChecks:
         prove_may_write(client("dynamodb", table.region, table.endpoint_url), table.table, key)
         return Finding(f"{where} names term {item.term}; dynamodb:Query, PutItem")
 
-    def _asked(self) -> dict[str, PartnerAnswer | AgentError]:
-        """Ask the partner's agents, once for all checks."""
-        with self._lock:
-            if not self._answers:
-                Threads().all([functools.partial(self._ask, name) for name in self._partner.addresses()])
-            return dict(sorted(self._answers.items()))
+    def _ask_all(self) -> dict[str, PartnerAnswer | AgentError]:
+        names = sorted(self._partner.addresses())
+        return dict(zip(names, attempt_all(self._ask, names), strict=True))
 
-    def _ask(self, name: str) -> None:
-        words = {"step": "look", "from": self._config.cluster, "for": self._partner.cluster}
+    def _ask(self, name: str) -> PartnerAnswer:
+        arguments = {"step": "look", "from": self._config.cluster, "for": self._partner.cluster}
         try:
             peers = make_partner_peers(self._config, SystemClock())
             assert peers is not None, "there is a partner"
-            told = peers.forward(name, OperatorRequest("region", words), API_TIMEOUT_S, again=True)
-            if not isinstance(told, Unknown) and told.get("ok"):
-                self._answers[name] = decode(PartnerAnswer, told["answer"])
-                return
-            why = told.why if isinstance(told, Unknown) else str(told.get("why"))
+            response = peers.forward(name, OperatorRequest("region", arguments), API_TIMEOUT_S, again=True)
+            if not isinstance(response, Unknown) and response.get("ok"):
+                return decode(PartnerAnswer, response["answer"])
+            why = response.why if isinstance(response, Unknown) else str(response.get("why"))
         except (OSError, NotUnderstood) as error:  # the `certificate` check explains the former
             why = str(error)
-        self._answers[name] = PartnerUnreachable.about(
+        raise PartnerUnreachable.about(
             f"agent of {name} at {self._partner.addresses()[name]}:{self._config.peers.port}",
             value=why,
             expected="an answer",
             hint=PartnerUnreachable.remedy,
+        )
+
+
+def _check_login(plan: PostgresPlan, name: str, role: str) -> None:
+    if (version := prove_login(plan, name, role)) != plan.version:
+        raise ConfigRefused.about(
+            f"PostgreSQL on {name}",
+            value=f"version {version}",
+            expected=f"version {plan.version}, as here",
+            hint="Physical replication needs one major version. Rebuild the standby cluster.",
         )
 
 

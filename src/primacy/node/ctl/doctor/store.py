@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from typing import TypeVar
 
 from failover_agent.adapters.aws.clock_skew import SERVER_CLOCK
@@ -11,11 +10,10 @@ from failover_agent.adapters.linux.state_files import TokenFile
 from failover_agent.config import Config
 from failover_agent.core.model import LeaseItem, ServerState, Unknown
 from failover_agent.core.monitoring import diagnostics
-from failover_agent.core.monitoring.diagnostics import Errors
 from failover_agent.errors import AgentError, StoreUnreachable
 from failover_agent.plans import member
-from primacy.node.ctl.doctor.checks import Finding
-from primacy.node.ctl.doctor.cloud import API_TIMEOUT_S, client, every
+from primacy.node.ctl.doctor.checks import Finding, attempt, errors_among, once
+from primacy.node.ctl.doctor.cloud import API_TIMEOUT_S, client
 from primacy.node.ctl.doctor.host import RUNS, Host
 from primacy.node.ctl.doctor.inspect_aws import prove_may_write
 from primacy.node.ctl.doctor.unprotected_commits import outside
@@ -34,16 +32,17 @@ class Store:
             cluster=config.partition,
             request_timeout_s=API_TIMEOUT_S,
         )
-        self._lock = threading.Lock()
-        self._seen: LeaseItem | Unknown | None = Unknown("not asked yet")
+        self._read = once(lambda: _answered(self._store.read()))
 
     def reached(self) -> Finding:
         """Check that DynamoDB responds, and that the table exists and is a Primacy lease table."""
         self._read()
         return Finding(f"table {self._config.store.table} in {self._config.store.region} answers")
 
-    def rights(self) -> Finding:
-        errors = every((self._may_query, self._may_write))
+    def permissions(self) -> Finding:
+        query = attempt(lambda: _answered(self._store.notes("member#")))
+        write = attempt(prove_may_write, self._client, self._config.store.table, self._config.partition)
+        errors = errors_among((query, write))
         return Finding("dynamodb:GetItem, PutItem, Query" if not errors else "", errors)
 
     def lease(self) -> Finding:
@@ -78,10 +77,10 @@ class Store:
         if self._host.server().state not in RUNS:
             return Finding("PostgreSQL does not run here")
         found = outside(self._host.plan)
-        told = f"mode {item.mode}; {found.unlogged} unlogged and {found.temporary} temporary relations"
+        summary = f"mode {item.mode}; {found.unlogged} unlogged and {found.temporary} temporary relations"
         if found.not_seen:
-            told += f"; not looked into: {', '.join(found.not_seen)}"
-        return Finding(told, diagnostics.unprotected_commits(item.mode, found.settings))
+            summary += f"; not looked into: {', '.join(found.not_seen)}"
+        return Finding(summary, diagnostics.unprotected_commits(item.mode, found.settings))
 
     def clock_ahead_s(self) -> float:
         """Return how far DynamoDB's clock is ahead of this node's. Raises AgentError."""
@@ -89,28 +88,11 @@ class Store:
         return SERVER_CLOCK.heard_s or 0.0
 
     def item_or_none(self) -> LeaseItem | None:
-        try:
-            return self._read()
-        except AgentError:  # the `store` check reports it
-            return None
-
-    def _read(self) -> LeaseItem | None:
-        """Read the lease, once for all checks. Raises AgentError."""
-        with self._lock:
-            if isinstance(self._seen, Unknown):
-                self._seen = self._store.read()
-            return _known(self._seen)
-
-    def _may_query(self) -> Errors:
-        _known(self._store.notes("member#"))
-        return ()
-
-    def _may_write(self) -> Errors:
-        prove_may_write(self._client, self._config.store.table, self._config.partition)
-        return ()
+        item = attempt(self._read)
+        return None if isinstance(item, AgentError) else item  # the `store` check reports an error
 
 
-def _known(answer: T | Unknown) -> T:
+def _answered(answer: T | Unknown) -> T:
     """Return the answer, or raise the error behind an Unknown."""
     if isinstance(answer, Unknown):
         raise answer.cause or StoreUnreachable.about(

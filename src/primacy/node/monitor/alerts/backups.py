@@ -9,7 +9,7 @@ from pathlib import Path
 from primacy.common.records import load
 from primacy.node.backup import checks
 from primacy.node.backup.record import STATE_FILE, BackupState
-from primacy.node.monitor.alerts.conditions import Json
+from primacy.node.monitor.pair import Json
 
 TERM_FILE = "writer-term"  # failover-backup.path watches it
 

@@ -11,10 +11,11 @@ from functools import wraps
 from typing import Any
 
 from failover_agent.core.replication.slots import PREFIX
+from primacy.common.units import duration, size
 from primacy.node import schedule
 from primacy.node.monitor import pair
 
-Json = Mapping[str, Any]
+Json = pair.Json
 HOUR_S, DAY_S = 3600.0, 86400.0
 LOGINS_WINDOW_S = 300.0
 NEAR_MISSES_WINDOW_S = 600.0
@@ -368,17 +369,6 @@ def drill_overdue(seen: Seen, drills: Json, days: float) -> Findings:
     is_due = drills and not pair.is_standby_cluster(seen.cluster)
     age_s = seen.now - max(drills["scheduled_at"], drills["passed_at"]) if is_due else 0
     return [Finding("", f"no drill has passed for {duration(age_s)}")] if age_s > days * DAY_S else []
-
-
-def duration(seconds: float) -> str:
-    for unit, unit_s in (("days", DAY_S), ("h", HOUR_S), ("min", 60)):
-        if seconds >= 2 * unit_s:
-            return f"{seconds / unit_s:.0f} {unit}"
-    return f"{seconds:.0f} s"
-
-
-def size(count: float) -> str:
-    return f"{count / 2**30:.1f} GiB" if count >= 2**30 else f"{count / 2**20:.0f} MiB"
 
 
 def _expiry(left_s: float) -> str:

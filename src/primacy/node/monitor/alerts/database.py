@@ -7,13 +7,14 @@ import json
 import os
 import time
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 import psycopg
 
-from primacy.node.monitor.alerts.conditions import Json
+from primacy.node.monitor.pair import Json
+from primacy.node.monitor.session import Connect, Session
 
 EVERY_S = 15.0
 OUTDATED_S = 60.0
@@ -89,9 +90,8 @@ class ReplayLag:
 class Database:
     """Reads the facts over one lasting session, which also works while max_connections is exhausted."""
 
-    def __init__(self, connect: Callable[[], psycopg.Connection[Any]], volumes: Mapping[str, Path]) -> None:
-        self._connect, self._volumes = connect, volumes
-        self._session: psycopg.Connection[Any] | None = None
+    def __init__(self, connect: Connect, volumes: Mapping[str, Path]) -> None:
+        self.session, self._volumes = Session(connect), volumes
         self._lag, self._upstream_lag = ReplayLag(), ReplayLag()
         self._latest: Json = {"at": 0.0, "postgres": None, "volumes": {}}
 
@@ -113,14 +113,9 @@ class Database:
         finally:
             self._latest = {"at": time.time(), "postgres": postgres, "volumes": self._free_space()}
 
-    def close(self) -> None:
-        if self._session is not None:
-            self._session.close()
-        self._session = None
-
     def _postgres(self) -> Json:
         facts = None
-        if self._session is not None:
+        if self.session.connection is not None:
             with contextlib.suppress(psycopg.OperationalError):  # the server may have restarted since
                 facts = self._query()
         facts = facts or self._query()
@@ -139,16 +134,10 @@ class Database:
         return facts | {"replay_lag_s": round(lag_s, 1), "replay_lag_bytes": received - replayed}
 
     def _query(self) -> dict[str, Any]:
-        session = self._session = self._session or self._connect()
-        try:
+        with self.session.rolled_back() as session:
             # A database's name has the encoding of the session that created it. This has it sent as bytes.
             session.execute("SET LOCAL client_encoding = SQL_ASCII")
             return dict(json.loads(session.execute(_FACTS).fetchall()[0][0].decode(errors="replace")))
-        finally:
-            try:
-                session.rollback()  # a session that still works is kept: there may be no slot for a new one
-            except psycopg.Error:
-                self.close()
 
     def _free_space(self) -> Json:
         """Measure as df does: blocks that are reserved for root count neither as free nor for the size."""

@@ -30,10 +30,10 @@ class Drills:
             return
         now = time.time()
         earlier, month = (time.strftime("%Y%m", time.gmtime(at)) for at in (self._read_at - DAY_S, now))
-        notes = self._store().notes(DRILL_REPORTS + (month if month == earlier else ""))
-        if not isinstance(notes, Mapping):
+        items = self._store().notes(DRILL_REPORTS + (month if month == earlier else ""))
+        if not isinstance(items, Mapping):
             return
-        reports = (json.loads(note["json"]) for note in notes.values())
+        reports = (json.loads(item["json"]) for item in items.values())
         self._passed_at = max([self._passed_at, *(r["began_at"] for r in reports if r["result"] == "passed")])
         self._read_at = now
         self.facts = {"scheduled_at": scheduled_at, "passed_at": self._passed_at}

@@ -10,8 +10,9 @@ from prometheus_client.core import GaugeMetricFamily, Metric
 from prometheus_client.parser import text_string_to_metric_families
 
 from primacy.hosts.update import pending as updates
-from primacy.node.monitor.alerts.conditions import Json
 from primacy.node.monitor.alerts.table import ALERTS
+from primacy.node.monitor.context import gauge
+from primacy.node.monitor.pair import Json
 
 Families = Sequence[Metric] | None  # None: the source is silent or damaged
 
@@ -63,14 +64,15 @@ def values(families: Families) -> dict[str, float] | None:
 
 def exposition(sources: Mapping[str, Families]) -> bytes:
     """Render all sources, one of which is `agent`. Of two families with one name, the first is kept."""
-    up = GaugeMetricFamily("primacy_agent_up", "1 if the agent answers the monitor")
-    up.add_metric([], sources["agent"] is not None)
-    failing = GaugeMetricFamily(
-        "primacy_monitor_source_failing", "1 if a source of these metrics is unreadable", labels=["source"]
+    up = GaugeMetricFamily(
+        "primacy_agent_up", "1 if the agent answers the monitor", sources["agent"] is not None
+    )
+    unreadable = {source: families is None for source, families in sources.items()}
+    failing = gauge(
+        "primacy_monitor_source_failing", "1 if a source of these metrics is unreadable", "source", unreadable
     )
     joined: dict[str, Metric] = {up.name: up, failing.name: failing}
-    for source, families in sources.items():
-        failing.add_metric([source], families is None)
+    for families in sources.values():
         for family in families or ():
             joined.setdefault(family.name, family)
     registry = CollectorRegistry()
@@ -80,18 +82,19 @@ def exposition(sources: Mapping[str, Families]) -> bytes:
 
 def of_alerts(raised: Iterable[Json]) -> Iterator[Metric]:
     names = {alert["name"] for alert in raised}
-    family = GaugeMetricFamily(
-        "primacy_alert", "1 for each alert that this node's monitor has raised, by name", labels=["name"]
+    yield gauge(
+        "primacy_alert",
+        "1 for each alert that this node's monitor has raised, by name",
+        "name",
+        {name: name in names for name in ALERTS},
     )
-    for name in ALERTS:
-        family.add_metric([name], name in names)
-    yield family
 
 
 def of_database(facts: Json) -> Iterator[Metric]:
     """Yield the facts that are known. An unknown one is absent, never 0."""
     for key, meaning in _VOLUME:
-        yield _labelled(f"primacy_volume_{key}", meaning, "volume", facts["volumes"], key)
+        by_volume = {name: volume[key] for name, volume in facts["volumes"].items()}
+        yield gauge(f"primacy_volume_{key}", meaning, "volume", by_volume)
     if (postgres := facts["postgres"]) is None:
         return
     for key, name, meaning in _POSTGRES:
@@ -101,21 +104,13 @@ def of_database(facts: Json) -> Iterator[Metric]:
     yield GaugeMetricFamily(
         "primacy_postgres_pending_restart", "Settings that await a restart", value=pending
     )
-    slots = {slot["name"]: slot for slot in postgres["slots"]}
     for key, meaning in _SLOT:
-        yield _labelled(f"primacy_slot_{key}", meaning, "slot", slots, key)
+        yield gauge(f"primacy_slot_{key}", meaning, "slot", {s["name"]: s[key] for s in postgres["slots"]})
 
 
 def of_updates(due: Json | None) -> Families:
     """Return the metrics of pending updates; there are none before the host's first check."""
     return None if due is None else parse(updates.exposition(due).encode() if due else b"")
-
-
-def _labelled(name: str, meaning: str, label: str, rows: Mapping[str, Json], key: str) -> Metric:
-    family = GaugeMetricFamily(name, meaning, labels=[label])
-    for value, row in rows.items():
-        family.add_metric([value], float(row[key]))
-    return family
 
 
 class _Collector:

@@ -6,17 +6,9 @@ from collections.abc import Callable, Iterator
 
 from prometheus_client.core import GaugeMetricFamily, InfoMetricFamily, Metric
 
+from primacy.common.units import duration, size
 from primacy.node.monitor.alerts.alert import Alert
-from primacy.node.monitor.alerts.conditions import (
-    Condition,
-    Finding,
-    Findings,
-    Json,
-    Seen,
-    duration,
-    needs,
-    size,
-)
+from primacy.node.monitor.alerts.conditions import Condition, Finding, Findings, Json, Seen, needs
 
 PAIRED = ("writer", "standby", "taking over")
 GAUGES = (
@@ -36,10 +28,10 @@ def metrics(partner: Json | None) -> Iterator[Metric]:
         return
     labels = {"partner": partner["cluster"], "partner_region": partner["region"], "state": partner["state"]}
     yield InfoMetricFamily("primacy_partner", "The partner, and this cluster's state in the pair", labels)
-    known = {**partner, "witness_reachable": {"reachable": 1, "unreachable": 0}.get(partner["witness"])}
+    facts = {**partner, "witness_reachable": {"reachable": 1, "unreachable": 0}.get(partner["witness"])}
     for key, name, meaning in GAUGES:
-        if known[key] is not None:
-            yield GaugeMetricFamily(f"primacy_{name}", meaning, value=float(known[key]))
+        if facts[key] is not None:
+            yield GaugeMetricFamily(f"primacy_{name}", meaning, value=float(facts[key]))
 
 
 def _in_state(*states: str) -> Callable[[Callable[[Seen, Json, float], Findings]], Condition]:

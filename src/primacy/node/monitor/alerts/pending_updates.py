@@ -1,9 +1,10 @@
-"""The alerts on this host's pending updates, as `monitor.updates` last found them. Pure."""
+"""The alerts on this host's pending updates, as `hosts.update.pending` last found them. Pure."""
 
 from __future__ import annotations
 
+from primacy.common.units import duration
 from primacy.node.monitor.alerts.alert import Alert
-from primacy.node.monitor.alerts.conditions import DAY_S, Finding, Findings, Json, Seen, duration, needs
+from primacy.node.monitor.alerts.conditions import DAY_S, Finding, Findings, Json, Seen, needs
 
 NAMED = 5  # packages in one alert
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from primacy.node.monitor.alerts.alert import Alert
 from primacy.node.monitor.alerts.conditions import Finding, Findings, Json, Seen, needs
-from primacy.node.monitor.replicas.note import SILENT_S
+from primacy.node.monitor.replicas.item import SILENT_S
 
 
 @needs("autoscaling")

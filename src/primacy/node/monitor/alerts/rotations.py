@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from primacy.common import records
+from primacy.common.units import duration
 from primacy.node.monitor.alerts.alert import Alert
-from primacy.node.monitor.alerts.conditions import HOUR_S, Finding, Findings, Json, Seen, duration, needs
+from primacy.node.monitor.alerts.conditions import HOUR_S, Finding, Findings, Json, Seen, needs
 from primacy.node.rotation import settings
 
 TIMER_SILENT_S = 1200.0  # longer than the service's timeout

@@ -9,21 +9,24 @@ from collections.abc import Mapping
 from primacy.node.monitor.alerts.table import ALERTS, Alert
 
 _SECONDS = {
-    word: seconds
-    for words, seconds in (
+    spelling: seconds
+    for spellings, seconds in (
         ("s sec second seconds", 1),
         ("m min minute minutes", 60),
         ("h hour hours", 3600),
         ("d day days", 86400),
     )
-    for word in words.split()
+    for spelling in spellings.split()
 }
 # As in PostgreSQL, a kB has 1024 bytes.
 _BYTES = {"b": 1, "bytes": 1} | {
     f"{prefix}{end}": 1024**power for power, prefix in enumerate("kmgt", 1) for end in ("", "b", "ib")
 }
 _SCALES: Mapping[str, Mapping[str, float]] = {
-    **{unit: {word: s / _SECONDS[unit] for word, s in _SECONDS.items()} for unit in ("s", "h", "days")},
+    **{
+        unit: {spelling: s / _SECONDS[unit] for spelling, s in _SECONDS.items()}
+        for unit in ("s", "h", "days")
+    },
     "bytes": _BYTES,
     "%": {"%": 1},
     "": {},

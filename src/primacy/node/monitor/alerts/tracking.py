@@ -38,12 +38,12 @@ def advance(
     """Apply each alert's findings, `elapsed_s` after those that gave `before`."""
     after: list[Active] = []
     for name, findings in checked.items():
-        known = {(active.node, active.subject): active for active in before if active.name == name}
+        previous = {(active.node, active.subject): active for active in before if active.name == name}
         if findings is None:
-            after += (replace(active, stale=True) for active in known.values())
+            after += (replace(active, stale=True) for active in previous.values())
             continue
         for found in findings:
-            old = known.pop((found.node, found.subject), None)
+            old = previous.pop((found.node, found.subject), None)
             if found.detail is None:
                 after += [replace(old, stale=True)] if old else []
             elif old:
@@ -51,7 +51,7 @@ def advance(
                 after.append(replace(old, detail=found.detail, held_s=held_s, stale=False, false_s=0))
             else:
                 after.append(Active(name, found.node, found.subject, found.detail, now))
-        gone = (replace(old, stale=False, false_s=old.false_s + elapsed_s) for old in known.values())
+        gone = (replace(old, stale=False, false_s=old.false_s + elapsed_s) for old in previous.values())
         after += (old for old in gone if old.raised and old.false_s < ALERTS[name].keep_s)
     return after
 

@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
+from primacy.common import records
 from primacy.common.files import write_durably
 from primacy.hosts.update import pending as updates
 from primacy.node.backup import settings as backup_settings
@@ -44,6 +45,10 @@ BACKUP_DIR = Path("/run/primacy-backup")
 POOL_FILE = Path("/run/primacy-pool-watch/pool.prom")
 
 
+def start(monitor: Monitor) -> None:
+    Watcher(monitor).start()
+
+
 class Watcher:
     def __init__(
         self,
@@ -58,7 +63,7 @@ class Watcher:
         self._file = config.state_dir / "alerts.json"
         volumes = {"data": config.postgres.data_mount, "root": config.state_dir}
         self._database = database.Database(partial(monitor.connect, "failover-monitor alerts"), volumes)
-        self._drills = drills.Drills(monitor.notes)
+        self._drills = drills.Drills(monitor.store)
         self._rotations = rotations.Rotations()
         self._active = self._load()
         self._saved = _keys(self._active)
@@ -103,7 +108,7 @@ class Watcher:
         """Check every condition once. Raises OSError if the result cannot be saved; it still applies."""
         seen, thresholds = self._observe(), self._monitor.config.thresholds
         findings = {
-            name: self._guarded(f"alert {name}", partial(alert.check, seen, thresholds))
+            name: self._monitor.guarded(f"alert {name}", partial(alert.check, seen, thresholds))
             for name, alert in ALERTS.items()
         }
         before, now = _keys(self._active), time.monotonic()
@@ -116,7 +121,7 @@ class Watcher:
                 self._monitor.journal.event(event, name=name, node=node, subject=subject)
         if seen.partner and seen.partner["state"] == "writer" and pair.head(seen.status) == self._me:
             request = partial(backups.request, self._file.with_name(backups.TERM_FILE), seen.partner["term"])
-            self._guarded("requesting the term's backup", request)
+            self._monitor.guarded("requesting the term's backup", request)
         if after != self._saved:
             raised = [asdict(active) for active in self._active if active.raised]
             write_durably(self._file, json.dumps(raised))
@@ -153,8 +158,8 @@ class Watcher:
         return pair.with_lag(status, facts | {self._me: self._database.facts()}) or {}
 
     def backups(self, query: Mapping[str, str]) -> Json:
-        records = {name: report and report["backups"] for name, report in self._reports(query).items()}
-        found = backups.summary(records, self._monitor.status(), time.time())
+        states = {name: report and report["backups"] for name, report in self._reports(query).items()}
+        found = backups.summary(states, self._monitor.status(), time.time())
         return {"enabled": backup_settings.PATH.exists()} | found
 
     def updates(self, query: Mapping[str, str]) -> Json:
@@ -163,7 +168,7 @@ class Watcher:
 
     def metrics(self) -> bytes:
         collected = [
-            self._guarded(f"collecting metrics ({number})", partial(_listed, collector))
+            self._monitor.guarded(f"collecting metrics ({number})", partial(_listed, collector))
             for number, collector in enumerate(self._monitor.collectors)
         ]
         sources: dict[str, metrics.Families] = {
@@ -208,19 +213,19 @@ class Watcher:
             volumes=facts["volumes"],
             backups=self._own_backups(agent),
             backups_unseen_s=time.monotonic() - self._backups_seen_at,
-            locks=self._guarded("reading locks", lambda: monitor.get("/locks/now")),
-            logins=self._guarded(
+            locks=monitor.guarded("reading locks", lambda: monitor.get("/locks/now")),
+            logins=monitor.guarded(
                 "reading logins", lambda: monitor.get("/logins", since=now - LOGINS_WINDOW_S)
             ),
             failing_targets=monitor.get("/events/failing") or [],
-            scheduled=self._guarded("reading the schedule", lambda: monitor.get("/scheduled", cached=1)),
+            scheduled=monitor.guarded("reading the schedule", lambda: monitor.get("/scheduled", cached=1)),
             drills=self._drills.facts,
             updates=updates.read(self._updates_dir),
-            rotations=self._guarded("reading rotations", lambda: self._rotations.read(agent, now)),
+            rotations=monitor.guarded("reading rotations", lambda: self._rotations.read(agent, now)),
             autoscaling=monitor.get("/replicas"),
             ldap_sync=ldap_sync.read(),
-            storage=self._guarded("reading storage autoscaling", storage.read),
-            migration=self._guarded("reading the migration", migration.read),
+            storage=monitor.guarded("reading storage autoscaling", storage.read),
+            migration=monitor.guarded("reading the migration", migration.read),
             partner=self.partner(cluster),
             writer_dns=(monitor.get("/writer-dns") or {}).get("problem", ""),
         )
@@ -243,20 +248,11 @@ class Watcher:
             counts.popleft()
         return count - counts[0][1]
 
-    def _guarded(self, what: str, work: Callable[[], T]) -> T | None:
-        try:
-            result = work()
-        except Exception as error:  # one broken source is unknown, and must not hide the others
-            self._monitor.journal.problem(what, f"{type(error).__name__}: {error}")
-            return None
-        self._monitor.journal.resolved(what)
-        return result
-
     def _load(self) -> list[Active]:
         """Return the alerts that the last process had raised, so that a restart does not clear them."""
         try:
-            saved = [Active(**fields) for fields in json.loads(self._file.read_text())]
-        except (OSError, ValueError, TypeError):
+            saved = records.load(list[Active], self._file)
+        except (OSError, ValueError):
             return []
         return [replace(active, stale=True) for active in saved if active.name in ALERTS]
 

@@ -8,18 +8,19 @@ from __future__ import annotations
 
 import contextlib
 import json
-import subprocess
 import time
 from collections.abc import Callable, Generator, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from subprocess import DEVNULL, PIPE
 from typing import Any
 
 from botocore.exceptions import ClientError
 
 from failover_agent.adapters.aws.client import code_of
+from primacy.common import programs
+from primacy.common.errors import Failure
 from primacy.common.files import write_durably
+from primacy.common.journal import field_text
 
 # PutLogEvents takes 10,000 events and 1 MiB. Smaller batches need less memory.
 MOST_EVENTS = 2000
@@ -30,12 +31,9 @@ MOST_SPAN_MS = 23 * 3600 * 1000
 BATCHES_PER_TURN = 4  # limits the CPU time and the bill of a flood of messages
 FIRST_START_S = 3600
 QUIET_S = 60.0  # how often the journal is read although the follower has seen nothing new
+READ_S = 300.0  # for one batch, from a large journal on a busy disk
 CUT = " [truncated]"
 GAP = "failover-monitor: entries may be missing here, because the journal no longer has the last one sent"
-
-
-class NotForwarded(Exception):
-    """The journal could not be read, or the log group does not exist."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +72,7 @@ def batch(lines: Iterable[Line], now_ms: int) -> Batch:
 
 
 def read(journalctl: Sequence[str], last: Line) -> Generator[Line]:
-    """Yield the lines after `last`. If the journal no longer has it, go by its time. Raises NotForwarded.
+    """Yield the lines after `last`. If the journal no longer has it, go by its time. Raises Failure.
 
     The journal drops its oldest entries when it is full, and its newest in a power loss.
     """
@@ -82,7 +80,7 @@ def read(journalctl: Sequence[str], last: Line) -> Generator[Line]:
         # --after-cursor can skip an entry too many, and would not show that the entry is gone.
         with contextlib.closing(_journal([*journalctl, f"--cursor={last.cursor}"])) as lines:
             found = None
-            with contextlib.suppress(NotForwarded):
+            with contextlib.suppress(Failure):
                 found = next(lines, None)
             if found and found.cursor == last.cursor:
                 yield from lines
@@ -96,25 +94,13 @@ def read(journalctl: Sequence[str], last: Line) -> Generator[Line]:
 
 def _journal(journalctl: Sequence[str]) -> Generator[Line]:
     command = [*journalctl, "--all", "--quiet", "--output=json", "--output-fields=MESSAGE"]
-    with subprocess.Popen(command, stdin=DEVNULL, stdout=PIPE, stderr=DEVNULL) as process:
-        assert process.stdout is not None, "opened as a pipe"
-        try:
-            yield from map(_line, process.stdout)
-        except BaseException:  # also when the caller has read enough
-            process.kill()
-            raise
-    if process.returncode:
-        raise NotForwarded(f"`{' '.join(journalctl)}` exited with {process.returncode}")
-
-
-def _line(text: bytes) -> Line:
-    fields = json.loads(text)
-    message = fields.get("MESSAGE") or ""
-    if isinstance(message, list) and not isinstance(message[0], int):  # the field occurs more than once
-        message = message[0] or ""
-    if not isinstance(message, str):  # journalctl gives an array of bytes unless it is printable UTF-8
-        message = bytes(message).decode(errors="replace")
-    return Line(fields["__CURSOR"], int(fields["__REALTIME_TIMESTAMP"]) // 1000, message)
+    try:
+        with contextlib.closing(programs.lines(command, timeout_s=READ_S, check=True)) as lines:
+            for fields in map(json.loads, lines):
+                at_ms = int(fields["__REALTIME_TIMESTAMP"]) // 1000
+                yield Line(fields["__CURSOR"], at_ms, field_text(fields.get("MESSAGE")))
+    except ChildProcessError as error:
+        raise Failure("NotForwarded", str(error), "Check the journal with `journalctl --verify`.") from error
 
 
 class Forwarder:
@@ -148,7 +134,7 @@ class Forwarder:
         return None if self._sent_until is None else max(0.0, time.time() - self._sent_until)
 
     def forward(self) -> None:
-        """Send what is new, up to a limit. Raises NotForwarded and botocore's errors; nothing is skipped."""
+        """Send what is new, up to a limit. Raises Failure and botocore's errors; nothing is skipped."""
         began = time.time()
         if not self._due and time.monotonic() - self._read_at < QUIET_S:
             self._sent_until = began
@@ -196,7 +182,9 @@ class Forwarder:
         except ClientError as error:
             if code_of(error) == "ResourceNotFoundException":  # nodes may not create one without a retention
                 group = self._place["logGroupName"]
-                raise NotForwarded(f"the log group {group} does not exist; run site.yml") from None
+                raise Failure(
+                    "NotForwarded", f"the log group {group} does not exist", "Run site.yml."
+                ) from None
             if code_of(error) != "ResourceAlreadyExistsException":
                 raise
         self._has_stream = True

@@ -13,8 +13,8 @@ from prometheus_client.core import Metric
 
 from failover_agent.adapters.aws.client import code_of
 from primacy.node.monitor import pair
-from primacy.node.monitor.alerts.conditions import Json
 from primacy.node.monitor.cloudwatch import names
+from primacy.node.monitor.pair import Json
 
 MOST_VALUES = 1000  # of one PutMetricData, and so of the backlog: about an hour
 FRESH_S = 5.0  # younger values get CloudWatch's time, so that a wrong clock neither hides nor raises an alarm

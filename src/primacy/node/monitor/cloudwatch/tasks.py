@@ -4,13 +4,10 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
-from functools import partial
 
-from failover_agent.adapters.aws import client as aws
 from primacy.node.monitor.alerts.metrics import parse
 from primacy.node.monitor.cloudwatch import metrics, names
 from primacy.node.monitor.cloudwatch.logs import Forwarder
-from primacy.node.monitor.config import CloudWatch
 from primacy.node.monitor.context import Monitor
 
 TURN_S = 10.0  # the period of the alarms on Serving
@@ -19,12 +16,11 @@ TURNS_PER_MINUTE = round(60 / TURN_S)
 TIMEOUT_S = 8.0
 
 
-def start(monitor: Monitor, settings: CloudWatch) -> None:
+def start(monitor: Monitor) -> None:
     config = monitor.config
-    client = partial(
-        aws.client, region=config.store.region, timeout_s=TIMEOUT_S, credentials=monitor.credentials()
-    )
-    logs, forwarders = client("logs", endpoint_url=settings.logs_endpoint_url), []
+    if config.cloudwatch is None:
+        return
+    logs, forwarders = monitor.aws_client("logs", config.cloudwatch.logs_endpoint_url, TIMEOUT_S), []
     for log, units in names.LOGS.items():
         forwarder = Forwarder(
             logs,
@@ -38,7 +34,7 @@ def start(monitor: Monitor, settings: CloudWatch) -> None:
         for unit in units:
             monitor.follow(unit, forwarder.wake)
         monitor.every(f"cloudwatch log of {log}", TURN_S, forwarder.forward)
-    cloudwatch = client("cloudwatch", endpoint_url=settings.monitoring_endpoint_url)
+    cloudwatch = monitor.aws_client("cloudwatch", config.cloudwatch.monitoring_endpoint_url, TIMEOUT_S)
     sender = metrics.Sender(cloudwatch, config.cluster, config.node)
     monitor.every("cloudwatch metrics", TURN_S, Reporter(monitor, sender, forwarders).turn)
 

@@ -10,9 +10,9 @@ import time
 from collections.abc import Iterator
 from functools import partial
 
-from prometheus_client.core import GaugeMetricFamily, Metric
+from prometheus_client.core import Metric
 
-from primacy.node.monitor.context import Monitor
+from primacy.node.monitor.context import Monitor, gauge
 from primacy.node.monitor.events.outbox import Outbox
 from primacy.node.monitor.events.targets import Events, Rejected, Target, configured
 
@@ -52,7 +52,7 @@ def notice_changes(monitor: Monitor, outbox: Outbox) -> None:
 
 
 def deliver(monitor: Monitor, outbox: Outbox, target: Target, turn_s: float = TURN_S) -> None:
-    """Send the events whose turn has come, in order. Raises NotDelivered, and then keeps the event.
+    """Send the events whose turn has come, in order. Raises Failure, and then keeps the event.
 
     An event whose content the target rejects holds back only later ones on its subject.
     """
@@ -79,7 +79,5 @@ def deliver(monitor: Monitor, outbox: Outbox, target: Target, turn_s: float = TU
 
 
 def _metrics(outbox: Outbox, targets: list[Target]) -> Iterator[Metric]:
-    waiting = GaugeMetricFamily("primacy_events_waiting", "Events that await delivery", labels=["target"])
-    for target in targets:
-        waiting.add_metric([target.name], len(outbox.waiting(target.id)))
-    yield waiting
+    waiting = {target.name: len(outbox.waiting(target.id)) for target in targets}
+    yield gauge("primacy_events_waiting", "Events that await delivery", "target", waiting)

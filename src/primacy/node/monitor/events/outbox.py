@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from primacy.common.files import write_durably
-from primacy.node.monitor.alerts.conditions import Json
+from primacy.node.monitor.pair import Json
 
 MOST = 500  # of waiting events and of remembered deliveries, per target; the oldest are dropped
 RESOLVED_AFTER_S = 30.0  # a restarted monitor needs this long to hear the others' alerts again
@@ -30,8 +30,8 @@ class Outbox:
         self._state: dict[str, Any] = {"since": now, "epoch": 0, "firing": {}, "targets": {}}
         with contextlib.suppress(OSError, ValueError, TypeError):
             self._state |= json.loads(file.read_text())
-        known = self._state["targets"]
-        self._state["targets"] = {name: known.get(name) or self._new_queue(now) for name in targets}
+        queues = self._state["targets"]
+        self._state["targets"] = {name: queues.get(name) or self._new_queue(now) for name in targets}
 
     def _new_queue(self, now: float) -> Json:
         """Begin with a test event, which shows that the target works, and with the alerts that are firing."""
@@ -49,9 +49,7 @@ class Outbox:
         """Queue what has changed in the answers of `/alerts` and `/history`."""
         with self._lock:
             self._state["since"] = min(self._state["since"], now)  # the clock may have been ahead
-            events = [*self._of_history(history, now), *self._of_alerts(alerts, now)]
-            for queue in self._state["targets"].values():
-                queue["waiting"] = [*queue["waiting"], *events][-MOST:]
+            self._enqueue(*self._of_history(history, now), *self._of_alerts(alerts, now))
             self._save()
 
     def notice_writer(self, partner: Json | None, now: float) -> None:
@@ -61,11 +59,13 @@ class Outbox:
         with self._lock:
             term, fields = partner["term"], {name: partner[name] for name in ("term", "writer")}
             if term > self._state.get("term", term):
-                event = self._event(f"term/{term}", "writer-changed", term, now, fields)
-                for queue in self._state["targets"].values():
-                    queue["waiting"] = [*queue["waiting"], event][-MOST:]
+                self._enqueue(self._event(f"term/{term}", "writer-changed", term, now, fields))
             self._state["term"] = term
             self._save()
+
+    def _enqueue(self, *events: Json) -> None:
+        for queue in self._state["targets"].values():
+            queue["waiting"] = [*queue["waiting"], *events][-MOST:]
 
     def _of_alerts(self, answer: Json | None, now: float) -> Iterator[Json]:
         if answer is None:
@@ -123,8 +123,8 @@ class Outbox:
         A record from the future is ignored: made under a wrong clock, it would suppress all later events.
         """
         records = (self.delivered(target), *of_others)
-        known = ((r[key][0], r[key][1]) for r in records if key in r)
-        return max((one for one in known if one[0] <= now), default=(0.0, ""))
+        deliveries = ((r[key][0], r[key][1]) for r in records if key in r)
+        return max((one for one in deliveries if one[0] <= now), default=(0.0, ""))
 
     def done(self, target: str, event: Json, delivered: tuple[float, str]) -> None:
         """Remove the event from the queue. After a crash just before this, it is sent again.

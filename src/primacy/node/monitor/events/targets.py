@@ -15,7 +15,8 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.config import Part
-from primacy.node.monitor.alerts.conditions import Json
+from primacy.common.errors import Failure
+from primacy.node.monitor.pair import Json
 
 TIMEOUT_S = 10.0
 MOST_SUBJECT = 99  # SNS takes fewer than 100 characters, without line breaks or control characters
@@ -34,11 +35,7 @@ class Events(Part):
     slack_url: str = ""
 
 
-class NotDelivered(Exception):
-    """The target did not acknowledge the event. The message never contains a URL, which is a secret."""
-
-
-class Rejected(NotDelivered):
+class Rejected(Failure):
     """The target refused this event's content, and may accept other events."""
 
 
@@ -53,14 +50,14 @@ def configured(
     events: Events, credentials: Callable[[], aws.CredentialsAhead] = aws.CredentialsAhead
 ) -> list[Target]:
     sns = functools.cache(lambda: _sns(events, credentials()))
-    ways: dict[str, tuple[str, Callable[[Json], None]]] = {
+    senders: dict[str, tuple[str, Callable[[Json], None]]] = {
         "sns": (events.sns_topic, lambda event: _publish(sns(), events.sns_topic, event)),
         "webhook": (events.webhook_url, lambda event: _post(events.webhook_url, _with_text(event))),
         "slack": (events.slack_url, lambda event: _post(events.slack_url, _for_slack(event))),
     }
     return [
         Target(name, f"{name}-{hashlib.sha256(address.encode()).hexdigest()[:12]}", send)
-        for name, (address, send) in ways.items()
+        for name, (address, send) in senders.items()
         if address
     ]
 
@@ -93,6 +90,7 @@ def _for_slack(event: Json) -> Json:
 
 
 def _post(url: str, body: Json) -> None:
+    """Raises Failure, whose message never contains the URL, which is a secret."""
     try:
         with urllib3.PoolManager(retries=False, timeout=TIMEOUT_S) as pool:
             response = pool.request(
@@ -104,11 +102,12 @@ def _post(url: str, body: Json) -> None:
             )
             response.close()
     except urllib3.exceptions.HTTPError as error:
-        raise NotDelivered(f"{type(error).__name__}; check the URL and this node's egress") from None
+        raise Failure("NotDelivered", type(error).__name__, "Check the URL and this node's egress.") from None
     if response.status in BAD_CONTENT:
-        raise Rejected(f"HTTP status {response.status}; check that the receiver accepts this JSON")
+        hint = "Check that the receiver accepts this JSON."
+        raise Rejected("Rejected", f"HTTP status {response.status}", hint)
     if not 200 <= response.status < 300:
-        raise NotDelivered(f"HTTP status {response.status}; check the URL")
+        raise Failure("NotDelivered", f"HTTP status {response.status}", "Check the URL.")
 
 
 def _sns(events: Events, credentials: aws.CredentialsAhead) -> Any:
@@ -123,19 +122,20 @@ def _sns(events: Events, credentials: aws.CredentialsAhead) -> Any:
 
 def _publish(sns: Any, topic: str, event: Json) -> None:
     """Publish text to subscribers by email and SMS, and JSON to all others."""
-    told = text(event)[:MOST_TEXT]
-    subject = "".join(c if " " <= c <= "~" else "?" for c in told.splitlines()[0])[:MOST_SUBJECT]
+    summary = text(event)[:MOST_TEXT]
+    subject = "".join(c if " " <= c <= "~" else "?" for c in summary.splitlines()[0])[:MOST_SUBJECT]
     for fields in (event, _shortened(event)):
-        message = json.dumps({"default": json.dumps({**fields, "text": told}), "email": told, "sms": subject})
+        message = json.dumps(
+            {"default": json.dumps({**fields, "text": summary}), "email": summary, "sms": subject}
+        )
         if len(message) <= MOST_MESSAGE_BYTES:  # it is ASCII
             break
     try:
         sns.publish(TopicArn=topic, Subject=subject, Message=message, MessageStructure="json")
-    except ClientError as error:
-        is_content = error.response["Error"].get("Code") == "InvalidParameter"
-        raise (Rejected if is_content else NotDelivered)(str(error)) from error
-    except BotoCoreError as error:
-        raise NotDelivered(str(error)) from error
+    except (ClientError, BotoCoreError) as error:
+        if isinstance(error, ClientError) and aws.code_of(error) == "InvalidParameter":
+            raise Rejected("Rejected", str(error)) from error
+        raise Failure("NotDelivered", str(error)) from error
 
 
 def _shortened(value: Any) -> Any:

@@ -15,8 +15,8 @@ STORE_EVERY_S = 2.0  # without a new record, a turn does nothing
 
 def start(monitor: Monitor) -> None:
     config = monitor.config
-    recorder = Recorder(config.node, config.state_dir / "history.json", monitor.notes)
-    cached = CachedHistory(monitor.notes, time.monotonic)
+    recorder = Recorder(config.node, config.state_dir / "history.json", monitor.store)
+    cached = CachedHistory(monitor.store, time.monotonic)
 
     def store() -> None:
         recorder.learn_holder(monitor.status, time.time())

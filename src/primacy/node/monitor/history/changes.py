@@ -246,12 +246,12 @@ def _lost(kind: str, old: str, new: str, claim: Note, left: Note) -> dict[str, o
     if left.get("rejoin") == "follow":
         return _loss(0, f"{old} followed the new primary without a rewind")
     behind = _number(claim, "behind_bytes")
-    known = f"{new} was {behind:.0f} bytes behind the last position in the lease; " if behind else ""
+    lag = f"{new} was {behind:.0f} bytes behind the last position in the lease; " if behind else ""
     if "rejoin" in left:
-        return _loss(None, f"{known}{old} rejoined without measuring the WAL that only it had")
+        return _loss(None, f"{lag}{old} rejoined without measuring the WAL that only it had")
     if "claim_rule" not in claim:
         return _loss(None, "not recorded")
-    return _loss(None, f"{known}only {old} can tell, when it rejoins")
+    return _loss(None, f"{lag}only {old} can tell, when it rejoins")
 
 
 def _proof_of_no_loss(kind: str, old: str, new: str, claim: Note) -> str:

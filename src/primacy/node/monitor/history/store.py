@@ -36,10 +36,10 @@ class _State:
 
 
 class Recorder:
-    def __init__(self, node: str, file: Path, notes: Callable[[], LeaseStore]) -> None:
+    def __init__(self, node: str, file: Path, store: Callable[[], LeaseStore]) -> None:
         self._node = node
         self._file = file
-        self._notes = notes
+        self._store = store
         self._lock = threading.Lock()
         self._state = _State()
         self._ask_at: float | None = None  # when to ask the agent who holds the lease
@@ -70,7 +70,7 @@ class Recorder:
             wanted, stored = self._state.records.worth_storing(), self._state.stored
         missing = sorted(epoch for epoch, record in wanted.items() if stored.get(epoch) != record)
         for epoch in missing:
-            answer = self._notes().note(key_of(epoch, self._node), {**wanted[epoch], "epoch": str(epoch)})
+            answer = self._store().note(key_of(epoch, self._node), {**wanted[epoch], "epoch": str(epoch)})
             if isinstance(answer, Unknown):
                 raise OSError(f"DynamoDB did not confirm the record of epoch {epoch}: {answer.why}")
         with self._lock:
@@ -87,8 +87,8 @@ class Recorder:
 class CachedHistory:
     """Answers /history. It reads DynamoDB at most once in CACHED_S, and only when asked."""
 
-    def __init__(self, notes: Callable[[], LeaseStore], now: Callable[[], float]) -> None:
-        self._notes = notes
+    def __init__(self, store: Callable[[], LeaseStore], now: Callable[[], float]) -> None:
+        self._store = store
         self._now = now
         self._lock = threading.Lock()
         self._fresh_until = -math.inf
@@ -110,7 +110,7 @@ class CachedHistory:
 
     def _read(self) -> None:
         try:
-            self._changes, self._read_at, self._error = read_changes(self._notes()), time.time(), None
+            self._changes, self._read_at, self._error = read_changes(self._store()), time.time(), None
         except AgentError as error:
             self._error = str(error.args[0])
         self._fresh_until = self._now() + CACHED_S

@@ -43,7 +43,7 @@ def start(monitor: Monitor) -> None:
     monitor.route("/load/stored", routes.stored)
     monitor.route("/load/coverage", routes.coverage)
     monitor.collectors.append(recorder.metrics)
-    monitor.follow("primacy-postgresql", logins.note)
+    monitor.follow("primacy-postgresql", logins.read)
     monitor.every("load-sample", SAMPLE_EVERY_S, recorder.sample)
     monitor.every("load-write", WRITE_EVERY_S, recorder.write)
     if config.node not in config.replicas:

@@ -5,13 +5,14 @@ No statement leaves this module with its literals.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import psycopg
 
 from primacy.common.sql_text import without_literals
 from primacy.node.monitor.load import sample
+from primacy.node.monitor.session import Connect, Session
 
 STATEMENT_CHARS = 1024
 OLDEST_WAITERS = 20  # pg_blocking_pids briefly locks the lock manager, so it is not called for all
@@ -41,24 +42,24 @@ _SESSIONS = f"""
 SELECT pid, CASE WHEN wait_event_type = 'Lock' THEN pg_blocking_pids(pid) ELSE '{{}}' END,
        extract(epoch FROM now() - xact_start)::float8, state, {_NAMES}
   FROM pg_stat_activity WHERE pid IN"""  # noqa: S608
-_KNOWN = "SELECT true, rolname FROM pg_roles UNION ALL SELECT false, datname FROM pg_database"
+_ROLES_AND_DATABASES = "SELECT true, rolname FROM pg_roles UNION ALL SELECT false, datname FROM pg_database"
 _PREPARED = (0, (), None, b"prepared transaction", b"", b"", b"", b"", b"", b"")  # its pid is given as 0
 
 
 class Activity:
     """For one thread. Each method raises psycopg.Error; a lost session is replaced at the next call."""
 
-    def __init__(self, connect: Callable[[], psycopg.Connection[Any]]) -> None:
+    def __init__(self, connect: Connect) -> None:
         self._connect = connect
-        self._session: psycopg.Connection[Any] | None = None
+        self.session = Session(self._open)
         self._version = 0
         self._statements: dict[bytes, str] = {}  # those of the last sample
 
     def sessions(self) -> tuple[bool, dict[sample.Key, int]]:
         """Return whether the server is a primary, and its active sessions."""
         rows = self._query(_ACTIVE)
-        known = self._statements
-        self._statements = {raw: known.get(raw) or _statement(raw) for raw in {row[2] for row in rows}}
+        previous = self._statements
+        self._statements = {raw: previous.get(raw) or _statement(raw) for raw in {row[2] for row in rows}}
         groups = (
             (_text(wait) or "CPU", (self._statements[query], *map(_text, names)), size)
             for _, wait, query, *names, size in rows
@@ -72,28 +73,23 @@ class Activity:
         waits = {pid: round(max(seconds or 0.0, 0.0), 1) for pid, seconds in waiters}
         wanted = sorted(waits, key=waits.__getitem__, reverse=True)[:OLDEST_WAITERS]
         found: dict[int, dict[str, Any]] = {}
-        asked: set[int] = set()
-        while wanted := wanted[: CHAIN_SESSIONS - len(asked)]:
-            asked.update(wanted)
+        queried: set[int] = set()
+        while wanted := wanted[: CHAIN_SESSIONS - len(queried)]:
+            queried.update(wanted)
             rows = self._query(f"{_SESSIONS} ({', '.join(f'{pid:d}' for pid in wanted)})")
             for row in rows + ([_PREPARED] if 0 in wanted else []):
                 found[row[0]] = _session(row, waits.get(row[0]))
             blockers = {pid for one in found.values() for pid in one["blocked_by"]}
-            wanted = sorted(blockers - asked, key=lambda pid: pid in waits)  # those that do not wait first
+            wanted = sorted(blockers - queried, key=lambda pid: pid in waits)  # those that do not wait first
         longest = max(waits.values(), default=0.0)
         return {"waiting": len(waits), "longest_wait_s": longest, "sessions": in_tree_order(found)}
 
     def roles_and_databases(self) -> tuple[frozenset[str], frozenset[str]]:
-        rows = self._query(_KNOWN)
+        rows = self._query(_ROLES_AND_DATABASES)
         return (
             frozenset(_text(name) for is_role, name in rows if is_role),
             frozenset(_text(name) for is_role, name in rows if not is_role),
         )
-
-    def close(self) -> None:
-        if self._session is not None:
-            self._session.close()
-        self._session = None
 
     def _open(self) -> psycopg.Connection[Any]:
         session = self._connect()
@@ -109,19 +105,10 @@ class Activity:
         return session
 
     def _query(self, query: str) -> list[Any]:
-        """Run it in one round trip, and roll back: a commit could be taken for a client's progress (N4)."""
-        session = self._session = self._session or self._open()
-        try:
+        with self.session.rolled_back() as session:  # without an error, this is one round trip
             results = session.execute(f"BEGIN; {query}; ROLLBACK", prepare=False)
             results.nextset()
             return results.fetchall()
-        except psycopg.Error:
-            # A session that still works is kept after an error: a server in trouble may grant no new one.
-            try:
-                session.rollback()
-            except psycopg.Error:
-                self.close()
-            raise
 
 
 def _text(raw: bytes | None) -> str:

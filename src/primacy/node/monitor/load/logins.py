@@ -53,14 +53,14 @@ class FailedLogins:
         self._erred: dict[int, float] = {}  # when each process last logged an error, oldest first
         self._pending: dict[tuple[int, str, str, str], Tally] = {}  # by minute, names, host and SQLSTATE
         self._stored_until: float | None = None
-        self.known: tuple[frozenset[str], frozenset[str]] | None = None  # roles and databases
+        self.names: tuple[frozenset[str], frozenset[str]] | None = None  # roles and databases
         self.total = 0
 
     @property
     def pending(self) -> bool:
         return bool(self._pending)
 
-    def note(self, entry: Entry) -> None:
+    def read(self, entry: Entry) -> None:
         head = _HEAD.match(entry.message)
         if head is None or head[1] != str(entry.pid) or head[2] == "00000" or not self._is_first(entry):
             return
@@ -106,12 +106,12 @@ class FailedLogins:
                 full = db.execute("SELECT count(*) FROM logins").fetchone()[0] >= ROWS_PER_HOUR
                 for (minute, names, host, sqlstate), tally in pending.items():
                     if minute // 60 == hour:
-                        who = (UNKNOWN, UNKNOWN, OTHER) if full else (*self._known_names(names), host)
+                        who = (UNKNOWN, UNKNOWN, OTHER) if full else (*self._existing_names(names), host)
                         db.execute(_ADD, (minute, *who, sqlstate, tally.count, tally.first_at, tally.last_at))
 
-    def _known_names(self, names: str) -> tuple[str, str]:
+    def _existing_names(self, names: str) -> tuple[str, str]:
         """Split `user@database application`. Each of the three may contain `@` and spaces."""
-        roles, databases = self.known or (frozenset(), frozenset())
+        roles, databases = self.names or (frozenset(), frozenset())
         splits = [(names[:at], names[at + 1 :]) for at, letter in enumerate(names) if letter == "@"]
         user = max((user for user, _ in splits if user in roles), key=len, default=UNKNOWN)
         starts = (rest[:end] for _, rest in splits for end, letter in enumerate(rest) if letter == " ")

@@ -9,12 +9,13 @@ from collections.abc import Iterator
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
+from primacy.node.monitor.context import gauge
 from primacy.node.monitor.load import store
 from primacy.node.monitor.load.activity import Activity
 from primacy.node.monitor.load.copies import RECENT_S
 from primacy.node.monitor.load.files import HourFiles
 from primacy.node.monitor.load.logins import FailedLogins
-from primacy.node.monitor.load.sample import Locks, Sample
+from primacy.node.monitor.load.sample import Locks, Sample, unknown_locks
 
 CHAINS_EVERY_S = 5.0
 STALE_S = 5.0
@@ -55,8 +56,8 @@ class Recorder:
         taken = Sample(self._node, primary or self.is_standby_leader, at, counts, found)
         self._unwritten.append(taken)
         self.recent, self._sampled_at = (*self.recent[1 - RECENT_S :], taken), began
-        if self._logins.known is None or (self._logins.pending and began - self._names_at > STALE_S):
-            self._logins.known, self._names_at = self._activity.roles_and_databases(), began
+        if self._logins.names is None or (self._logins.pending and began - self._names_at > STALE_S):
+            self._logins.names, self._names_at = self._activity.roles_and_databases(), began
 
     def write(self) -> None:
         """Store what is new. Samples that cannot be written are dropped, and become a gap."""
@@ -72,14 +73,7 @@ class Recorder:
         return self.recent[-1] if time.monotonic() - self._sampled_at < STALE_S else None
 
     def locks(self) -> Locks:
-        unknown: Locks = {
-            "node": self._node,
-            "at": None,
-            "waiting": None,
-            "longest_wait_s": None,
-            "sessions": [],
-        }
-        return (self._locks if self.latest() else None) or unknown
+        return (self._locks if self.latest() else None) or unknown_locks(self._node)
 
     def metrics(self) -> Iterator[Metric]:
         yield CounterMetricFamily(
@@ -90,12 +84,12 @@ class Recorder:
         by_type = Counter(dict.fromkeys(WAIT_TYPES, 0))
         for wait, sessions in latest.by_wait().items():
             by_type[wait.partition(":")[0]] += sessions
-        active = GaugeMetricFamily(
-            "primacy_active_sessions", "Active sessions in the last sample", labels=["wait_event_type"]
+        yield gauge(
+            "primacy_active_sessions",
+            "Active sessions in the last sample",
+            "wait_event_type",
+            dict(sorted(by_type.items())),
         )
-        for kind, sessions in sorted(by_type.items()):
-            active.add_metric([kind], sessions)
-        yield active
         if locks := self._locks:
             yield GaugeMetricFamily(
                 "primacy_lock_waiting_sessions", "Sessions waiting for a lock", locks["waiting"]

@@ -20,7 +20,7 @@ from primacy.node.monitor.load.store import SAMPLED, STEPS_S
 BY = ("wait", *DIMENSIONS)
 LARGEST = 10
 CANDIDATES = 100
-EARLIER_LOOKS = 20
+EARLIER_CHAINS = 20
 PLOT_STEPS_S = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1200, 1800)  # then whole hours
 
 _SOURCES = "source IN (SELECT id FROM sources WHERE CASE WHEN ?1 IS NULL THEN is_primary ELSE node = ?1 END)"
@@ -35,13 +35,13 @@ class Period:
     node: str | None = None  # None: whichever node was the primary
 
 
-def load(files: HourFiles, asked: Period, by: str, points: int) -> dict[str, Any]:
+def load(files: HourFiles, period: Period, by: str, points: int) -> dict[str, Any]:
     """Return the load over time, as one series for each of the largest names and one for the rest."""
-    least = math.ceil((asked.until - asked.since) / points)
+    least = math.ceil((period.until - period.since) / points)
     step = next((one for one in PLOT_STEPS_S if one >= least), math.ceil(least / HOUR_S) * HOUR_S)
     # Whole steps keep a point's value the same from one request to the next.
-    times = range(asked.since - asked.since % step, asked.until, step)[-points:]
-    reader = _Reader(files, Period(times[0], times[-1] + step, asked.node), step)
+    times = range(period.since - period.since % step, period.until, step)[-points:]
+    reader = _Reader(files, Period(times[0], times[-1] + step, period.node), step)
     sampled: Counter[int] = Counter()
     nodes = {}
     for at, node, n in sorted(reader.sampled(), key=lambda row: row[2]):
@@ -55,7 +55,7 @@ def load(files: HourFiles, asked: Period, by: str, points: int) -> dict[str, Any
         return [round(of[at] / sampled[at], 3) if at in sampled else None for at in times]
 
     return {
-        "node": asked.node,
+        "node": period.node,
         "by": by,
         "since": times[0],
         "until": times[-1] + step,
@@ -95,14 +95,14 @@ def top(files: HourFiles, period: Period, dimensions: tuple[str, ...] = BY) -> d
 
 
 def earlier_locks(files: HourFiles, period: Period) -> list[Locks]:
-    """Return the look with most waiting sessions of each of the last minutes that had any, newest first."""
+    """Return the chains with most waiting sessions of each of the last minutes that had any, newest first."""
     query = f"SELECT look FROM locks WHERE {_SOURCES} AND at >= ?2 AND at < ?3 ORDER BY at DESC LIMIT ?4"  # noqa: S608
-    looks: list[Locks] = []
+    chains: list[Locks] = []
     for hour in reversed(files.hours(period.since, period.until)):
-        if room := EARLIER_LOOKS - len(looks):
+        if room := EARLIER_CHAINS - len(chains):
             rows = files.read(hour, query, period.node, period.since, period.until, room)
-            looks += [json.loads(look) for (look,) in rows]
-    return looks
+            chains += [json.loads(text) for (text,) in rows]
+    return chains
 
 
 def _ratio(part: int, whole: int) -> float:

@@ -32,11 +32,8 @@ class Routes:
         self._logins = logins
 
     def load(self, query: Query) -> Any:
-        period, by, points = (
-            self._period(query),
-            (_by(query) or ("wait",))[0],
-            _number(query, "points", POINTS),
-        )
+        period, by = self._period(query), (_by(query) or ("wait",))[0]
+        points = _number(query, "points", POINTS)
         if points < 1:
             raise ValueError(f"points is {points}; use 1 to {POINTS_MAX}")
         return self._from(period.node, "/load", query) or {
@@ -57,7 +54,7 @@ class Routes:
         node = period.node or (self._monitor.status() or {}).get("holder") or self._me
         now = self._recorder.locks() if node == self._me else self._monitor.ask(node, "/locks/now")
         return {
-            **(now or {"node": node, "at": None, "waiting": None, "longest_wait_s": None, "sessions": []}),
+            **(now or sample.unknown_locks(node)),
             "earlier": (self._from(period.node, "/locks", query) or {}).get("earlier")
             or reports.earlier_locks(self._written(), period),
         }

@@ -34,6 +34,10 @@ class Sample:
         return found
 
 
+def unknown_locks(node: str) -> Locks:
+    return {"node": node, "at": None, "waiting": None, "longest_wait_s": None, "sessions": []}
+
+
 def count(sessions: Iterable[tuple[str, tuple[str, ...], int]]) -> dict[Key, int]:
     """Add up groups of sessions, each with its wait event, its names in DIMENSIONS, and its size."""
     groups = list(sessions)

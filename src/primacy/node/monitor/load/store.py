@@ -60,8 +60,8 @@ def _add(db: sqlite3.Connection, samples: list[Sample]) -> None:
             for (dimension, name, wait), n in one.counts.items():
                 rows[step, dimension, at, source, numbers[dimension, name], numbers[WAITS, wait]] += n
         if one.locks:
-            look = json.dumps(one.locks, separators=(",", ":"))
-            db.execute(_KEEP_WORST, (one.at // 60, source, one.at, one.locks["waiting"], look))
+            text = json.dumps(one.locks, separators=(",", ":"))
+            db.execute(_KEEP_WORST, (one.at // 60, source, one.at, one.locks["waiting"], text))
     db.executemany(_ADD, ((*key, n) for key, n in rows.items()))
 
 
@@ -98,16 +98,16 @@ def _number_names(db: sqlite3.Connection, samples: list[Sample]) -> dict[tuple[i
 def of_primaries(files: HourFiles, since: int, until: int) -> list[Sample]:
     """Return the samples that any node took while it was the primary."""
     counts: dict[tuple[int, str], dict[Key, int]] = {}
-    looks = {}
+    chains = {}
     texts: dict[str, str] = {}
     for hour in files.hours(since, until):
         for at, node, dimension, name, wait, n in files.read(hour, _PRIMARYS, since, until):
             of_sample = counts.setdefault((at, node), {})
             if dimension != SAMPLED:
                 of_sample[dimension, texts.setdefault(name, name), wait] = n
-        for at, node, look in files.read(hour, _PRIMARYS_LOCKS, since, until):
-            looks[at, node] = json.loads(look)
-    return [Sample(node, True, at, found, looks.get((at, node))) for (at, node), found in counts.items()]
+        for at, node, text in files.read(hour, _PRIMARYS_LOCKS, since, until):
+            chains[at, node] = json.loads(text)
+    return [Sample(node, True, at, found, chains.get((at, node))) for (at, node), found in counts.items()]
 
 
 def coverage(files: HourFiles, step_s: int, since: float, until: float) -> dict[int, int]:

@@ -11,20 +11,20 @@ import functools
 import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, replace
-from typing import Any
 
 from botocore.exceptions import ClientError
 
 from failover_agent.adapters.aws import client as aws
 from failover_agent.core.replication import lsn
+from primacy.common.records import from_json
+from primacy.node.items import Attributes
 from primacy.node.monitor import pair
 from primacy.node.monitor.context import Monitor
-from primacy.node.monitor.replicas import note
+from primacy.node.monitor.pair import Json
+from primacy.node.monitor.replicas import item
 from primacy.node.monitor.replicas.decision import decide
 from primacy.node.monitor.replicas.meter import Meter
 from primacy.node.monitor.replicas.model import Load, Node, Plan, Seen
-
-Json = Mapping[str, Any]
 
 EVERY_S = 5.0
 MEAN_OVER_S = 60.0
@@ -35,6 +35,13 @@ EC2_TIMEOUT_S = 10.0
 DRAIN = "drain-replica"
 
 
+def start(monitor: Monitor) -> None:
+    if monitor.config.replicas:
+        Autoscaler(monitor).start()
+    else:
+        monitor.route("/replicas", lambda _: {})
+
+
 class Autoscaler:
     def __init__(self, monitor: Monitor) -> None:
         config = monitor.config
@@ -42,14 +49,14 @@ class Autoscaler:
         self._instances = {member.name: member.instance_id for member in config.members if member.replica}
         samples = max(1, int(min(MEAN_OVER_S, self._policy.scale_out_after_s) / EVERY_S))
         self._meter = Meter(functools.partial(monitor.connect, "failover-monitor replicas"), samples)
-        self._ec2 = functools.cache(self._open_ec2)
+        self._ec2 = functools.cache(lambda: monitor.aws_client("ec2", config.ec2_endpoint_url, EC2_TIMEOUT_S))
         self._load: tuple[float, Load | None] = (0.0, None)
-        self._note: note.Note | None = None
+        self._item: Attributes | None = None
         self._refusals: dict[str, str] = {}
 
     def start(self) -> None:
         monitor = self._monitor
-        monitor.route("/replicas", lambda _: note.describe(self._note, self._policy, time.time()))
+        monitor.route("/replicas", lambda _: item.describe(self._item, self._policy, time.time()))
         monitor.route("/replicas/load", self._own_load)
         monitor.every("replica-load", EVERY_S, self._measure)
         monitor.every("replicas", EVERY_S, self.run_once)
@@ -64,7 +71,7 @@ class Autoscaler:
     def run_once(self) -> None:
         """Raises StoreUnreachable and botocore's errors."""
         me, status = self._monitor.config.node, self._monitor.status()
-        self._note = note.read(self._monitor.notes())
+        self._item = item.ITEM.read(self._monitor.store())
         if status is None:
             return
         members = {member["name"]: member for member in status["members"]}
@@ -75,26 +82,26 @@ class Autoscaler:
 
     def _follow_drain(self, is_drained: bool) -> None:
         config = self._monitor.config
-        mine, file = note.plan(self._note).replicas.get(config.node), config.state_dir / DRAIN
+        mine, file = item.plan(self._item).replicas.get(config.node), config.state_dir / DRAIN
         if mine is None or mine.state not in ("draining", "stopping"):
             file.unlink(missing_ok=True)
         elif not is_drained:
             file.write_text("")
 
     def _lead(self, status: Json, members: Mapping[str, Json]) -> None:
-        before, nodes, lease = note.plan(self._note), tuple(self._nodes(members)), status["lease"]
-        seen = Seen(time.time(), nodes, note.orders(self._note), lsn.parse(lease["lsn"]), lease["timeline"])
+        before, nodes, lease = item.plan(self._item), tuple(self._nodes(members)), status["lease"]
+        seen = Seen(time.time(), nodes, item.orders(self._item), lsn.parse(lease["lsn"]), lease["timeline"])
         plan = decide(before, seen, self._policy)
         starts = _named(plan, nodes, "starting", "stopped")
         stops = _named(plan, nodes, "stopping", "running")
         is_news = replace(plan, at=before.at, load=before.load) != before
         if is_news or stops or not 0 <= seen.now - before.at < SAVE_EVERY_S:
-            values = {"plan": note.as_text(plan)}
+            values = {"plan": item.as_text(plan)}
             if seen.is_held and any(m["state"].startswith(("clone", "rewind")) for m in members.values()):
                 values["held_until"] = str(max(seen.orders.held_until, seen.now + HOLD_AFTER_COPY_S))
-            if not (saved := note.change(self._monitor.notes(), self._note, **values)):
+            if not (saved := item.change(self._monitor.store(), self._item, **values)):
                 return
-            self._note = saved
+            self._item = saved
             self._log(before, plan)
         self._refusals = {}
         for name in starts:
@@ -125,7 +132,7 @@ class Autoscaler:
                 answers=answers,
                 streams=reported["state"] == "streaming" and not reported.get("replay_delay_min"),
                 drained=reported.get("drained", False),
-                load=Load(**load) if load else None,
+                load=from_json(Load, load) if load else None,
                 instance=states.get(member.instance_id, ""),
                 refusal=self._refusals.get(member.name, ""),
             )
@@ -143,16 +150,6 @@ class Autoscaler:
         for name, one in plan.replicas.items():
             if name not in before.replicas or before.replicas[name].state != one.state:
                 journal.event(f"replica-{one.state}", node=name, why=one.why)
-
-    def _open_ec2(self) -> Any:
-        config = self._monitor.config
-        return aws.client(
-            "ec2",
-            region=config.store.region,
-            endpoint_url=config.ec2_endpoint_url,
-            timeout_s=EC2_TIMEOUT_S,
-            credentials=self._monitor.credentials(),
-        )
 
 
 def _named(plan: Plan, nodes: tuple[Node, ...], state: str, instance: str) -> list[str]:

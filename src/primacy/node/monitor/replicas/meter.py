@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import psycopg
 
 from primacy.node.monitor.replicas.model import Load
+from primacy.node.monitor.session import Connect, Session
 
 # Primacy's own sessions use the Unix socket, or are walsenders.
 SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' AND client_port > 0"
@@ -18,11 +17,8 @@ SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client b
 class Meter:
     """Averages over the last `samples` calls of `measure`."""
 
-    def __init__(
-        self, connect: Callable[[], psycopg.Connection[Any]], samples: int, stat: Path = Path("/proc/stat")
-    ) -> None:
-        self._connect, self._stat = connect, stat
-        self._connection: psycopg.Connection[Any] | None = None
+    def __init__(self, connect: Connect, samples: int, stat: Path = Path("/proc/stat")) -> None:
+        self._session, self._stat = Session(connect), stat
         self._ticks = deque([self._read_ticks()], maxlen=samples + 1)
         self._sessions: deque[int] = deque(maxlen=samples)
 
@@ -30,21 +26,14 @@ class Meter:
         """Return the load, or None if PostgreSQL does not answer."""
         self._ticks.append(self._read_ticks())
         try:
-            self._sessions.append(self._count_sessions())
+            with self._session.rolled_back() as connection:
+                [(count,)] = connection.execute(SESSIONS).fetchall()
         except psycopg.Error:
-            if self._connection:
-                self._connection.close()
             return None
+        self._sessions.append(count)
         (busy_before, before), (busy, total) = self._ticks[0], self._ticks[-1]
         cpu_percent = 100 * (busy - busy_before) / max(total - before, 1)
         return Load(serves, cpu_percent, sum(self._sessions) / len(self._sessions), self._sessions[-1])
-
-    def _count_sessions(self) -> int:
-        if self._connection is None or self._connection.closed:
-            self._connection = self._connect()
-        [(count,)] = self._connection.execute(SESSIONS).fetchall()
-        self._connection.rollback()
-        return int(count)
 
     def _read_ticks(self) -> tuple[int, int]:
         """Return the busy and the total time. Steal is busy: an instance without CPU credits is saturated."""

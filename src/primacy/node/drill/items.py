@@ -6,20 +6,21 @@ The lock is also the drill's state. Only the observer updates it, and it expires
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import asdict, dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
-from failover_agent.core.model import Unknown
 from failover_agent.errors import DrillFailed
 from failover_agent.ports import LeaseStore
+from primacy.common.records import from_json
 from primacy.node.drill.plan import Plan, refused
+from primacy.node.drill.report import Report
+from primacy.node.items import Attributes, Item
 from primacy.node.schedule import DRILL_REPORTS
 
-T = TypeVar("T")
-
-LIVE, REPORTS, WINDOW = "drill#live#", DRILL_REPORTS, "drill#window"
-LOCK = LIVE + "#lock"  # no host has this name
+LIVE = "drill#live#"  # then a host's name
+LOCK = Item(LIVE + "#lock", "the drill's lock", DrillFailed)  # no host has this name
+WINDOW = Item("drill#window", "the drills' window", DrillFailed)
 LOCK_S = 180.0
 
 
@@ -49,7 +50,7 @@ class Part:
     why: str = ""
 
 
-class Notes:
+class DrillItems:
     """Every method raises DrillFailed if DynamoDB does not answer."""
 
     def __init__(self, store: LeaseStore, now: Callable[[], float]) -> None:
@@ -57,64 +58,66 @@ class Notes:
 
     def read(self) -> tuple[Drill | None, dict[str, Part]]:
         """Return the latest drill, and the progress of the hosts in it."""
-        found = dict(_known(self._store.notes(LIVE)))
-        if (drill := _drill(found.pop(LOCK, None))) is None:
+        items = dict(_progress("").read_all(self._store))
+        if (drill := _drill(items.pop(LOCK.key, None))) is None:
             return None, {}
-        parts = {key.removeprefix(LIVE): Part(**json.loads(note["json"])) for key, note in found.items()}
+        parts = {key.removeprefix(LIVE): from_json(Part, _decode(item)) for key, item in items.items()}
         return drill, {host: part for host, part in parts.items() if part.id == drill.id}
 
-    def check_free(self, kind: str) -> Mapping[str, str] | None:
+    def check_free(self, kind: str) -> Attributes | None:
         """Return the lock's item. Raises DrillRefused while a drill is running."""
-        note = _known(self._store.notes(LOCK)).get(LOCK)
-        if (other := _drill(note)) and other.is_running(self._now()):
+        item = LOCK.read(self._store)
+        if (other := _drill(item)) and other.is_running(self._now()):
             value = f"drill {other.id}, started by {other.by}, is running"
             raise refused(kind, value, "one drill at a time", "Wait for it: see `primacy drill --list`.")
-        return note
+        return item
 
     def lock(self, drill: Drill) -> None:
         """Take the lock. Raises DrillRefused."""
         kind = drill.plan.kind
-        if not _known(self._store.replace_note(LOCK, _note(asdict(drill)), before=self.check_free(kind))):
+        if not LOCK.replace(self._store, _encode(drill), self.check_free(kind)):
             raise refused(kind, "another drill has just begun", "one drill at a time", "Wait for it.")
 
     def update(self, drill: Drill) -> None:
         """Write the lock, unless another drill has taken it."""
-        note = _known(self._store.notes(LOCK)).get(LOCK)
-        mine = (held := _drill(note)) is not None and held.id == drill.id
-        if not (mine and _known(self._store.replace_note(LOCK, _note(asdict(drill)), before=note))):
+        held = _drill(item := LOCK.read(self._store))
+        if not (held and held.id == drill.id and LOCK.replace(self._store, _encode(drill), item)):
             raise DrillFailed("the drill lost its lock", hint="See `primacy drill --list`.")
 
-    def tell(self, host: str, drill: Drill, state: str, why: str = "") -> None:
-        _known(self._store.note(LIVE + host, _note(asdict(Part(drill.id, state, self._now(), why)))))
+    def save_progress(self, host: str, drill: Drill, state: str, why: str = "") -> None:
+        _progress(host).write(self._store, _encode(Part(drill.id, state, self._now(), why)))
 
     def claim_window(self, opened_at: float) -> bool:
         """True for exactly one caller in each window."""
-        before = _known(self._store.notes(WINDOW)).get(WINDOW)
+        before = WINDOW.read(self._store)
         if before is not None and float(before["opened_at"]) >= opened_at:
             return False
-        return _known(self._store.replace_note(WINDOW, {"opened_at": f"{opened_at:.0f}"}, before=before))
+        return WINDOW.replace(self._store, {"opened_at": f"{opened_at:.0f}"}, before)
 
-    def keep(self, report: Mapping[str, Any]) -> None:
-        _known(self._store.note(REPORTS + report["id"], _note(report)))
+    def save_report(self, report: Report) -> None:
+        _report(report.id).write(self._store, _encode(report))
 
     def reports(self, prefix: str = "") -> list[dict[str, Any]]:
         """Return the reports whose ID begins with `prefix`, newest first."""
-        found = _known(self._store.notes(REPORTS + prefix))
-        return [json.loads(found[key]["json"]) for key in sorted(found, reverse=True)]
+        items = _report(prefix).read_all(self._store)
+        return [_decode(items[key]) for key in sorted(items, reverse=True)]
 
 
-def _note(value: Mapping[str, Any]) -> dict[str, str]:
-    return {"json": json.dumps(value)}
+def _progress(host: str) -> Item:
+    return Item(LIVE + host, "the drill's progress", DrillFailed)
 
 
-def _drill(note: Mapping[str, str] | None) -> Drill | None:
-    if note is None:
-        return None
-    plain = json.loads(note["json"])
-    return Drill(**plain | {"plan": Plan(**plain["plan"])})
+def _report(drill_id: str) -> Item:
+    return Item(DRILL_REPORTS + drill_id, "the drill's report", DrillFailed)
 
 
-def _known(answer: T | Unknown) -> T:
-    if isinstance(answer, Unknown):
-        raise DrillFailed(f"DynamoDB did not answer: {answer.why}", hint="Run `failoverctl doctor`.")
-    return answer
+def _encode(record: Drill | Part | Report) -> Attributes:
+    return {"json": json.dumps(asdict(record))}
+
+
+def _decode(item: Attributes) -> Any:
+    return json.loads(item["json"])
+
+
+def _drill(item: Attributes | None) -> Drill | None:
+    return None if item is None else from_json(Drill, _decode(item))
