@@ -226,11 +226,12 @@ def create(path: Path, name: str | None, hurry: bool, as_json: bool) -> None:
         _refuse_taken(name, repository.named)
     kind = ("full", "--archive-copy") if name else ("incr",)
     earlier = repository.catalog(all_wal=False).all_backups()
-    runner = BackupRunner(backup_settings, Permission(backup_settings.agent), paced=not hurry)
     try:
-        runner.backup(*kind, earlier=earlier)
+        permission = Permission(backup_settings.agent)
+        BackupRunner(backup_settings, permission, paced=not hurry).backup(*kind, earlier=earlier)
     except NotAllowed as why:
         raise _elsewhere(str(why), "", arguments) from why
+    repository = Repository(backup_settings)  # a backup may outlast the connection
     taken = max(repository.catalog(all_wal=False).backups, key=lambda b: b.ended)
     result = ({"name": name} if name else {}) | _as_json(taken)
     if name:
