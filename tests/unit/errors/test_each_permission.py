@@ -129,13 +129,13 @@ class Region:
         found: list[AgentError] = []
         for check in checks(self.config(method)):
             if check.name in OF_THE_CLOUD:
-                found += _look(check.look)
+                found += _errors_of(check.run)
         return {error.object for error in found if isinstance(error, RightMissing)}
 
 
-def _look(look: Any) -> tuple[AgentError, ...]:
+def _errors_of(run: Any) -> tuple[AgentError, ...]:
     try:
-        finding: Finding = look()
+        finding: Finding = run()
     except AgentError as error:
         return (error,)
     return finding.errors

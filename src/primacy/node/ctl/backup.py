@@ -19,14 +19,7 @@ from failover_agent.errors import AgentError, BackupElsewhere, SnapshotRefused
 from primacy.node.backup.checks import STALE_S
 from primacy.node.backup.restore.targets import BACKUP_NAME
 from primacy.node.ctl.control import control_client
-from primacy.node.ctl.output import (
-    confirm,
-    node_command,
-    print_json,
-    respond,
-    stdout_console,
-    yes_option,
-)
+from primacy.node.ctl.output import confirm, node_command, print_json, respond, stdout_console, yes_option
 from primacy.node.ctl.table import in_bytes
 from primacy.node.monitor import pair
 

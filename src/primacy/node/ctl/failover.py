@@ -11,12 +11,7 @@ import click
 from failover_agent.errors import LossNotAccepted
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.orders import operator, reason_option
-from primacy.node.ctl.output import (
-    confirm,
-    node_command,
-    respond,
-    yes_option,
-)
+from primacy.node.ctl.output import confirm, node_command, respond, yes_option
 
 
 @click.command()
@@ -47,11 +42,8 @@ def failover(path: Path, target: str, accept_loss: bool, reason: str, yes: bool,
     if not yes:
         confirm(f"Promote {target} and lose this data permanently?", "a failover with loss")
     outcome = control.order("failover", to=target, accept_loss=True, by=operator(), reason=reason)
-    respond(
-        as_json,
-        outcome,
-        f"{target} is the primary in epoch {outcome.get('epoch')}; DynamoDB records the loss",
-    )
+    text = f"{target} is the primary in epoch {outcome.get('epoch')}; DynamoDB records the loss"
+    respond(as_json, outcome, text)
 
 
 def _loss_not_accepted(target: str, loss: str, answer: Mapping[str, Any]) -> LossNotAccepted:

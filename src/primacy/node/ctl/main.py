@@ -184,11 +184,8 @@ def adopt_data(path: Path, system_identifier: str, as_json: bool) -> None:
     from primacy.node.ctl import adopt
 
     changed = adopt.prepare(postgres_plan(configuration.load(path)), system_identifier)
-    respond(
-        as_json,
-        {"system_identifier": system_identifier, "changed": changed},
-        f"{system_identifier} {'was changed' if changed else 'is'} ready",
-    )
+    text = f"{system_identifier} {'was made' if changed else 'is'} ready"
+    respond(as_json, {"system_identifier": system_identifier, "changed": changed}, text)
 
 
 @main.command("check-config")

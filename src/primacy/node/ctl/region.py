@@ -11,12 +11,7 @@ import click
 from failover_agent.errors import LossNotAccepted
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.orders import operator, reason_option
-from primacy.node.ctl.output import (
-    confirm,
-    node_command,
-    respond,
-    yes_option,
-)
+from primacy.node.ctl.output import confirm, node_command, respond, yes_option
 
 GONE = (
     "Write only in this cluster, and lose the partner's commits that have not arrived? Unless the witness"

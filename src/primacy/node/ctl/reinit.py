@@ -13,12 +13,7 @@ import click
 from failover_agent.errors import AgentError, ReinitFailed
 from primacy.common.wait import poll
 from primacy.node.ctl.control import control_client
-from primacy.node.ctl.output import (
-    confirm,
-    node_command,
-    respond,
-    yes_option,
-)
+from primacy.node.ctl.output import confirm, node_command, respond, yes_option
 
 SILENT_S = 120.0  # enough for an agent's restart or a reboot
 WAITS = {"requested": "waiting for the primary's permit", "copied": "copied; waiting until it streams"}

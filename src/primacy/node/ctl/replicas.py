@@ -14,11 +14,7 @@ from failover_agent.errors import ReplicasRefused
 from primacy.common.wait import wait_until
 from primacy.node.ctl.control import lease_store
 from primacy.node.ctl.orders import operator
-from primacy.node.ctl.output import (
-    node_command,
-    print_json,
-    stdout_console,
-)
+from primacy.node.ctl.output import node_command, print_json, stdout_console
 from primacy.node.monitor.replicas import item
 from primacy.node.monitor.replicas.model import Policy
 from primacy.node.schedule import utc

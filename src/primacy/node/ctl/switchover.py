@@ -16,12 +16,7 @@ from primacy.node.backup.restore import times
 from primacy.node.control_client import ANOTHER_RELEASE, ControlClient, Refused
 from primacy.node.ctl.control import control_client, lease_store
 from primacy.node.ctl.orders import operator, reason_option
-from primacy.node.ctl.output import (
-    confirm,
-    node_command,
-    respond,
-    yes_option,
-)
+from primacy.node.ctl.output import confirm, node_command, respond, yes_option
 from primacy.node.monitor import pair
 
 TIMER = Path("/etc/systemd/system/timers.target.wants/failover-schedule.timer")

@@ -8,11 +8,7 @@ import click
 
 from primacy.node.ctl.control import control_client
 from primacy.node.ctl.orders import operator, reason_option
-from primacy.node.ctl.output import (
-    confirm,
-    node_command,
-    respond,
-)
+from primacy.node.ctl.output import confirm, node_command, respond
 
 
 @click.command("take-clients")
