@@ -25,7 +25,7 @@
       ansible.builtin.include_role:
         name: primacy
         tasks_from: compare_node
-      when: inventory_hostname in groups['db'] and primacy__node.rc | default(1) != 0
+      when: inventory_hostname in groups['db'] and primacy__node.result is not defined
 
     - name: Record the controller's time
       ansible.builtin.set_fact:

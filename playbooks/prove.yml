@@ -35,8 +35,7 @@
     - name: Record the cluster's status
       ansible.builtin.set_fact:
         prove_cluster: >-
-          {{ (partner__read if hostvars['localhost'].partner_is_cut_off | default(false) else failover_agent__wait_result).stdout
-          | from_json }}
+          {{ partner__read.stdout | from_json if hostvars['localhost'].partner_is_cut_off | default(false) else failover_agent__healthy }}
 
     - name: Verify that the cluster's members match the inventory
       ansible.builtin.assert:

@@ -20,10 +20,6 @@ OWN_OPTIONS = re.compile(r"-c ?(role|search_path|default_transaction_\w+)=")
 # The roles that run these must pass the filter's result.
 HANDED_OPTIONS = {
     "plugins/modules/declared_objects.py": "declared_objects:",
-    "src/primacy/hosts/inspect_server.py": "inspect_server.py",
-    "src/primacy/hosts/ldap_sync.py": "hosts/ldap_sync.py",
-    "src/primacy/hosts/pgbouncer_auth.py": "pgbouncer_auth.py",
-    "src/primacy/hosts/read_node.py": "read_node.py",
 }
 EXCEPTIONS = {
     "src/failover_agent/adapters/postgres/upgrade/workspace.py": "only names programs",

@@ -1,16 +1,9 @@
 ---
 # Acts only before the cluster exists: adopts the data on adopt_host, and refuses existing data on any other host.
 - name: Look for existing PostgreSQL data and servers
-  ansible.builtin.command:
-    argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/inspect_server.py') }}",
-           "{{ adopt__wish | to_json }}"]
-  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
-  register: adopt__inspected
-  changed_when: false
-  check_mode: false
-  when: not adopt__known
-  vars:
-    adopt__wish:
+  primacy.primacy.host_program:
+    name: inspect_server
+    arguments:
       path: "{{ adopt__path }}"
       version: "{{ adopt_version | int }}"
       bin_dir: "{{ adopt__bin_dir }}"
@@ -19,6 +12,9 @@
       writable_paths: "{{ [adopt_data_mount] + adopt_writable_paths }}"
       begun: "{{ adopt__begun != '' }}"
       stop: "{{ adopt_stop | bool }}"
+  register: adopt__inspected
+  check_mode: false
+  when: not adopt__known
 
 - name: Refuse data that was not named for adoption
   ansible.builtin.include_tasks: refuse.yml

@@ -7,7 +7,7 @@ adopt__path: >-
 # Once the controller has recorded the cluster, nothing is adopted and existing data is expected.
 adopt__known: "{{ (adopt_secrets_dir ~ '/system-identifier') is file }}"
 adopt__begun: "{{ lookup('ansible.builtin.file', adopt_secrets_dir ~ '/adopting') if (adopt_secrets_dir ~ '/adopting') is file else '' }}"
-adopt__found: "{{ adopt__inspected.stdout | from_json }}"
+adopt__found: "{{ adopt__inspected.result }}"
 # Set by the role postgresql or by the agent.
 adopt__settings_of_ours:
   - allow_alter_system

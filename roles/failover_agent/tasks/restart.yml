@@ -35,15 +35,9 @@
       when: failover_agent__state is match('(clone|rewind)')
 
     - name: Wait until no clone, rewind or initdb is running
-      ansible.builtin.command: failoverctl status --json
-      register: failover_agent__busy
-      changed_when: false
-      until: >-
-        failover_agent__busy.rc != 0 or (failover_agent__busy.stdout | from_json).members
-        | selectattr('name', 'equalto', failover_agent_node) | map(attribute='state') | first
-        is not match('(clone|rewind|initdb)')
-      retries: 600
-      delay: 1
+      primacy.primacy.host_program:
+        name: wait_idle
+        arguments: {node: "{{ failover_agent_node }}", timeout_s: 1200}
       when: failover_agent__state is match('(clone|rewind|initdb)')
 
     # First, so that the pause cannot outlast a run that is interrupted or loses the primary.
@@ -68,21 +62,16 @@
         state: restarted
         daemon_reload: true
 
-    # Only a node that was running or streaming has to return to that state. A primary that lost its lease never will, unless
-    # failover is paused; the next task reports that.
     - name: Wait until the node is back in its previous state
-      ansible.builtin.command: failoverctl status --json
+      primacy.primacy.host_program:
+        name: wait_restarted
+        arguments:
+          node: "{{ failover_agent_node }}"
+          state: "{{ failover_agent__state }}"
+          epoch: "{{ failover_agent__was.epoch | default(0, true) }}"
+          paused: "{{ failover_agent__pauses | bool }}"
+          timeout_s: 180
       register: failover_agent__after
-      changed_when: false
-      until: >-
-        failover_agent__after.rc == 0
-        and (failover_agent__state not in ['running', 'streaming']
-        or (failover_agent__state == 'running' and not failover_agent__pauses | bool
-        and (failover_agent__after.stdout | from_json).epoch > failover_agent__was.epoch)
-        or (failover_agent__after.stdout | from_json).members | selectattr('name', 'equalto', failover_agent_node)
-        | map(attribute='state') | first == failover_agent__state)
-      retries: 60
-      delay: 1
 
     - name: Check that the lease has not moved
       ansible.builtin.assert:
@@ -97,7 +86,7 @@
           restart the remaining agents.
       when: failover_agent__was.holder | default('') != ''
       vars:
-        failover_agent__now: "{{ failover_agent__after.stdout | from_json }}"
+        failover_agent__now: "{{ failover_agent__after.result }}"
   always:
     # A pause that an operator began meanwhile stays. If this fails, the timer is still set.
     - name: Resume failover and cancel the timer

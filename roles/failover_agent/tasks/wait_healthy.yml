@@ -1,6 +1,6 @@
 ---
 # Takes failover_agent__wait: timeout_s, nodes (default: all) and routed.
-# After import_role, the status that met the condition is in failover_agent__wait_result.stdout.
+# After import_role, the status that met the condition is failover_agent__healthy.
 - name: Wait until the cluster is healthy
   ansible.builtin.command:
     argv: >-
@@ -13,24 +13,20 @@
   check_mode: false
 
 - name: Wait on a node whose release has no failoverctl wait
-  ansible.builtin.command:
-    argv:
-      - python3
-      - -c
-      - "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/healthy.py') }}"
-      - "{{ ({'nodes': none, 'routed': false} | combine(failover_agent__wait)) | to_json }}"
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: wait_healthy
+    arguments: "{{ failover_agent__wait | combine({'timeout_s': failover_agent__wait.timeout_s | float}) }}"
   register: failover_agent__waited_old
-  changed_when: false
   failed_when: false
   check_mode: false
   when: failover_agent__waited.rc == 2
 
 - name: Fail unless the cluster is healthy
   ansible.builtin.assert:
-    that: failover_agent__wait_result.rc == 0
+    that: failover_agent__waited.rc == 0 or failover_agent__waited_old.result.problems | default(none) == ''
     quiet: true
     fail_msg: >-
       ClusterNotWhole: the cluster is not healthy, as seen from {{ inventory_hostname }}:
-      {{ (failover_agent__wait_result.stdout | default('{}', true) | from_json).value | default(failover_agent__wait_result.stderr) }}.
+      {{ failover_agent__waited_old.result.problems | default(failover_agent__waited_old.msg) if failover_agent__waited.rc == 2
+      else (failover_agent__waited.stdout | default('{}', true) | from_json).value | default(failover_agent__waited.stderr) }}.
       HINT: run `failoverctl status` there, then `failoverctl explain`. Then run this playbook again.

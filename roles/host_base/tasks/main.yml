@@ -3,7 +3,7 @@
 #   /etc/hostname, /etc/hosts, /etc/cloud/cloud.cfg.d/99-primacy.cfg   (stops cloud-init from overwriting both)
 #   /etc/sysctl.d/60-primacy.conf, /etc/systemd/journald.conf.d/60-primacy.conf
 #   masks for sleep and for unattended upgrades
-#   primacy-updates.timer, /usr/local/lib/primacy/updates.py          (reports pending updates in /var/lib/primacy-updates)
+#   primacy-updates.timer, /usr/local/lib/primacy/updates.*           (reports pending updates in /var/lib/primacy-updates)
 #   chrony, if time servers are configured
 #   /etc/apt/*/primacy-pgdg.*, with primacy_pgdg
 - name: Refuse another distribution

@@ -12,12 +12,11 @@ host_base__files:
   - path: /etc/systemd/journald.conf.d/60-primacy.conf
     content: "{{ lookup('ansible.builtin.template', 'journald.conf.j2') }}"
   - {path: /usr/local/lib/primacy, state: directory}
-  - path: /usr/local/lib/primacy/updates.py
-    content: "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/update/pending.py', rstrip=false) }}"
   - path: /etc/systemd/system/primacy-updates.service
     content: "{{ lookup('ansible.builtin.file', 'primacy-updates.service', rstrip=false) }}"
   - path: /etc/systemd/system/primacy-updates.timer
     content: "{{ lookup('ansible.builtin.file', 'primacy-updates.timer', rstrip=false) }}"
+host_base__program: "{{ 'update.pending' | primacy.primacy.host_program_files('/usr/local/lib/primacy/updates.py') }}"
 host_base__clock:
   # A container uses its host's clock.
   - {path: /etc/systemd/system/chrony.service.d, state: directory}

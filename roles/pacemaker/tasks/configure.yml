@@ -12,12 +12,9 @@
   run_once: true
 
 - name: Update Primacy's part of the Pacemaker configuration
-  ansible.builtin.command:
-    argv: "{{ ['python3', '-c', lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/load_cib.py')]
-      + (['--dry'] if ansible_check_mode else []) }}"
-    stdin: "{{ lookup('ansible.builtin.template', 'cib.xml.j2') }}"
-  register: pacemaker__loaded
-  changed_when: pacemaker__loaded.stdout != ''
+  primacy.primacy.host_program:
+    name: load_cib
+    arguments: {xml: "{{ lookup('ansible.builtin.template', 'cib.xml.j2') }}", dry: "{{ ansible_check_mode }}"}
   check_mode: false
   run_once: true
 

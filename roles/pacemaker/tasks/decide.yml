@@ -18,12 +18,11 @@
 
 - name: Hand failover control to Pacemaker
   ansible.builtin.command:
-    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'decide.sh') }}", decide.sh, "{{ 'paused' if pacemaker__seen.paused else '' }}"]
+    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'decide.sh') }}", decide.sh,
+           "{{ 'paused' if failover_agent__healthy.paused else '' }}"]
   changed_when: true
   run_once: true
-  when: pacemaker__begun.stdout == 'true' or pacemaker__seen.stack | default('agents') != 'pacemaker'
-  vars:
-    pacemaker__seen: "{{ failover_agent__wait_result.stdout | from_json }}"
+  when: pacemaker__begun.stdout == 'true' or failover_agent__healthy.stack | default('agents') != 'pacemaker'
 
 - name: Record the stack on the controller
   ansible.builtin.copy:

@@ -5,11 +5,13 @@
   register: pacemaker__written
 
 - name: Write the Corosync configuration, or unload the replaced nodes
-  ansible.builtin.command:
-    argv: "{{ pacemaker__reload + ['check' if ansible_check_mode else 'prepare'] + ansible_play_hosts }}"
-    stdin: "{{ pacemaker__corosync }}"
+  primacy.primacy.host_program:
+    name: reload_corosync
+    arguments:
+      step: "{{ 'check' if ansible_check_mode else 'prepare' }}"
+      text: "{{ pacemaker__corosync }}"
+      taking_part: "{{ ansible_play_hosts }}"
   register: pacemaker__prepared
-  changed_when: pacemaker__prepared.stdout != ''
   check_mode: false
 
 - name: Install the Corosync key
@@ -43,19 +45,17 @@
 
 # Two tasks, because every node must have its file before one of them reloads all.
 - name: Reload Corosync
-  when: pacemaker__prepared.stdout == 'reload pending' and not ansible_check_mode
+  when: pacemaker__prepared.result.must_reload and not ansible_check_mode
   block:
     - name: Write the new node list
-      ansible.builtin.command:
-        argv: "{{ pacemaker__reload + ['write'] }}"
-        stdin: "{{ pacemaker__corosync }}"
-      changed_when: true
+      primacy.primacy.host_program:
+        name: reload_corosync
+        arguments: {step: write, text: "{{ pacemaker__corosync }}"}
 
     - name: Reload Corosync, and wait for the new nodes
-      ansible.builtin.command:
-        argv: "{{ pacemaker__reload + ['reload'] + ansible_play_hosts }}"
-        stdin: "{{ pacemaker__corosync }}"
-      changed_when: true
+      primacy.primacy.host_program:
+        name: reload_corosync
+        arguments: {step: reload, text: "{{ pacemaker__corosync }}", taking_part: "{{ ansible_play_hosts }}"}
 
 - name: Limit the log file of a Pacemaker that started with one
   ansible.builtin.command:

@@ -34,7 +34,6 @@ pacemaker__key:
   content: "{{ lookup('ansible.builtin.file', pacemaker_secrets_dir ~ '/corosync-key') }}"
   mode: "0400"
 pacemaker__corosync: "{{ lookup('ansible.builtin.template', 'corosync.conf.j2') }}"
-pacemaker__reload: [python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/reload_corosync.py') }}"]
 # The first node on which Pacemaker is running.
 pacemaker__speaker: >-
   {%- set able = [] -%}

@@ -25,7 +25,7 @@ partner__own:
   rotated_roles: "{{ primacy_rotated_roles | map(attribute='name') | list }}"
 # This cluster's state in the pair when the run began (roles/primacy/tasks/compare_node.yml). Empty if no node answered.
 partner__nodes: >-
-  {{ groups['db'] | default([]) | map('extract', hostvars) | map(attribute='primacy__node.stdout', default='') | select | map('from_json')
+  {{ groups['db'] | default([]) | map('extract', hostvars) | map(attribute='primacy__node.result', default='') | reject('eq', '')
   | list }}
 partner__state: >-
   {{ partner__nodes | select | map(attribute='pair_state') | select | first | default('unattached' if partner__nodes else '') }}

@@ -19,16 +19,17 @@
 
 # A new cluster may have no primary yet; playbooks/pool_passwords.yml runs this again.
 - name: Create the role and the function for auth_query on the primary
-  ansible.builtin.command:
-    argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/pgbouncer_auth.py') }}"]
-    stdin: >-
-      {{ {'socket': '/run/postgresql', 'port': pgbouncer_postgres_port, 'password': pgbouncer__password, 'dry': ansible_check_mode,
-      'options': {} | primacy.primacy.session_options} | to_json }}
+  primacy.primacy.host_program:
+    name: pgbouncer_auth
+    arguments:
+      socket: /run/postgresql
+      port: "{{ pgbouncer_postgres_port }}"
+      password: "{{ pgbouncer__password }}"
+      dry: "{{ ansible_check_mode }}"
   loop: "{{ groups['db'] | intersect(groups['up'] | default(groups['db'])) | sort }}"
   delegate_to: "{{ item }}"
   run_once: true
   register: pgbouncer__nodes
-  changed_when: pgbouncer__nodes.rc == 0 and (pgbouncer__nodes.stdout | from_json).changed
   failed_when: false # the next task reports it, without the secrets
   check_mode: false
   no_log: true
@@ -38,12 +39,12 @@
     that: pgbouncer__failed | length == 0 and (pgbouncer__primaries | length > 0 or not pgbouncer__needs_primary | default(false))
     quiet: true
     fail_msg: >-
-      {{ 'AuthQueryRefused: the role primacy_pgbouncer or its function cannot be created: ' ~ pgbouncer__failed[0].stderr_lines[-3:]
-      | join(' ') if pgbouncer__failed else 'PrimaryMissing: no node is primary' }}. PgBouncer was not changed. HINT: run this playbook
+      {{ 'AuthQueryRefused: the role primacy_pgbouncer or its function cannot be created: ' ~ pgbouncer__failed[0].msg
+      if pgbouncer__failed else 'PrimaryMissing: no node is primary' }}. PgBouncer was not changed. HINT: run this playbook
       again when `failoverctl status` shows a primary that accepts writes.
   run_once: true
   vars:
-    pgbouncer__failed: "{{ pgbouncer__nodes.results | rejectattr('rc', 'equalto', 0) | list }}"
+    pgbouncer__failed: "{{ pgbouncer__nodes.results | rejectattr('result', 'defined') | list }}"
 
 # PgBouncer notices by itself when this file changes.
 - name: Write PgBouncer's auth_file

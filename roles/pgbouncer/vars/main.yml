@@ -14,7 +14,7 @@ pgbouncer__password_file: "{{ pgbouncer_secrets_dir }}/passwords/pgbouncer-auth"
 pgbouncer__password: >-
   {{ '' if ansible_check_mode and pgbouncer__password_file is not file
   else lookup('ansible.builtin.password', pgbouncer__password_file, length=32, chars=['ascii_letters', 'digits']) }}
-pgbouncer__answers: "{{ pgbouncer__nodes.results | map(attribute='stdout') | map('from_json') | list }}"
+pgbouncer__answers: "{{ pgbouncer__nodes.results | map(attribute='result') | list }}"
 # A standby cluster has the secrets too.
 pgbouncer__primaries: "{{ pgbouncer__answers | selectattr('userlist' if primacy_is_standby | default(false) else 'is_primary') | list }}"
 pgbouncer__auth_user:

@@ -1,6 +1,6 @@
 ---
 # Installs:
-#   /usr/local/lib/primacy, /usr/local/bin/failover-pool-watch
+#   /usr/local/lib/primacy/pool_watch.*, /usr/local/bin/failover-pool-watch
 #   primacy-pool-watch.service
 #   /etc/primacy/pool-watch.password     only if PgBouncer's clients are to wait during a switchover
 - name: Write the pool watch and its unit

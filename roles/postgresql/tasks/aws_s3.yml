@@ -11,10 +11,9 @@
   file_set:
     entries: >-
       {%- set program = '/usr/local/lib/primacy-aws-s3' -%}
-      {%- set entries = [{'path': program, 'state': 'directory'}, {'path': program ~ '/aws_s3', 'state': 'directory'},
-      {'path': '/etc/primacy', 'state': 'directory'}] -%}
+      {%- set entries = [{'path': program, 'state': 'directory'}, {'path': '/etc/primacy', 'state': 'directory'}]
+      + 'aws_s3.__main__' | primacy.primacy.host_program_files(program ~ '/transfer.py') -%}
       {%- for pattern, directory, mode in [
-      (role_path ~ '/../../src/primacy/hosts/aws_s3/*.py', program ~ '/aws_s3', '0644'),
       (role_path ~ '/files/aws_s3/primacy-aws-s3', '/usr/local/bin', '0755'),
       (role_path ~ '/files/aws_s3/aws_*', postgresql__share.stdout | default('') ~ '/extension', '0644')] -%}
       {%- for file in query('ansible.builtin.fileglob', pattern) | sort -%}

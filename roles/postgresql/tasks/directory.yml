@@ -29,6 +29,11 @@
         cache_valid_time: 86400
       when: postgresql_ldap_sync is truthy
 
+    - name: Install the program of the LDAP sync
+      file_set:
+        entries: "{{ 'ldap_sync' | primacy.primacy.host_program_files('/usr/local/lib/primacy-ldap-sync.py') }}"
+      when: postgresql_ldap_sync is truthy
+
     - name: Write or remove the directory's CA and the LDAP sync
       file_set:
         entries:
@@ -52,9 +57,6 @@
           - path: /etc/primacy/ldap-sync.json
             state: "{{ postgresql__sync_state }}"
             content: "{{ postgresql__sync | combine(postgresql__sync_paths) | to_nice_json }}\n"
-          - path: /usr/local/lib/primacy-ldap-sync.py
-            state: "{{ postgresql__sync_state }}"
-            content: "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/ldap_sync.py') }}\n"
           - path: /etc/systemd/system/primacy-ldap-sync.service
             state: "{{ postgresql__sync_state }}"
             content: "{{ lookup('ansible.builtin.file', 'primacy-ldap-sync.service') }}\n"
@@ -67,7 +69,6 @@
         postgresql__sync_paths:
           socket: /run/postgresql
           port: "{{ postgresql_port | int }}"
-          options: "{{ {} | primacy.primacy.session_options }}"
           ca_file: "{{ '/etc/primacy/ldap-ca.crt' if postgresql_ldap_ca_file else '/etc/ssl/certs/ca-certificates.crt' }}"
           password_file: /etc/primacy/ldap-sync.password
           problem_file: /run/primacy-ldap-sync/problem
@@ -95,6 +96,7 @@
 - name: Stop the LDAP sync # noqa: command-instead-of-module
   ansible.builtin.shell: |
     systemctl stop 'primacy-ldap-sync.*' && systemctl daemon-reload && systemctl reset-failed 'primacy-ldap-sync.*' &&
-    rm -f /etc/systemd/system/timers.target.wants/primacy-ldap-sync.timer /run/primacy-ldap-sync/problem
+    rm -f /etc/systemd/system/timers.target.wants/primacy-ldap-sync.timer /run/primacy-ldap-sync/problem &&
+    rm -rf /usr/local/lib/primacy-ldap-sync.py /usr/local/lib/primacy-ldap-sync.d
   changed_when: true
   when: postgresql_ldap_sync is falsy and postgresql__directory.changed_paths | select('search', 'ldap-sync') | list | length > 0

@@ -1,14 +1,14 @@
 ---
 # Runs on every node: a standby without the locale could not serve the database after a promotion.
 - name: Look for missing locales of the declared databases
-  ansible.builtin.command:
-    argv: "{{ postgresql__locales_program + ['look'] + postgresql__locales }}"
+  primacy.primacy.host_program:
+    name: make_locales
+    arguments: {names: "{{ postgresql__locales }}"}
   register: postgresql__locales_seen
-  changed_when: false
   check_mode: false
 
 - name: Add the missing locales
-  when: (postgresql__locales_seen.stdout | from_json).missing | length > 0
+  when: postgresql__locales_seen.result.missing | length > 0
   block:
     - name: Install the locale sources
       ansible.builtin.apt:
@@ -16,8 +16,9 @@
         install_recommends: false
 
     - name: Generate the locales
-      ansible.builtin.command:
-        argv: "{{ postgresql__locales_program + ['make'] + postgresql__locales }}"
+      primacy.primacy.host_program:
+        name: make_locales
+        arguments: {names: "{{ postgresql__locales }}", generate: true}
       register: postgresql__locales_made
       changed_when: true
 
@@ -30,5 +31,5 @@
           on {{ inventory_hostname }}. HINT: {{ 'use ' ~ postgresql__locales_left.near | join(', ') if postgresql__locales_left.near else
           'use one from /usr/share/i18n/SUPPORTED on that node' }}, or locale_provider: icu.
       vars:
-        postgresql__locales_left: "{{ postgresql__locales_made.stdout | from_json }}"
+        postgresql__locales_left: "{{ postgresql__locales_made.result }}"
       when: not ansible_check_mode

@@ -1,28 +1,25 @@
 ---
 - name: Test the new settings on a temporary server
-  ansible.builtin.command:
-    argv: [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/try_server.py') }}"]
-    stdin: "{{ postgresql__wish | to_json }}"
-  register: postgresql__tried
-  changed_when: false
-  failed_when: false
-  check_mode: false
-  no_log: "{{ postgresql__bind_files | length > 0 }}"
-  vars:
-    postgresql__wish:
+  primacy.primacy.host_program:
+    name: try_server
+    arguments:
       bin_dir: "{{ postgresql__bin_dir }}"
       config_dir: "{{ postgresql__config_dir }}"
       files: "{{ postgresql__bind_files | combine(postgresql__files) }}"
       writable_paths: "{{ postgresql_writable_paths or [] }}"
+  register: postgresql__tried
+  failed_when: false
+  check_mode: false
+  no_log: "{{ postgresql__bind_files | length > 0 }}"
 
 # A failure ends the play for all nodes, before any of them has the new settings.
 - name: Check that PostgreSQL starts with the new settings
   ansible.builtin.assert:
-    that: postgresql__tried.rc == 0 and (postgresql__tried.stdout | from_json) | length == 0
+    that: postgresql__tried.result | default(none) == []
     quiet: true
     fail_msg: >-
       SettingsRefused: PostgreSQL {{ postgresql_version }} on {{ inventory_hostname }} does not start with the inventory's settings:
-      {{ postgresql__tried.stdout | from_json | join('; ') if postgresql__tried.rc == 0 else postgresql__tried.stderr }}. Nothing was
+      {{ postgresql__tried.result | join('; ') if postgresql__tried.result is defined else postgresql__tried.msg }}. Nothing was
       written. HINT: correct postgresql_settings or postgresql_hba_entries. If an extension's library is missing, add its package to
       postgresql_extension_packages.
 

@@ -58,5 +58,3 @@ postgresql__partner_method: >-
 postgresql__bind_files: "{{ postgresql_hba_entries | primacy.primacy.ldap_bind_files }}"
 postgresql__all_roles: "{{ postgresql_roles | default([], true) + postgresql_pool_watch_roles }}"
 postgresql__locales: "{{ postgresql_databases | primacy.primacy.databases_locales }}"
-postgresql__locales_program:
-  [/usr/bin/python3, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/make_locales.py') }}"]

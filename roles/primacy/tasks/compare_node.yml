@@ -1,15 +1,16 @@
 ---
 # Changes nothing. The time limit is for a hung data volume.
 - name: Read the settings that the node's data depends on
-  ansible.builtin.command:
-    argv: >-
-      {{ ['timeout', '30', '/usr/bin/python3', '-c', lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/read_node.py'),
-      '/'] + postgresql_databases | default([], true) | selectattr('encoding', 'defined') | map(attribute='encoding') | map('lower')
-      | map('regex_replace', '[^a-z0-9]', '') | list }}
-  environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
+  primacy.primacy.host_program:
+    name: read_node
+    timeout_s: 30
+    arguments:
+      root: /
+      encodings: >-
+        {{ postgresql_databases | default([], true) | selectattr('encoding', 'defined') | map(attribute='encoding') | map('lower')
+        | map('regex_replace', '[^a-z0-9]', '') | list }}
   register: primacy__node
-  changed_when: false
-  failed_when: primacy__node.rc | default(1) != 0 and not primacy__may_fail | default(false)
+  failed_when: primacy__node.result is not defined and not primacy__may_fail | default(false)
   check_mode: false
 
 - name: Check that the inventory matches the node's data
@@ -22,8 +23,8 @@
       {% endfor %}
       {{ 'Nothing was changed.' if primacy__may_fail | default(false) else 'This node was not changed.' }}
   any_errors_fatal: true
-  when: primacy__node.rc | default(1) == 0
+  when: primacy__node.result is defined
   vars:
     primacy__problems: >-
-      {{ hostvars | primacy.primacy.node_changes(inventory_hostname, primacy__node.stdout | from_json,
+      {{ hostvars | primacy.primacy.node_changes(inventory_hostname, primacy__node.result,
       hostvars['localhost'].check_may_differ | default([]), primacy_secrets_dir) }}

@@ -13,12 +13,9 @@
   changed_when: prometheus__started.stdout != ''
 
 - name: Verify that the running hosts are scraped, the rules are evaluated, and Alertmanager is ready
-  ansible.builtin.script:
-    cmd: "{{ (role_path ~ '/../../src/primacy/hosts/verify_prometheus.py') | quote }} {{ prometheus__wish | to_json | quote }}"
-    executable: /usr/bin/python3
-  changed_when: false
-  vars:
-    prometheus__wish:
+  primacy.primacy.host_program:
+    name: verify_prometheus
+    arguments:
       running: "{{ groups['up'] }}"
       targets: "{{ prometheus__jobs.values() | map(attribute='hosts') | flatten | length }}"
       rules: "{{ (prometheus__files['rules.yml'] | from_yaml).groups | map(attribute='rules') | flatten | length }}"

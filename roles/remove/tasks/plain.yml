@@ -1,12 +1,8 @@
 ---
 - name: Remove the gate and the agent, and give PostgreSQL a plain unit
-  ansible.builtin.script:
-    cmd: "{{ (role_path ~ '/../../src/primacy/hosts/plain_server.py') | quote }} {{ remove__wish | to_json | quote }}"
-    executable: /usr/bin/python3
-  register: remove__plain
-  changed_when: (remove__plain.stdout | from_json).changed | length > 0
-  vars:
-    remove__wish:
+  primacy.primacy.host_program:
+    name: plain_server
+    arguments:
       role: "{{ remove__role }}"
       whole: "{{ remove_hosts | length == 0 }}"
       standbys: "{{ remove_standbys }}"

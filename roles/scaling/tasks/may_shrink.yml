@@ -19,7 +19,7 @@
 
 - name: Check that strict mode keeps a standby
   ansible.builtin.assert:
-    that: (failover_agent__wait_result.stdout | from_json).mode != 'strict' or primacy_node_count | int > 1
+    that: failover_agent__healthy.mode != 'strict' or primacy_node_count | int > 1
     quiet: true
     fail_msg: >-
       StrictAlone: in strict mode every commit waits for a standby, and a single node has none. Nothing was changed. HINT: set

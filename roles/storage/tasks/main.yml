@@ -2,16 +2,10 @@
 # Grows the file system to the size of the data volume, and installs failover-storage.timer while primacy_data_volume_max_gib is set. It
 # runs before anything waits for a healthy cluster, because a full volume may be the reason for the run. verify.yml reports failures.
 - name: Grow the file system if the data volume is larger
-  ansible.builtin.command:
-    argv:
-      - /usr/bin/python3
-      - -c
-      - "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/filesystem.py') }}"
-      - "{{ postgresql_data_device }}"
-      - --size-gib={{ storage__size_gib }}
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: grow_filesystem
+    arguments: {device: "{{ postgresql_data_device }}", size_gib: "{{ storage__size_gib | int }}"}
   register: storage__grown
-  changed_when: storage__grown.stdout == 'grown'
   failed_when: false
   when: not ansible_check_mode
 

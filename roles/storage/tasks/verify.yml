@@ -13,5 +13,5 @@
   ansible.builtin.fail:
     msg: >-
       FilesystemNotGrown: the file system of {{ inventory_hostname }} is smaller than its data volume. HINT:
-      {{ storage__grown.stderr }}.
-  when: storage__grown.rc | default(0) != 0
+      {{ storage__grown.msg }}.
+  when: storage__did_not_grow

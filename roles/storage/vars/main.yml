@@ -7,7 +7,8 @@ storage__device_unit: "{{ postgresql_data_device | regex_replace('^/', '') | rep
 # What provision.yml found, if it is part of this run.
 storage__provisioned: "{{ hostvars['localhost'].provision_data_volumes.stdout | default('{}') | from_json }}"
 storage__size_gib: "{{ storage__provisioned.sizes_gib[postgresql_data_volume_id] | default(0) }}"
-storage__grows_at_boot: "{{ storage__is_on or storage__grown.rc | default(0) != 0 }}"
+storage__did_not_grow: "{{ storage__grown.msg is defined }}"
+storage__grows_at_boot: "{{ storage__is_on or storage__did_not_grow }}"
 storage__settings: >-
   {{ {'node': inventory_hostname, 'device': postgresql_data_device, 'mount': postgresql_data_mount,
   'max_gib': primacy_data_volume_max_gib | int,

@@ -15,14 +15,4 @@ update__request:
   pool_wait_s: "{{ update_pooler_wait_s | int }}"
   accept_collations: "{{ update_accept_collations | bool }}"
   lower: "{{ update__lower | default(false) }}"
-# Most hosts have none of our packages, so the modules travel with the request, each after those that it imports.
-update__modules:
-  - primacy.common.session_options
-  - primacy.hosts.update.pending
-  - primacy.hosts.update.packages
-  - primacy.hosts.update.services
-  - primacy.hosts.update.host
-update__sources: >-
-  {{ query('ansible.builtin.file', *(update__modules | map('replace', '.', '/')
-  | map('regex_replace', '^(.*)$', role_path ~ '/../../src/\1.py'))) }}
-update__result: "{{ update__ran.stdout | from_json }}"
+update__result: "{{ update__ran.result }}"

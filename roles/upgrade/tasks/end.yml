@@ -16,7 +16,7 @@
     upgrade__outcome: "{{ hostvars[upgrade__plan.primary].upgrade__ordered.stdout | default('{}') | from_json }}"
     upgrade__is_held: "{{ upgrade__plan.held and upgrade__plan.step not in ['join', 'go_back'] }}"
     upgrade__slots: >-
-      {{ ansible_play_hosts | map('extract', hostvars, ['upgrade__dropped', 'stdout']) | map('from_json') | flatten | unique | sort
+      {{ ansible_play_hosts | map('extract', hostvars, ['upgrade__dropped', 'result']) | flatten | unique | sort
       if upgrade__plan.step == 'go_back' else [] }}
     upgrade__lines:
       - "The cluster runs PostgreSQL {{ upgrade__version }}."

@@ -1,18 +1,17 @@
 ---
 # Runs on the nodes of upgrade__serving. The agents and failover-upgrade-finish.service do the work; this waits and verifies.
 - name: Wait until the node has switched to the inventory's version
-  ansible.builtin.command:
-    argv: "{{ upgrade__program + ['look', upgrade__data_dir] }}"
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: switch_version
+    arguments: {step: inspect, wanted_dir: "{{ upgrade__data_dir }}"}
   register: upgrade__switched
-  changed_when: false
   until: >-
-    upgrade__switched.rc == 0 and upgrade__now.version == upgrade__version and upgrade__now.status is truthy
+    upgrade__switched.result is defined and upgrade__now.version == upgrade__version and upgrade__now.status is truthy
     and not upgrade__now.busy
   retries: 100
   delay: 2
   vars:
-    upgrade__now: "{{ upgrade__switched.stdout | from_json }}"
+    upgrade__now: "{{ upgrade__switched.result }}"
 
 - name: Wait for nodes that are copying data
   ansible.builtin.import_role:
@@ -75,7 +74,7 @@
   until: upgrade__finished.rc != 3
   retries: 120960 # a week
   delay: 5
-  when: upgrade__is_primary and not upgrade__went_back and (upgrade__switched.stdout | from_json).plan is truthy
+  when: upgrade__is_primary and not upgrade__went_back and upgrade__switched.result.plan is truthy
 
 - name: Check that they are complete
   ansible.builtin.assert:

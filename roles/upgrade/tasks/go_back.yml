@@ -4,20 +4,20 @@
   ansible.builtin.import_tasks: stage.yml
 
 - name: Stop all agents and servers
-  ansible.builtin.command:
-    argv: "{{ upgrade__program + ['stop'] }}"
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: switch_version
+    arguments: {step: stop}
   changed_when: true
   when: upgrade__node.version != upgrade__version or not upgrade__has_gone_back
   vars:
     upgrade__has_gone_back: "{{ upgrade__plan.primary == upgrade__plan.held }}" # in an interrupted run
 
 - name: Drop the logical slots, whose consumers would skip commits
-  ansible.builtin.command:
-    argv: "{{ upgrade__program + ['drop-slots'] }}"
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: switch_version
+    arguments: {step: drop_slots}
   register: upgrade__dropped
-  changed_when: upgrade__dropped.stdout != '[]'
+  changed_when: upgrade__dropped.result | default([]) | length > 0
 
 - name: Hand the lease to the standby that was held back
   ansible.builtin.command: /opt/failover-agent/current/venv/bin/python -m failover_agent.upgrade.go_back
@@ -25,7 +25,7 @@
   when: inventory_hostname == upgrade__plan.held
 
 - name: Set the upgraded data aside, and start the nodes with the old version
-  ansible.builtin.command:
-    argv: "{{ upgrade__program + ['go-back'] }}"
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: switch_version
+    arguments: {step: go_back}
   changed_when: true

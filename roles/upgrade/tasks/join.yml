@@ -3,7 +3,7 @@
   ansible.builtin.import_tasks: stage.yml
 
 - name: Permit the agent to switch and clone
-  ansible.builtin.command:
-    argv: "{{ upgrade__program + ['permit'] }}"
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: switch_version
+    arguments: {step: permit}
   changed_when: true

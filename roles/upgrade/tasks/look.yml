@@ -6,14 +6,12 @@
     tasks_from: build
 
 - name: Read the node, once no upgrade is under way
-  ansible.builtin.command:
-    argv: "{{ upgrade__program + ['look', upgrade__data_dir] }}"
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: switch_version
+    arguments: {step: inspect, wanted_dir: "{{ upgrade__data_dir }}"}
   register: upgrade__looked
-  changed_when: false
-  failed_when: upgrade__looked.rc != 0
   check_mode: false
-  until: upgrade__looked.rc != 0 or not (upgrade__looked.stdout | from_json).busy
+  until: upgrade__looked is failed or not upgrade__looked.result.busy
   retries: 600
   delay: 3
 
@@ -24,7 +22,7 @@
   delegate_facts: true
   run_once: true
   vars:
-    upgrade__nodes: "{{ ansible_play_hosts | map('extract', hostvars, ['upgrade__looked', 'stdout']) | map('from_json') }}"
+    upgrade__nodes: "{{ ansible_play_hosts | map('extract', hostvars, ['upgrade__looked', 'result']) }}"
 
 - name: Refuse what cannot work
   ansible.builtin.assert:

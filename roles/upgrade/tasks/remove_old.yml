@@ -1,15 +1,15 @@
 ---
 - name: Delete the old data directories
-  ansible.builtin.command:
-    argv: "{{ upgrade__program + ['remove-old'] }}"
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: switch_version
+    arguments: {step: remove_old}
   register: upgrade__removed
-  changed_when: (upgrade__removed.stdout | from_json).removed | length > 0
+  changed_when: upgrade__removed.result.removed | default([]) | length > 0
 
 # apt also removes their extensions. A backup of an old version is restored into a new cluster, which installs its own packages.
 - name: Remove the old packages
   ansible.builtin.apt:
-    name: "{{ ['postgresql-', 'postgresql-client-'] | product((upgrade__removed.stdout | from_json).versions) | map('join') }}"
+    name: "{{ ['postgresql-', 'postgresql-client-'] | product(upgrade__removed.result.versions) | map('join') }}"
     state: absent
     allow_change_held_packages: true
-  when: (upgrade__removed.stdout | from_json).versions | length > 0
+  when: upgrade__removed.result.versions | length > 0

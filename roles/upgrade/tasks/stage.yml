@@ -1,9 +1,9 @@
 ---
 # Every run stages all files again, so none of an earlier run is ever used. No file that a running service reads is changed.
 - name: Discard the files of an earlier run
-  ansible.builtin.command:
-    argv: "{{ upgrade__program + ['begin'] }}"
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: switch_version
+    arguments: {step: begin}
   changed_when: true
 
 - name: Stage each role's files for the version in the inventory
@@ -16,14 +16,14 @@
 
 - name: Install the units that switch the files and finish the upgrade
   file_set:
-    entries: "{{ upgrade__files }}"
+    entries: "{{ 'switch_version' | primacy.primacy.host_program_files(upgrade__program ~ '.py') + upgrade__files }}"
 
 - name: Load the units
   ansible.builtin.systemd_service:
     daemon_reload: true
 
 - name: Record both versions
-  ansible.builtin.command:
-    argv: "{{ upgrade__program + ['plan', upgrade__plan_fields | to_json] }}"
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: switch_version
+    arguments: {step: plan, fields: "{{ upgrade__plan_fields }}"}
   changed_when: true

@@ -7,12 +7,18 @@
   file_set:
     entries: "{{ upgrade__files | reverse | map('combine', {'state': 'absent'}) }}"
 
+- name: Remove the program that they ran
+  ansible.builtin.file:
+    path: "{{ upgrade__program }}.{{ item }}"
+    state: absent
+  loop: [py, d]
+
 - name: Unload the units
   ansible.builtin.systemd_service:
     daemon_reload: true
 
 - name: Discard the staged files
-  ansible.builtin.command:
-    argv: "{{ upgrade__program + ['end'] }}"
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: switch_version
+    arguments: {step: end}
   changed_when: true

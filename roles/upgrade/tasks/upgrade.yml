@@ -25,9 +25,9 @@
   when: inventory_hostname == upgrade__plan.primary
 
 - name: Permit the agents to upgrade
-  ansible.builtin.command:
-    argv: "{{ upgrade__program + ['permit'] }}"
-    expand_argument_vars: false
+  primacy.primacy.host_program:
+    name: switch_version
+    arguments: {step: permit}
   changed_when: true
 
 # A refusal changes nothing, and its cause may pass: a standby or the archive is catching up.

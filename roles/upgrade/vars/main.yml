@@ -4,16 +4,15 @@ upgrade__data_mount: "{{ postgresql_data_mount | default('/srv/postgresql') }}"
 upgrade__data_dir: "{{ postgresql_data_dir | default(upgrade__data_mount ~ '/' ~ upgrade__version ~ '/main') | regex_replace('/+$', '') }}"
 upgrade__folder: /var/lib/failover-agent/upgrade
 upgrade__staged: "{{ upgrade__folder }}/files"
-upgrade__program_text: "{{ lookup('ansible.builtin.file', role_path ~ '/../../src/primacy/hosts/switch_version.py') }}"
-upgrade__program: [/usr/bin/python3, -c, "{{ upgrade__program_text }}", /]
+upgrade__program: /opt/failover-agent/switch_version # .py, and its modules in .d
 upgrade__agent_program: [/opt/failover-agent/current/venv/bin/python, -m, failover_agent.upgrade]
 upgrade__plan: "{{ hostvars['localhost'].upgrade_plan }}"
-upgrade__node: "{{ upgrade__looked.stdout | from_json }}"
+upgrade__node: "{{ upgrade__looked.result }}"
 # The nodes that run the inventory's version at the end of this run.
 upgrade__serving: "{{ ansible_play_hosts_all | difference([] if upgrade__plan.step in ['join', 'go_back'] else [upgrade__plan.held]) }}"
 upgrade__healthy: "{{ failover_agent__waited.stdout | from_json }}"
 upgrade__is_primary: "{{ inventory_hostname == upgrade__healthy.holder }}"
-upgrade__went_back: "{{ (upgrade__switched.stdout | from_json).plan.goes_back | default(false) }}"
+upgrade__went_back: "{{ upgrade__switched.result.plan.goes_back | default(false) }}"
 upgrade__packages: >-
   {{ ['postgresql-' ~ upgrade__version, 'postgresql-client-' ~ upgrade__version]
   + (primacy_audit_packages + postgresql_extension_packages | default([], true) if inventory_hostname in groups['db'] else []) }}
@@ -42,7 +41,6 @@ upgrade__plan_fields:
   is_fallback: "{{ upgrade__plan.step == 'go_back' and inventory_hostname == upgrade__plan.held }}"
 upgrade__units: /etc/systemd/system
 upgrade__files:
-  - {path: /opt/failover-agent/switch_version.py, content: "{{ upgrade__program_text }}\n"}
   - path: /opt/failover-agent/start-monitor.sh
     content: "{{ lookup('ansible.builtin.file', role_path ~ '/../monitor/files/start.sh') }}\n"
   - path: "{{ upgrade__units }}/failover-upgrade.service"

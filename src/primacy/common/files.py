@@ -25,8 +25,13 @@ def sync_file(path: Path) -> None:
         os.fsync(file.fileno())
 
 
-def write_durably(path: Path, text: str, *, mode: int = 0o600, owner: str | None = None) -> None:
-    """Replace `path` atomically, with fsync. The mode is set before the text is written. Raises OSError."""
+def write_durably(
+    path: Path, text: str | bytes, *, mode: int = 0o600, owner: str | None = None, like: Path | None = None
+) -> None:
+    """Replace `path` atomically, with fsync. The mode is set before the text is written. Raises OSError.
+
+    If the file `like` exists, its owner, group and mode are used.
+    """
     temporary = path.with_name(f".{path.name}.{threading.get_native_id()}")  # unique among live threads
     fd = _open_new(temporary)
     try:
@@ -35,7 +40,11 @@ def write_durably(path: Path, text: str, *, mode: int = 0o600, owner: str | None
             if owner is not None:
                 entry = pwd.getpwnam(owner)
                 os.fchown(file.fileno(), entry.pw_uid, entry.pw_gid)
-            file.write(text.encode())
+            if like is not None and like.exists():
+                model = like.stat()
+                os.fchown(file.fileno(), model.st_uid, model.st_gid)
+                os.fchmod(file.fileno(), model.st_mode & 0o7777)
+            file.write(text.encode() if isinstance(text, str) else text)
             file.flush()
             os.fsync(file.fileno())
         temporary.replace(path)

@@ -3,8 +3,7 @@
 Connection options override postgresql.conf and the settings of roles and databases. A database's owner may
 change those, and create functions and operators that our statements would find on any other `search_path`.
 
-Roles get the options from the filter `session_options`. It imports this module as a part of the collection,
-and update.yml sends it to hosts, so it needs only the standard library.
+Roles get the options from the filter `session_options`.
 """
 
 from __future__ import annotations

@@ -1,1 +1,4 @@
-"""Programs that roles send to hosts. Each is one file and needs only the standard library."""
+"""Programs for any host's system Python. They may run before anything is installed.
+
+Tasks call them through the module `host_program`. Units get a copy from the filter `host_program_files`.
+"""

@@ -1,6 +1,6 @@
-"""Grows an ext4 file system to the size of its device. Prints `grown` if it did.
+"""Grows an ext4 file system to the size of its device.
 
-Playbooks and verify_account.yml send this file alone, so it imports only the standard library.
+verify_account.yml sends this file alone as an instance's user data, so it imports only the standard library.
 
 A mounted file system grows through its journal, so a crash is harmless. If the kernel refuses, a marker
 requests growth at the next boot, before the mount. That needs a full check, and is only the fallback.
@@ -20,6 +20,8 @@ from pathlib import Path
 GIB = 1 << 30
 MARKER = Path("/var/lib/primacy-storage/grow-at-boot")
 RESIZING = "resizing"  # in the marker, between the check and the end of resize2fs
+DEVICE_S = 300.0
+PROGRAM_S = 24 * 3600.0  # for a full check of the largest volume
 UNUSABLE_BYTES = 128 << 20  # ext4 may leave out an incomplete last block group
 
 
@@ -67,6 +69,13 @@ def grow(device: str, marker: Path = MARKER) -> bool:
     return True
 
 
+def grow_to(device: str, size_gib: int) -> dict[str, bool]:
+    """Grow the mounted file system once its device has this size. Raises CannotGrow."""
+    if not await_device(device, size_gib, DEVICE_S):
+        raise CannotGrow(f"{device} does not have {size_gib} GiB yet. Run site.yml again later")
+    return {"changed": grow(device)}
+
+
 def grow_at_boot(device: str, marker: Path = MARKER) -> bool:
     """Check and grow the unmounted file system. After a crash, the marker makes the next boot repeat both."""
     # An interrupted resize2fs leaves an invalid resize inode, which -p does not repair. Otherwise -y would
@@ -93,23 +102,23 @@ def _resize(device: str) -> None:
 
 def _run(*argv: str, succeeds: tuple[int, ...] = (0,)) -> str:
     environment = os.environ | {"LC_ALL": "C"}
-    done = subprocess.run(argv, capture_output=True, text=True, check=False, env=environment)
+    try:
+        done = subprocess.run(argv, capture_output=True, text=True, env=environment, timeout=PROGRAM_S)
+    except subprocess.TimeoutExpired as error:
+        raise CannotGrow(str(error)) from None
     if done.returncode not in succeeds:
-        said = " ".join((done.stderr or done.stdout).split())
-        raise CannotGrow(f"`{' '.join(argv)}` exited with {done.returncode}: {said}")
+        output = " ".join((done.stderr or done.stdout).split())
+        raise CannotGrow(f"`{' '.join(argv)}` exited with {done.returncode}: {output}")
     return done.stdout
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Grow an ext4 file system to the size of its device.")
     parser.add_argument("device")
-    parser.add_argument("--size-gib", type=int, default=0, help="first wait until the device has this size")
     parser.add_argument("--boot", action="store_true", help="the file system is not mounted")
-    asked = parser.parse_args()
+    args = parser.parse_args()
     try:
-        if not await_device(asked.device, asked.size_gib, timeout_s=300):
-            sys.exit(f"{asked.device} does not have {asked.size_gib} GiB yet. Run site.yml again later")
-        if (grow_at_boot if asked.boot else grow)(asked.device):
+        if (grow_at_boot if args.boot else grow)(args.device):
             print("grown")
     except (CannotGrow, OSError) as error:
         sys.exit(str(error))

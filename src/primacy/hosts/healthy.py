@@ -1,24 +1,24 @@
 """The definition of a healthy cluster, and the wait for it.
 
-Needs only the standard library: playbooks send this file to nodes whose release has no `failoverctl wait`,
-and to wait for a clone or rewind in calls that are short enough for an SSH tunnel.
+Playbooks send this to nodes whose release has no `failoverctl wait`, and use it to wait for a clone or rewind
+in calls that are short enough for an SSH tunnel.
 """
 
 from __future__ import annotations
 
-import json
-import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
+
+from ..common.errors import Failure
+from ..common.wait import poll
+from .system import agent_status
 
 Status = Mapping[str, Any]
 HEALTHY = ("running", "streaming", "delayed")  # states of a member
 Read = Callable[[float], Status | None]  # takes a timeout in seconds
 READ_S = 10.0
 STEP_S = 1800.0  # for one percent of a copy: 7 TB at 40 MB/s
-AGAIN = 3  # an exit status
 NO_ANSWER = "the agent does not answer"
 
 
@@ -63,13 +63,13 @@ def wait(
     read: Read, nodes: Sequence[str] | None, routed: bool, timeout_s: float
 ) -> tuple[Status | None, list[str]]:
     """Poll until nothing is wrong or the time is up. Returns the last status and its problems."""
-    deadline = time.monotonic() + timeout_s
-    while True:
-        status = read(min(READ_S, max(1.0, deadline - time.monotonic())) if timeout_s else READ_S)
+    for left_s in poll(timeout_s, 0.5):
+        deadline = time.monotonic() + left_s
+        status = read(min(READ_S, max(1.0, left_s)) if timeout_s else READ_S)
         found = list(problems(status, nodes, routed)) if status else [NO_ANSWER]
-        if not (found and time.monotonic() < deadline):
-            return status, found
-        time.sleep(0.5)
+        if not found or time.monotonic() >= deadline:
+            break
+    return status, found
 
 
 class Progress:
@@ -82,53 +82,71 @@ class Progress:
         self,
         read: Read,
         nodes: Sequence[str] | None,
-        noted: Status,
+        record: Status,
         now: Callable[[], float] = time.monotonic,
     ) -> None:
         self._read, self._nodes, self._now = read, nodes, now
         # JSON, so that the next call can continue from it.
-        self.noted: dict[str, Any] = {"at": now(), "states": {}, "lags": {}, "copies": False, **noted}
+        self.record: dict[str, Any] = {"at": now(), "states": {}, "lags": {}, "copies": False, **record}
 
     def __call__(self, timeout_s: float) -> Status | None:
         if (status := self._read(timeout_s)) is None:
             return None
-        self.noted["copies"] = False
+        self.record["copies"] = False
         for member in status["members"]:
             name, state, lag = member["name"], member["state"], member.get("lag_bytes")
             if state in HEALTHY or name not in awaited(status, self._nodes):
                 continue
-            if state not in (states := self.noted["states"].setdefault(name, [])):
+            if state not in (states := self.record["states"].setdefault(name, [])):
                 states.append(state)
-                self.noted["at"] = self._now()
-            if lag is not None and lag < self.noted["lags"].get(name, lag + 1):
-                self.noted["lags"][name], self.noted["at"] = lag, self._now()
-            self.noted["copies"] |= state == states[-1] and state.startswith(("clone", "rewind", "start"))
+                self.record["at"] = self._now()
+            if lag is not None and lag < self.record["lags"].get(name, lag + 1):
+                self.record["lags"][name], self.record["at"] = lag, self._now()
+            self.record["copies"] |= state == states[-1] and state.startswith(("clone", "rewind", "start"))
         return status
 
     def has_stalled(self, stalled_s: float) -> bool:
-        return bool(self._now() - self.noted["at"] > (STEP_S if self.noted["copies"] else stalled_s))
+        return bool(self._now() - self.record["at"] > (STEP_S if self.record["copies"] else stalled_s))
 
 
-def _read_with_failoverctl(_timeout_s: float) -> Status | None:
-    done = subprocess.run(("failoverctl", "status", "--json"), capture_output=True, text=True)
-    return None if done.returncode else dict(json.loads(done.stdout))
-
-
-def main(
-    nodes: Sequence[str] | None,
-    routed: bool,
+def wait_healthy(
     timeout_s: float,
+    nodes: Sequence[str] | None = None,
+    routed: bool = False,
     stalled_s: float = 0,
-    noted: Status | None = None,
-) -> int:
-    """Wait, and print the status or the problems. With `stalled_s`, return AGAIN while there is progress."""
-    progress = Progress(_read_with_failoverctl, nodes, noted or {})
-    status, found = wait(progress if stalled_s else _read_with_failoverctl, nodes, routed, timeout_s)
-    again = bool(found and stalled_s) and not progress.has_stalled(stalled_s)
-    told = {"value": ", ".join(found)} | ({"noted": progress.noted} if again else {})
-    print(json.dumps(told if found else status))
-    return AGAIN if again else int(bool(found))
+    progress: Status | None = None,
+) -> dict[str, Any]:
+    """Wait. With `stalled_s`, the result has `progress` for another call, for as long as there is any."""
+    read = Progress(lambda _timeout_s: agent_status(), nodes, progress or {})
+    status, found = wait(read, nodes, routed, timeout_s)
+    again = found and stalled_s and not read.has_stalled(stalled_s)
+    return {"status": status, "problems": ", ".join(found), "progress": read.record if again else {}}
 
 
-if __name__ == "__main__":
-    sys.exit(main(**json.loads(sys.argv[1])))
+def _state_of(node: str, status: Status) -> str:
+    return next((member["state"] for member in status["members"] if member["name"] == node), "not a member")
+
+
+def wait_idle(node: str, timeout_s: float) -> None:
+    """Wait until the agent runs no job that its restart would abort."""
+    for _ in poll(timeout_s, 1):
+        state = _state_of(node, status) if (status := agent_status()) else ""
+        if not state.startswith(("clone", "rewind", "initdb")):
+            return
+    hint = "run this playbook again when `failoverctl status` shows that it has finished."
+    raise Failure("AgentStillBusy", f"{node} is still in the state {state}, so it was not restarted.", hint)
+
+
+def wait_restarted(node: str, state: str, epoch: int, paused: bool, timeout_s: float) -> Status:
+    """Wait until a restarted agent answers, and a node that was running or streaming is so again.
+
+    A primary that has lost the lease of `epoch` never will be, unless failover is paused. That ends the wait.
+    """
+    for _ in poll(timeout_s, 1):
+        if status := agent_status():
+            deposed = state == "running" and not paused and (status["epoch"] or 0) > epoch
+            if state not in ("running", "streaming") or deposed or _state_of(node, status) == state:
+                return status
+    found = f"{node} is {_state_of(node, status)}, not {state}" if status else NO_ANSWER
+    hint = f"check `journalctl -u failover-agent` on {node}, then run this playbook again."
+    raise Failure("AgentNotBack", f"{timeout_s:g} s after its restart, {found}.", hint)

@@ -1,21 +1,17 @@
-"""Inspect this host's PostgreSQL, and report what prevents adopting it as a first node. Changes nothing.
-
-Usage: inspect_server.py JSON, with path, version, bin_dir, settings_of_ours, extension_packages,
-writable_paths, begun and stop. Prints JSON: data (the data directory at path, or null), servers (postmasters
-outside our unit), settings (the server's configuration), problems (each with a remedy), and agent (true if an
-agent was installed here before). The role sets PGOPTIONS.
-"""
+"""Inspect this host's PostgreSQL, and report what prevents adopting it as a first node. Changes nothing."""
 
 from __future__ import annotations
 
 import json
 import os
 import re
-import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+
+from ..common.programs import TookTooLong
+from ..common.psql import psql
+from . import system
 
 UNIT_OF_OURS = "primacy-postgresql.service"
 # A standby does not start with lower values than its primary. These are the values that we set.
@@ -26,7 +22,7 @@ NOT_CARRIED = re.compile(
     r"|cluster_name|stats_temp_directory|data_sync_retry|lc_messages|dynamic_shared_memory_type|unix_socket_)"
 )
 # For a setting that the session's own options override, it has the value in the files.
-ASK = """
+QUERY = """
 select json_build_object(
  'settings', (select coalesce(json_object_agg(name, coalesce(filed, setting)), '{}') from pg_settings
               left join (select lower(name), setting from pg_file_settings where applied) f (key, filed)
@@ -46,12 +42,9 @@ def control_of(path: Path, bin_dir: str) -> dict[str, str]:
     """Return pg_controldata's fields; empty if there is no readable data directory."""
     if not (path / "PG_VERSION").exists():
         return {}
-    argv = (f"{bin_dir}/pg_controldata", "-D", str(path))
-    done = subprocess.run(
-        argv, capture_output=True, text=True, env={"LC_ALL": "C.UTF-8", "PATH": os.environ["PATH"]}
-    )
-    lines = (line.partition(":") for line in done.stdout.splitlines())
-    return {key.strip(): value.strip() for key, _, value in lines} if done.returncode == 0 else {}
+    done = system.run(f"{bin_dir}/pg_controldata", "-D", str(path))
+    lines = (line.partition(":") for line in done.out.splitlines())
+    return {key.strip(): value.strip() for key, _, value in lines} if done.ok else {}
 
 
 def data_at(path: Path, bin_dir: str) -> dict[str, Any] | None:
@@ -84,13 +77,13 @@ def servers() -> Iterator[dict[str, Any]]:
         if not process.name.isdigit():
             continue
         try:
-            words = (process / "cmdline").read_bytes().split(b"\0")
+            argv = (process / "cmdline").read_bytes().split(b"\0")
             data_dir = str((process / "cwd").readlink())
             pid_file = Path(data_dir, "postmaster.pid").read_text().splitlines()
             control_group = (process / "cgroup").read_text()
         except OSError:
             continue
-        if not words[0].endswith((b"/postgres", b"/postmaster")) or pid_file[0] != process.name:
+        if not argv[0].endswith((b"/postgres", b"/postmaster")) or pid_file[0] != process.name:
             continue
         units = re.findall(r"([^/\n]+\.service)", control_group)
         if UNIT_OF_OURS not in units:
@@ -104,41 +97,41 @@ def servers() -> Iterator[dict[str, Any]]:
             }
 
 
-def ask(server: dict[str, Any], owner: str, bin_dir: str) -> dict[str, Any]:
+def query(server: dict[str, Any], owner: str, bin_dir: str) -> dict[str, Any]:
     """Query the running server for its settings and roles; empty if it does not respond."""
-    way = ("-h", server["socket"], "-p", server["port"], "-d", "postgres", "-U", "postgres")
-    psql = (f"{bin_dir}/psql", *way, "-XAtqc", ASK)
+    port, socket_dir = int(server["port"]), server["socket"]
     try:
-        done = subprocess.run(
-            ("runuser", "-u", owner, "--", *psql), capture_output=True, text=True, timeout=20
-        )
-    except subprocess.TimeoutExpired:
+        done = psql(QUERY, port=port, socket_dir=socket_dir, bin_dir=bin_dir, user=owner, timeout_s=20)
+    except TookTooLong:
         return {}
-    found: dict[str, Any] = json.loads(done.stdout) if done.returncode == 0 else {}
-    return found
+    return dict(json.loads(done.out)) if done.ok else {}
 
 
 Check = tuple[bool, str, str]  # failed, problem, remedy
 
 
 def problems(
-    wish: dict[str, Any], data: dict[str, Any] | None, run: dict[str, Any] | None, told: dict[str, Any]
+    request: dict[str, Any], data: dict[str, Any] | None, run: dict[str, Any] | None, facts: dict[str, Any]
 ) -> list[dict[str, str]]:
     """Return every obstacle to adoption, so that all are reported before anything is changed."""
     if data is None:
-        nothing = f"there is no data directory at {wish['path']}"
+        nothing = f"there is no data directory at {request['path']}"
         return [{"what": nothing, "remedy": "set postgresql_adopt_data_dir to the one to adopt"}]
-    asked = of_directory(wish, data)
-    if not wish["begun"]:  # otherwise these checks ran before the server was stopped
-        asked += [*of_data(wish, data, told), *(of_server(wish, run, told) if run else NOT_RUNNING)]
-    return [{"what": what, "remedy": remedy} for wrong, what, remedy in asked if wrong]
+    checks = of_directory(request, data)
+    if not request["begun"]:  # otherwise these checks ran before the server was stopped
+        checks += [*of_data(request, data, facts), *(of_server(request, run, facts) if run else NOT_RUNNING)]
+    return [{"what": what, "remedy": remedy} for wrong, what, remedy in checks if wrong]
 
 
-def of_directory(wish: dict[str, Any], data: dict[str, Any]) -> list[Check]:
-    version = f"it is PostgreSQL {data['version']}, but the cluster uses {wish['version']}"
+def of_directory(request: dict[str, Any], data: dict[str, Any]) -> list[Check]:
+    version = f"it is PostgreSQL {data['version']}, but the cluster uses {request['version']}"
     unread = f"run pg_controldata -D {data['path']}"
     return [
-        (data["version"] != str(wish["version"]), version, "pg_upgrade it first, or set postgresql_version"),
+        (
+            data["version"] != str(request["version"]),
+            version,
+            "pg_upgrade it first, or set postgresql_version",
+        ),
         (not data["readable"], "its control file cannot be read", unread),
     ]
 
@@ -147,12 +140,12 @@ def is_below(path: str, folders: list[str]) -> bool:
     return any(Path(path).is_relative_to(folder) for folder in folders)
 
 
-def of_data(wish: dict[str, Any], data: dict[str, Any], told: dict[str, Any]) -> list[Check]:
-    standby = data["standby"] or bool(told.get("in_recovery"))
+def of_data(request: dict[str, Any], data: dict[str, Any], facts: dict[str, Any]) -> list[Check]:
+    standby = data["standby"] or bool(facts.get("in_recovery"))
     level = f"wal_level is {data['wal_level']}"
     guarded = data["checksums"] or data["wal_log_hints"]
     hints = "set wal_log_hints = on and restart it, or stop it and run pg_checksums --enable"
-    closed = [space for space in data["tablespaces"] if not is_below(space, wish["writable_paths"])]
+    closed = [space for space in data["tablespaces"] if not is_below(space, request["writable_paths"])]
     spaces = f"PostgreSQL could not write to its tablespaces at {', '.join(closed)}"
     open_them = "add their directories to postgresql_writable_paths, and create them on every other node"
     return [
@@ -167,18 +160,18 @@ def of_data(wish: dict[str, Any], data: dict[str, Any], told: dict[str, Any]) ->
 NOT_RUNNING: list[Check] = [(True, "it does not run, so its settings and roles cannot be read", "start it")]
 
 
-def of_server(wish: dict[str, Any], run: dict[str, Any], told: dict[str, Any]) -> list[Check]:
-    who = f"it runs as pid {run['pid']} under {run['unit'] or 'no unit'}"
+def of_server(request: dict[str, Any], run: dict[str, Any], facts: dict[str, Any]) -> list[Check]:
+    process = f"it runs as pid {run['pid']} under {run['unit'] or 'no unit'}"
     stop = "set postgresql_adopt_stop: true to have it stopped through its own unit"
-    mute = f"it (pid {run['pid']}) does not accept the superuser postgres on its socket in {run['socket']}"
-    way_in = "add `local all postgres peer` to pg_hba.conf, and create the role if it is missing"
-    slots = ", ".join(told.get("logical_slots", []))
-    preloaded = told.get("settings", {}).get("shared_preload_libraries", "")
-    bare = bool(preloaded) and not wish["extension_packages"]
+    refuses = f"it (pid {run['pid']}) does not accept the superuser postgres on its socket in {run['socket']}"
+    admit = "add `local all postgres peer` to pg_hba.conf, and create the role if it is missing"
+    slots = ", ".join(facts.get("logical_slots", []))
+    preloaded = facts.get("settings", {}).get("shared_preload_libraries", "")
+    bare = bool(preloaded) and not request["extension_packages"]
     packages = "add their packages to postgresql_extension_packages"
     return [
-        (not wish["stop"], who, stop),
-        (not told or not told["superuser"], mute, way_in),
+        (not request["stop"], process, stop),
+        (not facts or not facts["superuser"], refuses, admit),
         (bool(slots), f"it has the logical slots {slots}, which are not carried over", "drop them"),
         (bare, f"it preloads {preloaded}, which the standbys need, too", packages),
     ]
@@ -197,25 +190,26 @@ def int_or_more(name: str, value: str) -> bool:
     return name not in AT_LEAST or int(value) > AT_LEAST[name]
 
 
-def inspect(wish: dict[str, Any]) -> dict[str, Any]:
-    path = Path(wish["path"])
-    data = data_at(path, wish["bin_dir"])
+def inspect(**request: Any) -> dict[str, Any]:
+    """Take the arguments of roles/adopt/tasks/main.yml.
+
+    In the result, `data` is the data directory or None, `servers` are the postmasters outside our unit, and
+    `agent` is true if an agent was installed here before.
+    """
+    path = Path(request["path"])
+    data = data_at(path, request["bin_dir"])
     running = list(servers())
     run = next(
         (s for s in running if data and os.path.realpath(s["data_dir"]) == os.path.realpath(path)), None
     )
-    told = ask(run, data["owner"], wish["bin_dir"]) if run and data else {}
+    facts = query(run, data["owner"], request["bin_dir"]) if run and data else {}
     return {
         "data": data,
         "servers": running,
         "run": run,
-        "settings": carried(told.get("settings", {}), wish["settings_of_ours"]),
-        "hba": told.get("hba", []),
-        "md5_roles": told.get("md5_roles", []),
-        "problems": problems(wish, data, run, told),
+        "settings": carried(facts.get("settings", {}), request["settings_of_ours"]),
+        "hba": facts.get("hba", []),
+        "md5_roles": facts.get("md5_roles", []),
+        "problems": problems(request, data, run, facts),
         "agent": Path("/opt/failover-agent/current").exists(),
     }
-
-
-if __name__ == "__main__":
-    print(json.dumps(inspect(json.loads(sys.argv[1]))))

@@ -21,6 +21,8 @@ import psycopg
 from ldap.controls import SimplePagedResultsControl  # type: ignore[import-not-found]
 from psycopg.sql import SQL, Composed, Identifier, Literal
 
+from ..common import session_options
+
 Settings = Mapping[str, Any]
 Attributes = dict[str, list[bytes]]  # by name in lower case
 Wanted = dict[str, set[str]]  # the memberships of each login role
@@ -32,11 +34,9 @@ TIMEOUT_S = 20  # for each request
 SEARCH_S = 180  # for all requests to one server
 ACCOUNT_DISABLED = 0x2  # in userAccountControl
 MEMBERS = ("member", "uniquemember")
-# In addition to the options that the role puts in the settings.
-OPTIONS = (
-    " -c statement_timeout=60s -c lock_timeout=10s -c idle_in_transaction_session_timeout=60s"
-    " -c synchronous_commit=local"  # the next primary repeats what it did not receive
-)
+_TIMEOUTS = {"statement_timeout": "60s", "lock_timeout": "10s", "idle_in_transaction_session_timeout": "60s"}
+# The next primary repeats what it did not receive.
+OPTIONS = session_options.options({**_TIMEOUTS, "synchronous_commit": "local"})
 ROLES = """
 SELECT rolname, rolcanlogin, shobj_description(oid, 'pg_authid') IS NOT DISTINCT FROM %s FROM pg_roles
 """
@@ -173,12 +173,14 @@ def _lower(attributes: Attributes) -> Attributes:
     return {name.lower(): values for name, values in attributes.items()}
 
 
-def _ask(url: str, settings: Settings) -> tuple[Wanted, list[str]]:
+def _search_server(url: str, settings: Settings) -> tuple[Wanted, list[str]]:
     try:
         return Directory(url, settings).wanted()
     except ldap.LDAPError as error:
-        said = error.args[0] if error.args and isinstance(error.args[0], dict) else {}
-        raise Incomplete(f"{said.get('desc', type(error).__name__)} {said.get('info', '')}".strip()) from None
+        detail = error.args[0] if error.args and isinstance(error.args[0], dict) else {}
+        raise Incomplete(
+            f"{detail.get('desc', type(error).__name__)} {detail.get('info', '')}".strip()
+        ) from None
 
 
 def search(settings: Settings) -> tuple[Wanted, list[str]]:
@@ -188,7 +190,9 @@ def search(settings: Settings) -> tuple[Wanted, list[str]]:
         try:
             # In a child process: Debian 12's libldap ignores its timeouts during the TLS handshake.
             with multiprocessing.get_context("fork").Pool(1) as child:
-                return child.apply_async(_ask, (url, settings)).get(settings.get("search_s", SEARCH_S))
+                return child.apply_async(_search_server, (url, settings)).get(
+                    settings.get("search_s", SEARCH_S)
+                )
         except multiprocessing.TimeoutError:
             failures.append(f"{url}: timed out")
         except (Incomplete, OSError, ValueError) as error:
@@ -237,9 +241,9 @@ def plan(connection: Any, wanted: Wanted, declared: list[str]) -> tuple[list[Com
 
 
 def connect(settings: Settings) -> psycopg.Connection[Any]:
-    way = {"host": settings["socket"], "port": settings["port"], "user": "postgres", "dbname": "postgres"}
+    server = {"host": settings["socket"], "port": settings["port"], "user": "postgres", "dbname": "postgres"}
     named: dict[str, Any] = {"application_name": "primacy-ldap-sync", "client_encoding": "UTF8"}
-    return psycopg.connect(**way, **named, options=settings["options"] + OPTIONS, connect_timeout=10)
+    return psycopg.connect(**server, **named, options=OPTIONS, connect_timeout=10)
 
 
 def sync(settings: Settings) -> list[str]:
@@ -272,7 +276,3 @@ def main() -> int:
     else:
         problem_file.unlink(missing_ok=True)
     return 1 if problems else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

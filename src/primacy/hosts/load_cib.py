@@ -1,25 +1,26 @@
-"""Load Primacy's part of Pacemaker's configuration from standard input, leaving the rest unchanged.
+"""Load Primacy's part of Pacemaker's configuration, leaving the rest unchanged.
 
-Usage: load_cib.py [--dry]. Our elements are matched by ID and replaced whole; those of removed nodes are
-deleted. Cluster properties are set individually by name. Prints one line per change. The first load turns on
-maintenance mode, and records that we must turn it off again (files/decide.sh).
+Our elements are matched by ID and replaced whole; those of removed nodes are deleted. Cluster properties are
+set individually by name. The first load turns on maintenance mode, and records that we must turn it off again
+(roles/pacemaker/files/decide.sh).
 """
 
 from __future__ import annotations
 
-import subprocess
-import sys
 import tempfile
 import xml.etree.ElementTree as ET
 from copy import deepcopy
 from pathlib import Path
 
+from .system import checked, must, run
+
 OURS = "postgresql-clone"
 OF_NODES = "fence-primacy"  # ID prefix of the per-node elements
 FORMER = ("fence-aws", "fence-aws-beside-primary", "fence-by-agent")
 PROPERTIES = "cib-bootstrap-options"
-HANDS_OFF = {"maintenance-mode": "true", "primacy-changes-stack": "true"}
+MAINTENANCE = {"maintenance-mode": "true", "primacy-changes-stack": "true"}
 SAME, DIFFERENT = 0, 1  # exit codes of crm_diff
+REFUSED = ("CibNotLoaded", "check `journalctl -u pacemaker`, then run this playbook again.")
 
 
 def merge(now: ET.Element, wanted: ET.Element) -> list[str]:
@@ -33,9 +34,9 @@ def merge(now: ET.Element, wanted: ET.Element) -> list[str]:
             pairs = {pair.get("name", ""): pair.get("value", "") for pair in section.iter("nvpair")}
             changed += set_properties(there, pairs)
             continue
-        known = {element.get("id"): place for place, element in enumerate(there)}
+        places = {element.get("id"): place for place, element in enumerate(there)}
         for element in section:
-            place = known.get(element.get("id"))
+            place = places.get(element.get("id"))
             if place is None:
                 there.append(element)
             elif not alike(there[place], element):
@@ -43,8 +44,8 @@ def merge(now: ET.Element, wanted: ET.Element) -> list[str]:
             else:
                 continue
             changed.append(str(element.get("id")))
-        wished = {element.get("id") for element in section}
-        for element in [e for e in there if was_ours(e.get("id", "")) and e.get("id") not in wished]:
+        wanted_ids = {element.get("id") for element in section}
+        for element in [e for e in there if was_ours(e.get("id", "")) and e.get("id") not in wanted_ids]:
             there.remove(element)
             changed.append(str(element.get("id")))
     return changed
@@ -80,44 +81,32 @@ def alike(one: ET.Element, other: ET.Element) -> bool:
     )
 
 
-def run(*argv: str, given: str | None = None, fine: tuple[int, ...] = (0,)) -> tuple[int, str]:
-    done = subprocess.run(argv, input=given, capture_output=True, text=True, timeout=60)
-    if done.returncode not in fine:
-        raise SystemExit(f"{' '.join(argv)} exited with {done.returncode}: {done.stderr or done.stdout}")
-    return done.returncode, done.stdout
-
-
-def difference(now: ET.Element, wish: ET.Element) -> str:
-    """Return the patch from `now` to `wish`, if any. It has no version, so concurrent changes survive."""
+def difference(now: ET.Element, target: ET.Element) -> str:
+    """Return the patch from `now` to `target`, if any. It has no version, so concurrent changes survive."""
     with tempfile.TemporaryDirectory() as folder:
-        files = [Path(folder, "now.xml"), Path(folder, "wish.xml")]
-        for file, tree in zip(files, (now, wish), strict=True):
+        files = [Path(folder, "now.xml"), Path(folder, "target.xml")]
+        for file, tree in zip(files, (now, target), strict=True):
             file.write_text(ET.tostring(tree, encoding="unicode"))
         old, new = map(str, files)
-        both = ("--original", old, "--new", new, "--no-version")
-        code, patch = run("crm_diff", *both, fine=(SAME, DIFFERENT))
-    return patch if code == DIFFERENT else ""
+        done = run("crm_diff", "--original", old, "--new", new, "--no-version")
+    patch = checked(*REFUSED, "crm_diff", done, ok=(SAME, DIFFERENT))
+    return patch if done.status == DIFFERENT else ""
 
 
-def main() -> None:
-    wanted = ET.fromstring(sys.stdin.read())  # noqa: S314  # our own template
-    now = ET.fromstring(run("cibadmin", "--query")[1])  # noqa: S314  # root's own configuration
-    wish = deepcopy(now)
-    configuration = wish.find("configuration")
+def load(xml: str, dry: bool) -> dict[str, list[str]]:
+    """Merge `xml` into the CIB, and return the IDs and properties that changed."""
+    wanted = ET.fromstring(xml)  # noqa: S314  # our own template
+    now = ET.fromstring(must(*REFUSED, "cibadmin", "--query"))  # noqa: S314  # root's own configuration
+    target = deepcopy(now)
+    configuration = target.find("configuration")
     assert configuration is not None, "every CIB has one"
     is_first = configuration.find(f".//*[@id='{OURS}']") is None
     changed = merge(configuration, wanted)
     if is_first:
         properties = configuration.find("crm_config")
         assert properties is not None, "merge() has just created it"
-        changed += set_properties(properties, HANDS_OFF)
-    patch = difference(now, wish)
-    if not patch:
-        return
-    if "--dry" not in sys.argv:
-        run("cibadmin", "--patch", "--xml-pipe", given=patch)
-    print("\n".join(changed))
-
-
-if __name__ == "__main__":
-    main()
+        changed += set_properties(properties, MAINTENANCE)
+    patch = difference(now, target)
+    if patch and not dry:
+        checked(*REFUSED, "cibadmin --patch", run("cibadmin", "--patch", "--xml-pipe", stdin=patch))
+    return {"changed": changed if patch else []}

@@ -1,4 +1,4 @@
-"""Print the locales that the C library lacks as JSON: {missing, unknown, near}. `make` generates them first.
+"""Finds and generates the locales that the C library lacks.
 
 They go into separate directories, because a running PostgreSQL would not reread the locale archive.
 """
@@ -6,35 +6,34 @@ They go into separate directories, because a running PostgreSQL would not reread
 from __future__ import annotations
 
 import difflib
-import json
 import re
-import subprocess
 import sys
 from pathlib import Path
+
+from .system import must, run
 
 SUPPORTED = Path("/usr/share/i18n/SUPPORTED")  # "de_DE.UTF-8 UTF-8"
 GENERATED = Path("/etc/locale.gen")  # the locales that a C library upgrade regenerates
 
 
-def main(verb: str, *wanted: str) -> None:
-    missing = [name for name in wanted if not is_there(name)]
+def make_locales(names: list[str], generate: bool = False) -> dict[str, list[str]]:
+    """Return the locales that are still missing, those that do not exist, and similar names."""
+    missing = [name for name in names if not is_there(name)]
     lines = SUPPORTED.read_text().splitlines() if SUPPORTED.exists() else []
-    known = {plain(line.split()[0]): line.split() for line in lines if line.strip()}
-    unknown = [name for name in missing if plain(name) not in known] if known else []
-    if verb == "make" and not unknown:
+    supported = {plain(line.split()[0]): line.split() for line in lines if line.strip()}
+    unknown = [name for name in missing if plain(name) not in supported] if supported else []
+    if generate and not unknown:
         for name in missing:
-            make(*known[plain(name)])
+            make(*supported[plain(name)])
         missing = [name for name in missing if not is_there(name)]
-    near = [
-        known[one][0] for name in unknown for one in difflib.get_close_matches(plain(name), known, 1, 0.5)
-    ]
-    print(json.dumps({"missing": missing, "unknown": unknown, "near": near}))
+    near = (one for name in unknown for one in difflib.get_close_matches(plain(name), supported, 1, 0.5))
+    return {"missing": missing, "unknown": unknown, "near": [supported[one][0] for one in near]}
 
 
 def is_there(name: str) -> bool:
     """True if the locale exists. Uses a new process, because the C library caches failed lookups."""
     program = "import locale, sys; locale.setlocale(locale.LC_COLLATE, sys.argv[1])"
-    return subprocess.run((sys.executable, "-c", program, name), capture_output=True).returncode == 0
+    return run(sys.executable, "-c", program, name).ok
 
 
 def plain(name: str) -> str:
@@ -44,11 +43,8 @@ def plain(name: str) -> str:
 
 def make(name: str, charmap: str) -> None:
     source = re.sub(r"\.[^@]*", "", name)
-    subprocess.run(("localedef", "--no-archive", "-c", "-i", source, "-f", charmap, name), check=True)
+    hint = "reinstall the package locales on this host, then run this playbook again."
+    must("LocaleMissing", hint, "localedef", "--no-archive", "-c", "-i", source, "-f", charmap, name)
     text = GENERATED.read_text() if GENERATED.exists() else ""
     if f"{name} {charmap}" not in text.splitlines():
         GENERATED.write_text(f"{text.rstrip()}\n{name} {charmap}\n".lstrip())
-
-
-if __name__ == "__main__":
-    main(*sys.argv[1:])

@@ -1,21 +1,16 @@
-"""Create or repair the role and the function for PgBouncer's auth_query, if this server is the primary.
-
-Reads {socket, port, options, password, dry} from standard input. Prints {is_primary, changed, userlist},
-where `userlist` has the secrets that the function would return, for a PgBouncer that cannot call it.
-"""
+"""Create or repair the role and the function for PgBouncer's auth_query, if this server is the primary."""
 
 from __future__ import annotations
 
-import base64
-import hashlib
-import hmac
-import json
-import sys
 from typing import Any
 
+from ..common import scram, session_options
+
 ROLE = "primacy_pgbouncer"
-# In addition to the role's options. A new cluster's standbys may still be cloning. No event trigger fires.
-OPTIONS = " -c statement_timeout=60s -c synchronous_commit=local -c session_replication_role=replica"
+# A new cluster's standbys may still be cloning.
+OPTIONS = session_options.options(
+    {**session_options.NO_TRIGGERS, "statement_timeout": "60s", "synchronous_commit": "local"}
+)
 # Never a null secret: PgBouncer would take a placeholder for the password.
 SECRETS = f"""
 SELECT rolname::text, rolpassword FROM pg_catalog.pg_authid
@@ -50,20 +45,12 @@ SELECT (SELECT rolpassword FROM pg_authid WHERE rolname = '{ROLE}'),
 """  # noqa: S608  # a constant
 
 
-def is_secret_of(password: str, secret: str | None) -> bool:
-    if not secret or not secret.startswith("SCRAM-SHA-256$"):
-        return False
-    rounds, salt, _, server_key = secret.replace(":", "$").split("$")[1:]
-    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), base64.b64decode(salt), int(rounds))
-    return hmac.digest(salted, b"Server Key", "sha256") == base64.b64decode(server_key)
-
-
 def apply(connection: Any, password: str, dry: bool) -> bool:
     """Apply the definitions in one transaction, and commit it only if that changed something."""
     before = connection.execute(STATE).fetchone()
     if before[1] is None:
         connection.execute(f"CREATE ROLE {ROLE}")
-    if not is_secret_of(password, before[0]):
+    if not scram.is_of(before[0] or "", password):
         secret = connection.pgconn.encrypt_password(password.encode(), ROLE.encode(), b"scram-sha-256")
         connection.execute(f"ALTER ROLE {ROLE} PASSWORD '{secret.decode()}'")
     connection.execute(DEFINITIONS)
@@ -74,15 +61,17 @@ def apply(connection: Any, password: str, dry: bool) -> bool:
     return changed
 
 
-def prepare(wish: dict[str, Any]) -> dict[str, object]:
+def prepare(socket: str, port: int, password: str, dry: bool) -> dict[str, object]:
+    """In the result, `userlist` has the function's secrets, for a PgBouncer that cannot call it."""
     nothing: dict[str, object] = {"is_primary": False, "changed": False, "userlist": ""}
     try:
         import psycopg  # check mode on a new host has not installed it
     except ImportError:
         return nothing
     try:
-        way = {"host": wish["socket"], "port": wish["port"], "user": "postgres", "dbname": "postgres"}
-        connection = psycopg.connect(**way, options=wish["options"] + OPTIONS, connect_timeout=10)
+        connection = psycopg.connect(
+            host=socket, port=port, user="postgres", dbname="postgres", options=OPTIONS, connect_timeout=10
+        )
     except psycopg.OperationalError:
         return nothing
     with connection:
@@ -90,9 +79,5 @@ def prepare(wish: dict[str, Any]) -> dict[str, object]:
         userlist = "".join('"{}" "{}"\n'.format(name.replace('"', '""'), secret) for name, secret in secrets)
         if connection.execute("SELECT pg_is_in_recovery()").fetchone() != (False,):
             return nothing | {"userlist": userlist}
-        changed = apply(connection, wish["password"], wish["dry"])
+        changed = apply(connection, password, dry)
     return {"is_primary": True, "changed": changed, "userlist": userlist}
-
-
-if __name__ == "__main__":
-    print(json.dumps(prepare(json.load(sys.stdin))))

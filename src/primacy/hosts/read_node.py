@@ -1,18 +1,16 @@
-"""Print, as JSON, the settings with which this node's data was set up, or null if it has none.
-
-Usage: read_node.py ROOT [ENCODING…]. Each encoding is resolved to the name that PostgreSQL has for it.
-The role sets PGOPTIONS.
-"""
+"""Reads the settings with which this node's data was set up."""
 
 from __future__ import annotations
 
 import json
 import os
 import re
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
+
+from ..common.programs import TookTooLong
+from ..common.psql import psql
+from .system import agent_status
 
 QUERY_TIMEOUT_S = 10
 QUERY = """
@@ -24,8 +22,12 @@ select json_build_object(
 """
 
 
-def read(root: Path, encodings: list[str]) -> dict[str, Any] | None:
-    """Return None without data, so that a first run that failed can be repeated with other values."""
+def read(root: Path | str, encodings: list[str]) -> dict[str, Any] | None:
+    """Return None without data, so that a first run that failed can be repeated with other values.
+
+    Each of `encodings` is resolved to the name that PostgreSQL has for it.
+    """
+    root = Path(root)
     agent = _text(root / "etc/failover-agent/agent.yml")
     named = re.search(r"(?m)^  data_dir: ['\"]?/(.*?)['\"]?$", agent)
     if not named:
@@ -54,30 +56,26 @@ def read(root: Path, encodings: list[str]) -> dict[str, Any] | None:
 def _pair_state() -> str:
     """Return this cluster's state in its pair, or an empty string if the agent does not say."""
     try:
-        status = subprocess.check_output(("failoverctl", "status", "--json"), timeout=QUERY_TIMEOUT_S)
-        return str(json.loads(status)["partner"]["state"])
-    except (OSError, ValueError, KeyError, TypeError, subprocess.SubprocessError):
+        return str((agent_status(QUERY_TIMEOUT_S) or {})["partner"]["state"])
+    except (OSError, ValueError, KeyError, TypeError):
         return ""
 
 
 def _databases(data_dir: Path, encodings: list[str]) -> dict[str, Any]:
     """Return pg_database, or no rows if the server does not answer."""
-    found: dict[str, Any] = {"databases": {}, "encodings": {}}
     try:
         port, sockets = _text(data_dir / "postmaster.pid").splitlines()[3:5]
-        psql = ("psql", "-XAtqw", "-h", sockets, "-p", port, "-d", "postgres")
-        done = subprocess.run(
-            ("runuser", "-u", data_dir.owner(), "--", *psql, "-v", f"encodings={','.join(encodings)}"),
-            input=QUERY,
-            capture_output=True,
-            text=True,
-            timeout=QUERY_TIMEOUT_S,
-            check=True,
+        done = psql(
+            QUERY,
+            port=int(port),
+            socket_dir=sockets,
+            user=data_dir.owner(),
+            variables={"encodings": ",".join(encodings)},
+            timeout_s=QUERY_TIMEOUT_S,
         )
-        found = json.loads(done.stdout)
-    except (ValueError, subprocess.SubprocessError):
-        pass
-    return found
+        return dict(json.loads(done.out))
+    except (ValueError, TookTooLong):
+        return {"databases": {}, "encodings": {}}
 
 
 def _text(path: Path) -> str:
@@ -89,7 +87,3 @@ def _text(path: Path) -> str:
 
 def _pairs(text: str) -> dict[str, str]:
     return dict(re.findall(r"(?m)^([\w-]+)=(.*)$", text))
-
-
-if __name__ == "__main__":
-    json.dump(read(Path(sys.argv[1]), sys.argv[2:]), sys.stdout)

@@ -1,33 +1,34 @@
-"""Bring this node's running Corosync to the configuration on standard input, without losing quorum.
+"""Bring this node's running Corosync to a new configuration, without losing quorum.
 
-Usage: reload_corosync.py STEP NODE... NODE: those that take part in the run. Every node finishes a step
-before any begins the next, because a reload on one node makes all members read their own files.
+Every node finishes a step before any begins the next, because a reload on one node makes all members read
+their own files.
 
-  check    refuses what cannot work, and prints what `prepare` would do
+  check    refuses what cannot work, and reports what `prepare` would do
   prepare  reloads without the nodes whose address has changed, as Corosync accepts no new address for a node
            ID that it knows. If Corosync is stopped or up to date, it only writes the file
   write    writes the new node list. While quorum would depend on nodes that have yet to join, the file keeps
            the present number of expected votes
-  reload   loads that list on all members at once, waits for the NODEs to join, and loads the final file
+  reload   loads that list on all members at once, waits for the run's nodes, and loads the final file
 
 Each step starts from what `corosync-cmapctl` shows, so a run completes whatever an earlier one left undone.
 """
 
 from __future__ import annotations
 
-import os
 import re
-import subprocess
-import sys
-import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from ..common.errors import Failure
+from ..common.files import write_durably
+from ..common.wait import poll
+from .system import is_active, must
+
 FILE = Path("/etc/corosync/corosync.conf")
 JOIN_S = 60.0
 NODE, QUORUM, DEVICE = "nodelist.node.", "quorum.", "quorum.device."
-PENDING = "reload pending"  # the tasks look for this line
+HINT = "check `journalctl -u corosync`, then run this playbook again."
 
 Keys = Mapping[str, str]  # named as in Corosync's configuration map
 
@@ -120,37 +121,30 @@ def without_replaced(now: Running, wanted: Keys) -> dict[str, str]:
 def refuse(now: Running, wanted: Keys, taking_part: Sequence[str]) -> None:
     addresses = nodes(now.keys)
     if stale := sorted(name for name in now.members if nodes(wanted).get(name) != addresses[name]):
-        raise SystemExit(
-            f"FormerNodeRuns: Corosync on {stale[0]} at {addresses[stale[0]]} is still a member, but the"
-            " inventory has no such node at that address. Corosync was not changed."
-            " HINT: stop that instance, then run this playbook again."
+        raise Failure(
+            "FormerNodeRuns",
+            f"Corosync on {stale[0]} at {addresses[stale[0]]} is still a member, but the inventory has no"
+            " such node at that address. Corosync was not changed.",
+            "stop that instance, then run this playbook again.",
         )
     if not keeps_quorum(now, wanted, {*now.members, *taking_part}):
         absent = ", ".join(sorted(nodes(wanted).keys() - {*now.members, *taking_part}))
-        raise SystemExit(
-            f"QuorumAtRisk: without {absent}, the new Corosync configuration has no quorum, and Pacemaker"
-            f" would stop PostgreSQL. Corosync was not changed. HINT: start {absent}, and do not use --limit."
+        raise Failure(
+            "QuorumAtRisk",
+            f"without {absent}, the new Corosync configuration has no quorum, and Pacemaker would stop"
+            " PostgreSQL. Corosync was not changed.",
+            f"start {absent}, and do not use --limit.",
         )
 
 
-def run(*argv: str, fine: tuple[int, ...] = (0,)) -> str:
-    done = subprocess.run(argv, capture_output=True, text=True, timeout=60)
-    if done.returncode not in fine:
-        raise SystemExit(
-            f"{' '.join(argv)} exited with {done.returncode}: {done.stderr or done.stdout}"
-            " HINT: check `journalctl -u corosync`, then run this playbook again."
-        )
-    return done.stdout
+def run(*argv: str, ok: tuple[int, ...] = (0,)) -> str:
+    return must("CorosyncFailed", HINT, *argv, ok=ok)
 
 
-def is_active(unit: str) -> bool:
-    return subprocess.run(("systemctl", "--quiet", "is-active", unit)).returncode == 0
-
-
-def look() -> Running:
+def read_state() -> Running:
     keys = dict(re.findall(r"^(\S+) \(\w+\) = (.*)$", run("corosync-cmapctl"), re.MULTILINE))
-    said = run("corosync-quorumtool", "-s", fine=(0, 2))  # 2: no quorum
-    votes = dict(re.findall(r"^(\w[\w ]*): +(\w+)", said, re.MULTILINE))
+    output = run("corosync-quorumtool", "-s", ok=(0, 2))  # 2: no quorum
+    votes = dict(re.findall(r"^(\w[\w ]*): +(\w+)", output, re.MULTILINE))
     ids = nodes(keys, "nodeid")
     members = frozenset(name for name in ids if keys.get(f"runtime.members.{ids[name]}.status") == "joined")
     expected, total = int(votes["Expected votes"]), int(votes["Total votes"])
@@ -159,23 +153,14 @@ def look() -> Running:
 
 def load() -> None:
     """Make every member read its file. In Corosync 3.1.9, the tool exits with 0 even if that is refused."""
-    said = run("corosync-cfgtool", "-R")
-    if (status := look().keys.get("config.reload_status")) != "1":
-        raise SystemExit(
-            f"ReloadRefused: Corosync did not load {FILE} (status {status}): {said}"
-            " HINT: check `journalctl -u corosync`, then run this playbook again."
-        )
+    output = run("corosync-cfgtool", "-R")
+    if (status := read_state().keys.get("config.reload_status")) != "1":
+        raise Failure("ReloadRefused", f"Corosync did not load {FILE} (status {status}): {output}", HINT)
 
 
 def write(text: str) -> None:
     FILE.parent.mkdir(exist_ok=True)
-    half = FILE.with_suffix(".new")
-    with half.open("w") as file:
-        file.write(text)
-        file.flush()
-        os.fchmod(file.fileno(), 0o644)
-        os.fsync(file.fileno())
-    half.replace(FILE)
+    write_durably(FILE, text, mode=0o644)
 
 
 def write_final(now: Running, text: str) -> None:
@@ -185,23 +170,22 @@ def write_final(now: Running, text: str) -> None:
     write(text)
 
 
-def prepare(text: str, taking_part: Sequence[str], dry: bool) -> None:
-    wanted, now = parse(text), look() if is_active("corosync") else None
+def prepare(text: str, taking_part: Sequence[str], dry: bool) -> dict[str, bool]:
+    wanted, now = parse(text), read_state() if is_active("corosync") else None
     if now is None or is_loaded(now, wanted):
-        if not FILE.exists() or FILE.read_text() != text:
-            print(FILE)
-            if not dry:
-                write(text)
-        return
+        differs = not FILE.exists() or FILE.read_text() != text
+        if differs and not dry:
+            write(text)
+        return {"changed": differs, "must_reload": False}
     refuse(now, wanted, taking_part)
-    print(PENDING)
     if replaced(now, wanted) and not dry:
         write(render(without_replaced(now, wanted)))
         load()
+    return {"changed": True, "must_reload": True}
 
 
 def write_node_list(text: str) -> None:
-    wanted, now = parse(text), look()
+    wanted, now = parse(text), read_state()
     if keeps_quorum(now, wanted, now.members):
         write_final(now, text)
     else:
@@ -210,29 +194,25 @@ def write_node_list(text: str) -> None:
 
 def reload(text: str, taking_part: Sequence[str]) -> None:
     load()
-    wanted, deadline = parse(text), time.monotonic() + JOIN_S
-    while missing := sorted(set(taking_part) - (now := look()).members):
-        if time.monotonic() > deadline:
-            raise SystemExit(
-                f"NodeNotJoined: {', '.join(missing)} did not join Corosync within {JOIN_S:g} s. HINT: check"
-                " `journalctl -u corosync` there, and UDP port 5405. Then run this playbook again."
-            )
-        time.sleep(0.5)
+    wanted = parse(text)
+    for _ in poll(JOIN_S, 0.5):
+        if not (missing := ", ".join(sorted(set(taking_part) - (now := read_state()).members))):
+            break
+    else:
+        hint = "check `journalctl -u corosync` there, and UDP port 5405. Then run this playbook again."
+        raise Failure("NodeNotJoined", f"{missing} did not join Corosync within {JOIN_S:g} s.", hint)
     if not is_loaded(now, wanted):
         refuse(now, wanted, ())
         write_final(now, text)
         load()
 
 
-def main(step: str, *taking_part: str) -> None:
-    text = sys.stdin.read().rstrip() + "\n"
+def run_step(step: str, text: str, taking_part: Sequence[str] = ()) -> dict[str, bool]:
+    text = text.rstrip() + "\n"
     if step == "write":
         write_node_list(text)
     elif step == "reload":
         reload(text, taking_part)
     else:
-        prepare(text, taking_part, dry=step != "prepare")
-
-
-if __name__ == "__main__":
-    main(*sys.argv[1:])
+        return prepare(text, taking_part, dry=step != "prepare")
+    return {"changed": True}

@@ -1,6 +1,6 @@
 """Switch this node's configuration files to another major version of PostgreSQL.
 
-Usage: switch_version.py ROOT COMMAND [ARGUMENT]. Prints JSON. Every command can be repeated after a crash.
+Every step can be repeated after a crash.
 
 The files in /var/lib/failover-agent/upgrade, in the order in which they appear:
 
@@ -20,12 +20,16 @@ import json
 import os
 import re
 import shutil
-import subprocess
 import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+
+from ..common.errors import Failure
+from ..common.files import sync_directory, write_durably
+from ..common.programs import Finished
+from . import system
 
 AGENT, SERVER = "failover-agent.service", "primacy-postgresql.service"
 FINISH = "failover-upgrade-finish.service"
@@ -34,26 +38,17 @@ DATA_NOTES = ("promotion", "incarnation", "upgrading")  # the agent's state file
 ABANDONED = ".abandoned-upgrade-"
 KEPT, OLD = "primacy-kept-", "pgsql_tmp.primacy-"  # in a tablespace's location, as the agent names them
 SLOT_DATABASE = slice(80, 84)  # in a slot's file, after the header and the name; zero for a physical slot
-Run = Callable[..., "subprocess.CompletedProcess[str]"]
-
-
-class Refused(Exception):
-    """The command cannot run in this node's state."""
-
-
-def run(*words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(words, capture_output=True, text=True)
 
 
 class Node:
     """The upgrade's files on this node."""
 
-    def __init__(self, root: Path, run: Run = run) -> None:
+    def __init__(self, root: Path, run: Callable[..., Finished] = system.run) -> None:
         self._root, self._run = root, run
         self._folder = root / "var/lib/failover-agent/upgrade"
         self._staged = self._folder / "files"
 
-    def look(self, wanted_dir: str) -> dict[str, Any]:
+    def inspect(self, wanted_dir: str) -> dict[str, Any]:
         """Return what the playbook decides on. `wanted_dir` is the inventory's data directory."""
         live, plan, status = _postgres(self._root), self._read("plan.json"), self._status()
         wanted = self._at(wanted_dir)
@@ -72,37 +67,40 @@ class Node:
     def begin(self) -> None:
         """Discard the files of an earlier attempt, its permission first."""
         if self._is_busy(self._status()):
-            raise Refused("an upgrade is under way. Run the playbook again to wait for it")
+            raise Failure("UpgradeRefused", "an upgrade is under way.", "run the playbook again to wait.")
         self._remove("prepared.json", "switched")
         shutil.rmtree(self._staged, ignore_errors=True)
 
-    def plan(self, more: str) -> dict[str, Any]:
-        """Record the live and the staged version, with the fields in the JSON object `more`."""
+    def plan(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """Record the live and the staged version, with further `fields`."""
         live = {f"from_{key}": value for key, value in _postgres(self._root).items()}
         staged = _postgres(self._staged)
-        plan = {**live, "to_version": staged.pop("version"), **staged, **json.loads(more)}
+        plan = {**live, "to_version": staged.pop("version"), **staged, **fields}
         for path in self._files():
             if not (self._root / path).is_file():
-                raise Refused(f"/{path} is missing. Run site.yml with the cluster's version first")
+                hint = "run site.yml with the cluster's version first."
+                raise Failure("UpgradeRefused", f"/{path} is missing.", hint)
         if not plan.get("goes_back"):
             self._remove("slots.json")
-        _write(self._folder / "plan.json", json.dumps(plan).encode())
+        write_durably(self._folder / "plan.json", json.dumps(plan))
         return plan
 
     def permit(self) -> None:
         """Let the agent use the staged files."""
-        _write(self._folder / "prepared.json", (self._folder / "plan.json").read_bytes())
+        write_durably(self._folder / "prepared.json", (self._folder / "plan.json").read_bytes())
 
     def switch(self) -> None:
         """Put the staged files in place, and restart the agent. Clients are waiting meanwhile."""
         if not any((self._folder / name).exists() for name in ("prepared.json", "switching")):
-            raise Refused("no upgrade is prepared. Run playbooks/upgrade_postgresql.yml")
+            raise Failure(
+                "UpgradeRefused", "no upgrade is prepared.", "run playbooks/upgrade_postgresql.yml."
+            )
         if not (self._folder / "switched").exists():
             self._install()
             # Without blocking, because at boot the agent waits for this program.
             self._systemctl("--no-block", "try-restart", AGENT)
             (self._folder / "switching").replace(self._folder / "switched")
-            _sync(self._folder)
+            sync_directory(self._folder)
         self._systemctl("--no-block", "start", FINISH)
 
     def stop(self) -> None:
@@ -122,15 +120,15 @@ class Node:
             states = (state for state in slots.glob("*/state") if state.parent.suffix != ".tmp")
             logical = [state.parent for state in states if any(state.read_bytes()[SLOT_DATABASE])]
             record = {"names": sorted({*record.get("names", ()), *(slot.name for slot in logical)})}
-            _write(self._folder / "slots.json", json.dumps(record).encode())
+            write_durably(self._folder / "slots.json", json.dumps(record))
             if self._read("plan.json").get("is_fallback"):
                 if logical:
                     self.stop()
                 for slot in logical:  # as PostgreSQL drops one; it deletes the rest at its next start
                     shutil.rmtree(slot.with_suffix(".tmp"), ignore_errors=True)
                     slot.rename(slot.with_suffix(".tmp"))
-                _sync(slots)
-            _write(self._folder / "slots.json", json.dumps(record | {"done": True}).encode())
+                sync_directory(slots)
+            write_durably(self._folder / "slots.json", json.dumps(record | {"done": True}))
         return list(record["names"])
 
     def go_back(self) -> None:
@@ -146,7 +144,7 @@ class Node:
             for directory in map(self._at, (plan["data_dir"], work, plan["from_data_dir"])):
                 if directory.exists():
                     directory.rename(f"{directory}{ABANDONED}{suffix}")
-                    _sync(directory.parent)
+                    sync_directory(directory.parent)
                 for kept in directory.parent.glob(f"{directory.name}{ABANDONED}*"):
                     _keep_tablespaces(kept)
             self._remove(*(f"../{note}.json" for note in DATA_NOTES))
@@ -181,11 +179,11 @@ class Node:
 
     def _install(self) -> None:
         plan = self._read("plan.json")
-        _write(self._folder / "switching", b"")
+        write_durably(self._folder / "switching", b"")
         old = self._read("old.json") | {plan["from_data_dir"]: plan["from_version"]}
-        _write(self._folder / "old.json", json.dumps(old).encode())
+        write_durably(self._folder / "old.json", json.dumps(old))
         for path in self._files():
-            _write(self._root / path, (self._staged / path).read_bytes())
+            write_durably(self._root / path, (self._staged / path).read_bytes(), like=self._root / path)
         self._systemctl("daemon-reload")
 
     def _files(self) -> list[str]:
@@ -207,18 +205,18 @@ class Node:
 
     def _status(self) -> dict[str, Any]:
         done = self._run("failoverctl", "status", "--json")
-        return {} if done.returncode else dict(json.loads(done.stdout))
+        return dict(json.loads(done.out)) if done.ok else {}
 
     def _running_release(self) -> str:
         """Return the release whose libraries the agent has loaded, or an empty string."""
-        pid = self._run("systemctl", "show", "-P", "MainPID", AGENT).stdout.strip()
+        pid = self._run("systemctl", "show", "-P", "MainPID", AGENT).out.strip()
         maps = self._root / "proc" / pid / "maps"
         found = re.search(r"/opt/failover-agent/releases/([^/]+)/", maps.read_text() if maps.exists() else "")
         return found[1] if found else ""
 
-    def _systemctl(self, *words: str) -> None:
-        if (done := self._run("systemctl", *words)).returncode:
-            raise Refused(f"`systemctl {' '.join(words)}` failed: {done.stderr.strip()}")
+    def _systemctl(self, *args: str) -> None:
+        hint = "see `journalctl` on this node, then run the playbook again."
+        system.must("UpgradeRefused", hint, "systemctl", *args, run=self._run)
 
     def _read(self, name: str) -> dict[str, Any]:
         path = self._folder / name
@@ -228,7 +226,7 @@ class Node:
         for name in names:
             if (self._folder / name).exists():
                 (self._folder / name).unlink()
-                _sync(self._folder)
+                sync_directory(self._folder)
 
     def _at(self, path: str) -> Path:
         return self._root / path.lstrip("/")
@@ -252,13 +250,13 @@ def _keep_tablespaces(data_dir: Path) -> None:
             tablespace.rename(kept / tablespace.name)
         if hidden.exists():
             hidden.rmdir()
-        _sync(kept)
-        _sync(location)
+        sync_directory(kept)
+        sync_directory(location)
         fresh = data_dir / ".new-link"
         fresh.unlink(missing_ok=True)
         fresh.symlink_to(kept)
         fresh.replace(link)
-        _sync(link.parent)
+        sync_directory(link.parent)
 
 
 def _postgres(root: Path) -> dict[str, Any]:
@@ -268,32 +266,15 @@ def _postgres(root: Path) -> dict[str, Any]:
     return found | {"version": int(found["version"]), "data_dir": found["data_dir"].rstrip("/")}
 
 
-def _write(path: Path, content: bytes) -> None:
-    """Replace a file durably. It keeps its owner and mode."""
-    fresh = path.with_name(f".new-{path.name}")
-    with open(fresh, "wb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
-        if path.exists():
-            before = path.stat()
-            os.fchown(file.fileno(), before.st_uid, before.st_gid)
-            os.fchmod(file.fileno(), before.st_mode & 0o7777)
-        file.write(content)
-        file.flush()
-        os.fsync(file.fileno())
-    fresh.replace(path)
-    _sync(path.parent)
+def run_step(step: str, root: str = "/", **arguments: Any) -> Any:
+    """Call the method `step` of `Node`."""
+    return getattr(Node(Path(root)), step)(**arguments)
 
 
-def _sync(directory: Path) -> None:
-    handle = os.open(directory, os.O_RDONLY)
+def main() -> str | None:
+    """Run the step of failover-upgrade.service. Usage: ROOT STEP. Returns the error, if any."""
     try:
-        os.fsync(handle)
-    finally:
-        os.close(handle)
-
-
-if __name__ == "__main__":
-    root, command, *arguments = sys.argv[1:]
-    try:
-        print(json.dumps(getattr(Node(Path(root)), command.replace("-", "_"))(*arguments)))
-    except Refused as refused:
-        sys.exit(f"UpgradeRefused: {refused}.")
+        run_step(sys.argv[2], sys.argv[1])
+    except Failure as failure:
+        return str(failure)
+    return None

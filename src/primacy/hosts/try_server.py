@@ -1,26 +1,19 @@
-"""Test new settings on a scratch server, and print the problems as JSON. No other server is touched.
-
-Reads {bin_dir, config_dir, files: {name: text}, writable_paths} from standard input. Starts no server if the
-files are unchanged or PostgreSQL is not installed yet.
-"""
+"""Tests new settings on a scratch server. No other server is touched."""
 
 from __future__ import annotations
 
 import difflib
-import json
 import re
 import shutil
-import subprocess
-import sys
 import tempfile
 from pathlib import Path
-from typing import Any
 
-AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--reset-env")
+from ..common import programs
+
 INITDB = ("-U", "postgres", "-A", "reject", "-E", "UTF8", "--no-locale", "--no-sync")
 TIMEOUT_S = 300
 # Make the scratch server unreachable and small, and keep it away from the real server's files and archive.
-ASIDE = {
+ISOLATION = {
     "listen_addresses": "",
     "shared_buffers": "16MB",
     "huge_pages": "off",
@@ -35,27 +28,28 @@ ASIDE = {
     "lc_messages": "C",
 }
 # Log lines of a healthy server, and lines that only repeat another error.
-NO_COMPLAINT = re.compile(
+HARMLESS = re.compile(
     r"starting PostgreSQL|listening on|(the )?database system (is|was)|configuration file .* contains errors"
     r"|could not load /|could not load pg_hba.conf|aborting startup"
 )
 
 
-def main() -> None:
-    wish = json.load(sys.stdin)
-    problems = [
+def problems(bin_dir: str, config_dir: str, files: dict[str, str], writable_paths: list[str]) -> list[str]:
+    """Return what is wrong. Starts no server if `files` are unchanged or PostgreSQL is not installed yet."""
+    found = [
         f"postgresql_writable_paths has {path}, which is not a directory"
-        for path in wish["writable_paths"]
+        for path in writable_paths
         if not Path(path).is_dir()
     ]
-    if differs(Path(wish["config_dir"]), wish["files"]) and Path(wish["bin_dir"], "initdb").exists():
-        scratch = Path(tempfile.mkdtemp(prefix="try-server-", dir="/var/tmp"))  # not a tmpfs
+    if differs(Path(config_dir), files) and Path(bin_dir, "initdb").exists():
+        scratch = tempfile.mkdtemp(prefix="try-server-", dir="/var/tmp")  # not a tmpfs
         try:
             shutil.chown(scratch, "postgres", "postgres")
-            problems += Trial(wish, scratch).problems()
+            texts = {name: text.replace(config_dir, scratch) for name, text in files.items()}
+            found += Trial(Path(bin_dir), texts, Path(scratch)).problems()
         finally:
             shutil.rmtree(scratch, ignore_errors=True)
-    print(json.dumps(problems))
+    return found
 
 
 def differs(place: Path, files: dict[str, str]) -> bool:
@@ -63,21 +57,20 @@ def differs(place: Path, files: dict[str, str]) -> bool:
 
 
 class Trial:
-    def __init__(self, wish: dict[str, Any], scratch: Path) -> None:
-        self.bin = Path(wish["bin_dir"])
+    """A scratch server with the configuration files `texts`."""
+
+    def __init__(self, bin_dir: Path, texts: dict[str, str], scratch: Path) -> None:
+        self.bin, self.texts = bin_dir, texts
         self.scratch, self.data, self.log = scratch, scratch / "data", scratch / "log"
-        self.texts = {
-            name: text.replace(wish["config_dir"], str(scratch)) for name, text in wish["files"].items()
-        }
 
     def problems(self) -> list[str]:
         for name, text in {**self.texts, "agent.conf": ""}.items():
             (self.scratch / name).write_text(text)
-        made = self.run("initdb", "-D", self.data, *INITDB)
-        if made.returncode != 0:
-            return [f"initdb failed: {made.stderr.strip()}"]
+        initdb = self.run("initdb", "-D", self.data, *INITDB)
+        if not initdb.ok:
+            return [f"initdb failed: {initdb.err.strip()}"]
         own = {
-            **ASIDE,
+            **ISOLATION,
             "config_file": self.scratch / "postgresql.conf",
             "data_directory": self.data,
             "unix_socket_directories": self.scratch,
@@ -88,9 +81,9 @@ class Trial:
         control = ("pg_ctl", "-D", self.data, "-s", "-w", "-t", str(TIMEOUT_S))
         try:
             started = self.run(*control, "-l", self.log, "-o", options, "start")
-            if started.returncode != 0:
-                log = self.log.read_text(errors="replace") if self.log.exists() else started.stderr
-                return self.complaints(log)
+            if not started.ok:
+                log = self.log.read_text(errors="replace") if self.log.exists() else started.err
+                return self.errors_in(log)
             return self.session()
         finally:
             self.run(*control, "-m", "immediate", "stop")
@@ -98,40 +91,30 @@ class Trial:
     def session(self) -> list[str]:
         """Return errors that appear only when a session starts, as from session_preload_libraries."""
         port = (self.data / "postmaster.pid").read_text().splitlines()[3]
-        come = self.run("psql", "-XAtq", "-h", self.scratch, "-p", port, "-d", "postgres", "-c", "select 1")
-        return [] if come.returncode == 0 else self.complaints(come.stderr)
+        done = self.run("psql", "-XAtq", "-h", self.scratch, "-p", port, "-d", "postgres", "-c", "select 1")
+        return [] if done.ok else self.errors_in(done.err)
 
-    def run(self, program: str, *words: object) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(
-            (*AS_POSTGRES, str(self.bin / program), *map(str, words)),
-            capture_output=True,
-            text=True,
-            errors="replace",
-            timeout=TIMEOUT_S * 2,
-            cwd="/",
-        )
+    def run(self, program: str, *args: object) -> programs.Finished:
+        argv = (str(self.bin / program), *map(str, args))
+        return programs.run(argv, user="postgres", timeout_s=TIMEOUT_S * 2)
 
-    def complaints(self, log: str) -> list[str]:
+    def errors_in(self, log: str) -> list[str]:
         """Return each error in the log, with its hint and the configuration line that caused it."""
         found = []
-        for said in re.split(r"^(?=(?:LOG|WARNING|ERROR|FATAL|PANIC|psql: error):)", log, flags=re.MULTILINE):
-            text = re.sub(r"^(?:LOG|WARNING|ERROR|FATAL|PANIC): ", "", " ".join(said.split()))
-            if text and not NO_COMPLAINT.match(text):
-                found.append(self.placed(text).replace(f"{self.scratch}/", ""))
+        for part in re.split(r"^(?=(?:LOG|WARNING|ERROR|FATAL|PANIC|psql: error):)", log, flags=re.MULTILINE):
+            text = re.sub(r"^(?:LOG|WARNING|ERROR|FATAL|PANIC): ", "", " ".join(part.split()))
+            if text and not HARMLESS.match(text):
+                found.append(self.with_context(text).replace(f"{self.scratch}/", ""))
         return found or [log.strip()]
 
-    def placed(self, text: str) -> str:
+    def with_context(self, text: str) -> str:
         line = re.search(r' CONTEXT: line (\d+) of configuration file ".*/([\w.]+)"', text)
         if line:
             written = " ".join(self.texts[line[2]].splitlines()[int(line[1]) - 1].split())
             text = f"{text.replace(line[0], '')} in the line '{written}' of {line[2]}"
         unknown = re.search(r'unrecognized configuration parameter "([^"]+)"', text)
         if unknown:
-            rows = self.run("postgres", "--describe-config").stdout.splitlines()
+            rows = self.run("postgres", "--describe-config").out.splitlines()
             near = difflib.get_close_matches(unknown[1].lower(), [row.split("\t")[0] for row in rows], 1)
             text += f" (did you mean {near[0]}?)" if near else ""
         return text
-
-
-if __name__ == "__main__":
-    main()

@@ -11,7 +11,7 @@ from dataclasses import asdict, dataclass
 from pathlib import PurePosixPath
 from typing import Any
 
-Nodes = Mapping[str, Mapping[str, Any]]  # by name, the output of `switch_version.py look`
+Nodes = Mapping[str, Mapping[str, Any]]  # by name, the result of `switch_version.Node.inspect`
 SETTINGS = ("postgresql_version", "postgresql_data_dir")  # those that an upgrade changes
 PLAYBOOK = "ansible-playbook playbooks/{} -i inventory/NAME"
 

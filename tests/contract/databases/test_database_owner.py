@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import sys
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
@@ -118,8 +119,7 @@ def test_the_tasks_of_site_yml(owned: Owned) -> None:
     agent.parent.mkdir(parents=True)
     agent.write_text("postgres:\n  data_dir: /old\n")
     read_node = task("primacy/tasks/compare_node.yml", "primacy__node")
-    command = read_node["ansible.builtin.command"]
-    command["argv"] = command["argv"].replace("'/']", f"'{owned.place}']")
+    read_node["primacy.primacy.host_program"]["arguments"]["root"] = str(owned.place)
     lookup = task("pgbouncer/tasks/passwords.yml", "pgbouncer__nodes") | {"loop": ["localhost"]}
     roles = {
         "primacy": [read_node],
@@ -150,14 +150,14 @@ def test_the_tasks_of_site_yml(owned: Owned) -> None:
     )
 
     owned.sql(NO_AUDIT)
-    assert "shop" in json.loads(found["primacy__node"]["stdout"])["databases"]
-    adopted = json.loads(found["adopt__inspected"]["stdout"])["settings"]
+    assert "shop" in found["primacy__node"]["result"]["databases"]
+    adopted = found["adopt__inspected"]["result"]["settings"]
     assert (adopted["search_path"], adopted["TimeZone"]) == ("sales, public", "Asia/Tokyo")
     assert found["postgresql__live"]["stdout_lines"].count("SET") == 1
     assert "respond" not in found["postgresql__live"]["stdout"]
     printed = ("postgresql__offers", "backup__due", "backup__archives", "monitor__role", "exporters__role")
     assert [found[name]["stdout"] for name in printed] == ["t", "f", "on", "created", "created"]
-    assert json.loads(found["pgbouncer__nodes"]["results"][0]["stdout"])["changed"]
+    assert found["pgbouncer__nodes"]["results"][0]["changed"]
     scrape = owned.isolated(
         "psql", "-XAtU", "primacy_exporter", "postgres", "-c", "SELECT pg_is_in_recovery()"
     )
@@ -168,15 +168,11 @@ def test_the_tasks_of_site_yml(owned: Owned) -> None:
 def test_the_tasks_of_update_remove_and_teardown(owned: Owned) -> None:
     hba = owned.place / "old/pg_hba.conf"
     hba.write_text("local all postgres trust\nhost all,replication all all reject\nlocal all all trust\n")
-    # In place of a step, which would change this machine's packages.
-    step = "from primacy.hosts import update_services as s\n"
-    step += f"def main(_): print(s.Server('{owned.server.bin_dir}', 5432).collations())"
-    update = task("update/tasks/step.yml", "update__ran")
-    command = update["ansible.builtin.command"]
-    command["stdin"] = command["stdin"].replace("update__modules", "update__modules + ['primacy.hosts.step']")
-    command["stdin"] = command["stdin"].replace("update__sources", "update__sources + [step]")
+    # A whole step would change this machine's packages.
+    step = "from primacy.hosts.update.services import Server\n"
+    step += f"Server('{owned.server.bin_dir}', 5432).collations()"
+    collations = owned.isolated(sys.executable, "-c", step)
     roles = {
-        "update": [update],
         "remove": [
             task("remove/tasks/look.yml", "remove__looked"),
             task("remove/tasks/primary.yml", "remove__after"),
@@ -184,7 +180,7 @@ def test_the_tasks_of_update_remove_and_teardown(owned: Owned) -> None:
         ],
         "teardown": [task("teardown/tasks/snapshot.yml", "teardown_shut_out")],
     }
-    given = {"update__request": {}, "update__step": "look", "step": step, "remove__archives": True}
+    given = {"remove__archives": True}
     given |= {"remove__stanza": CLUSTER, "primacy_backup": True, "primacy_backup_window": ""}
 
     try:
@@ -193,7 +189,7 @@ def test_the_tasks_of_update_remove_and_teardown(owned: Owned) -> None:
         hba.write_text("local all all trust\n")
         owned.sql("SELECT pg_reload_conf()")
 
-    assert [found[name]["rc"] for name in ("update__ran", "teardown_shut_out")] == [0, 0], found
+    assert (collations.returncode, found["teardown_shut_out"]["rc"]) == (0, 0), (collations.stderr, found)
     for name in ("remove__looked", "remove__after"):
         assert json.loads(found[name]["stdout"])["server"] == "primary"
     script = plain_server.backup_program(**found["backup"]["msg"])

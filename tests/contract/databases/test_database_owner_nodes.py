@@ -20,7 +20,6 @@ from failover_agent.adapters.postgres.plan import REWINDER, PostgresPlan
 from failover_agent.adapters.postgres.rebuild import space
 from failover_agent.adapters.probes.commits import _SAMPLE
 from failover_agent.adapters.probes.sessions import SessionProbe
-from primacy.common import session_options
 from primacy.node.ctl.doctor import unprotected_commits
 from primacy.node.drill import node, writer
 from primacy.node.monitor import context
@@ -39,8 +38,8 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.skipif(os.geteuid()
 # The directory is left out: it has no part in the sessions.
 LDAP_SYNC = """
 import json, sys
-sys.path[:0] = ["src/primacy/hosts", sys.argv[2]]
-import ldap_sync
+sys.path[:0] = ["src", sys.argv[2]]
+from primacy.hosts import ldap_sync
 ldap_sync.search = lambda _: ({"kim": {"primacy_directory"}}, [])
 sys.exit(ldap_sync.sync(json.loads(sys.argv[1])) or None)
 """
@@ -129,7 +128,6 @@ def test_the_ldap_sync(owned: Owned) -> None:
     settings = {
         "socket": str(owned.place),
         "port": 5432,
-        "options": session_options.options(),
         "declared": [],
     }
 

@@ -8,6 +8,7 @@ import psycopg
 import pytest
 
 from failover_agent.adapters.postgres.access import session
+from primacy.common import session_options
 from primacy.hosts.update import services as update_services
 from primacy.node.backup import markers, runner
 from tests.contract.upgrade.linked_nodes import create, node
@@ -34,7 +35,7 @@ def test_sessions_that_enter_a_users_database_fire_no_login_trigger() -> None:
             session.local(server.plan),
             runner.SESSION,
             markers.SESSION,
-            update_services._OPTIONS,
+            session_options.options(update_services._SETTINGS),
         ):
             with psycopg.connect(where, options=options) as ours:
                 assert ours.execute("TABLE public.logins").fetchall() == []

@@ -13,13 +13,13 @@ from typing import Any
 
 import pytest
 
+from primacy.hosts import try_server
 from tests.contract.postgres_nodes import newest_bin_dir
 from tests.contract.role_files import GIVEN, TEMPLATES, render
 from tests.support.certificates import Authority
-from tests.unit.roles.programs import HOST_PROGRAMS, ROLES
+from tests.unit.roles.programs import ROLES
 
 NOWHERE = "/nowhere/postgresql"
-PROGRAM = HOST_PROGRAMS / "try_server.py"
 VERSION = int(newest_bin_dir().parts[4])
 TYPED = {
     "postgresql_hba_entries": [
@@ -54,20 +54,9 @@ def files() -> Iterator[dict[str, str]]:
         yield {name: text.replace(f"{place}/{VERSION}", NOWHERE) for name, text in texts.items()}
 
 
-def tried(files: dict[str, str], config_dir: str = NOWHERE, **wish: Any) -> list[str]:
-    wish = {
-        "bin_dir": str(newest_bin_dir()),
-        "config_dir": config_dir,
-        "files": files,
-        "writable_paths": [],
-        **wish,
-    }
-    done = subprocess.run(
-        (sys.executable, str(PROGRAM)), input=json.dumps(wish), capture_output=True, text=True
-    )
-    assert done.returncode == 0, done.stderr
-    problems: list[str] = json.loads(done.stdout)
-    return problems
+def tried(files: dict[str, str], config_dir: str = NOWHERE, **arguments: Any) -> list[str]:
+    defaults = {"bin_dir": str(newest_bin_dir()), "writable_paths": []}
+    return try_server.problems(config_dir=config_dir, files=files, **defaults | arguments)
 
 
 def with_setting(files: dict[str, str], line: str) -> dict[str, str]:

@@ -23,6 +23,7 @@ from werkzeug.serving import make_server
 from rehearsal.cluster import ROOT
 from tests.contract.archived_server import as_postgres
 from tests.contract.postgres_nodes import newest_bin_dir, until
+from tests.unit.roles.programs import copy_program
 
 FILES = ROOT / "roles/postgresql/files/aws_s3"
 REGION, BUCKET = "eu-central-1", "tables"
@@ -122,7 +123,7 @@ def _install(server: Server) -> None:
     place, program = server.place, server.place / "primacy-aws-s3"
     extensions = place / server.run("pg_config", "--sharedir").lstrip("/") / "extension"
     extensions.mkdir(parents=True)
-    shutil.copytree(ROOT / "src/primacy/hosts/aws_s3", place / "aws_s3")
+    copy_program("aws_s3.__main__", place / "transfer.py")
     moved = {
         "/usr/local/bin/primacy-aws-s3": program,
         "/usr/local/lib/primacy-aws-s3": place,

@@ -15,14 +15,13 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from primacy.common import session_options
 from primacy.inventory import directory, hba
 from rehearsal.waiting import wait_for
 from tests.contract.databases.test_settings_rendered import as_postgres, free_port
 from tests.contract.postgres_nodes import USER, newest_bin_dir
 from tests.lab.logins.directory_servers import BASE, BIND_PASSWORD, USER_PASSWORD, group, person
 from tests.support.certificates import Authority
-from tests.unit.roles.programs import ROLES
+from tests.unit.roles.programs import ROLES, copy_program
 
 HAS_TOOLS = Path("/usr/sbin/slapd").exists() and Path("/usr/lib/python3/dist-packages/ldap").exists()
 pytestmark = [
@@ -98,12 +97,12 @@ class World:
         groups = [{"dn": f"cn=staff,{BASE}", "member_of": ["analysts"]}]
         files = {f"{key}_file": str(self.place / key) for key in ("password", "problem")}
         paths = {"socket": str(self.place), "port": self.port, "ca_file": str(self.place / "ca.crt"), **files}
-        paths["options"] = session_options.options()
+        program = copy_program("ldap_sync", self.place / "sync.py")
         settings = directory.sync_settings(given | {"groups": groups}, [{"name": "app"}]) | paths | changes
         (self.place / "json").write_text(json.dumps(settings))
         with self.serving(entries, more):
             done = subprocess.run(  # Debian's Python has python3-ldap, and ours has psycopg
-                ("/usr/bin/python3", ROLES.parent / "src/primacy/hosts/ldap_sync.py", self.place / "json"),
+                ("/usr/bin/python3", program, self.place / "json"),
                 env={"PYTHONPATH": LIBRARIES, "LDAPNOINIT": "1"},
                 capture_output=True,
                 text=True,

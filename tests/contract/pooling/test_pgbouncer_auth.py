@@ -7,7 +7,6 @@ from typing import Any
 import psycopg
 import pytest
 
-from primacy.common import session_options
 from primacy.hosts import pgbouncer_auth
 from tests.contract.databases.test_declared_objects import server
 
@@ -17,9 +16,9 @@ Server = psycopg.Connection[Any]
 ASK = "SELECT name FROM primacy_pgbouncer.scram_secret(%s)"
 
 
-def prepare(server: Server, **said: object) -> dict[str, object]:
-    wish = {"socket": server.info.host, "port": server.info.port, "password": "first", "dry": False}
-    return pgbouncer_auth.prepare(wish | {"options": session_options.options()} | said)
+def prepare(server: Server, **overrides: object) -> dict[str, object]:
+    arguments = {"socket": server.info.host, "port": server.info.port, "password": "first", "dry": False}
+    return pgbouncer_auth.prepare(**arguments | overrides)
 
 
 def ask(server: Server, name: str, user: str = pgbouncer_auth.ROLE) -> list[tuple[str]]:
@@ -30,7 +29,7 @@ def ask(server: Server, name: str, user: str = pgbouncer_auth.ROLE) -> list[tupl
 def test_only_what_differs_counts_as_a_change(server: Server) -> None:
     runs: list[dict[str, object]] = [{"dry": True}, {}, {}, {"password": "second"}, {"password": "second"}]
 
-    assert [prepare(server, **said)["changed"] for said in runs] == [True, True, False, True, False]
+    assert [prepare(server, **overrides)["changed"] for overrides in runs] == [True, True, False, True, False]
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 from primacy.hosts.pool_watch import server, silence
-from primacy.hosts.pool_watch.silence import BORNE_S, Silence
+from primacy.hosts.pool_watch.silence import BLOCK_AFTER_S, Silence
 from tests.contract.namespaces import entered, ip, node_with_neighbours
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
@@ -41,29 +41,29 @@ def test_a_pooler_is_refused_what_has_been_silent_for_long_and_waits_again_when_
     now, past = [100.0], list[str]()
     reader = Silence(READER, PORT, past.append, lambda: now[0])
 
-    reader.goes_on()
-    now[0] += BORNE_S
-    reader.goes_on()
+    reader.record_timeout()
+    now[0] += BLOCK_AFTER_S
+    reader.record_timeout()
     assert (met(READER), past) == (TimeoutError, [])
 
     now[0] += 0.1
-    reader.goes_on()
-    reader.goes_on()
+    reader.record_timeout()
+    reader.record_timeout()
     assert (met(READER), past) == (ConnectionRefusedError, [READER])
     assert met(OTHER) is TimeoutError
     with pytest.raises(TimeoutError):  # the watch itself goes on asking
         server.Connection(READER, PORT)
 
-    reader.ends()
+    reader.record_success()
     assert met(READER) is TimeoutError
 
 
 def test_what_an_earlier_watch_left_is_forgotten(host: None) -> None:
     now = [0.0]
     left = Silence(READER, PORT, lambda _: None, lambda: now[0])
-    left.goes_on()
-    now[0] += BORNE_S + 1
-    left.goes_on()
+    left.record_timeout()
+    now[0] += BLOCK_AFTER_S + 1
+    left.record_timeout()
     assert met(READER) is ConnectionRefusedError
 
     silence.forget_all()
@@ -75,12 +75,12 @@ def test_a_reader_can_return_and_fall_silent_again_after_the_firewall_was_flushe
     now = [0.0]
     reader = Silence(READER, PORT, lambda _: None, lambda: now[0])
     for _ in range(2):
-        reader.goes_on()
-        now[0] += BORNE_S + 1
-        reader.goes_on()
+        reader.record_timeout()
+        now[0] += BLOCK_AFTER_S + 1
+        reader.record_timeout()
         assert met(READER) is ConnectionRefusedError
 
         silence.forget_all()
-        reader.ends()
+        reader.record_success()
 
         assert met(READER) is TimeoutError

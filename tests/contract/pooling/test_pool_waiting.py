@@ -18,23 +18,23 @@ def told(file: Path) -> float:
 
 
 def test_clients_that_wait_are_a_metric_at_once_and_an_event_when_they_go_on_waiting(tmp_path: Path) -> None:
-    said: list[str] = []
+    events: list[str] = []
     file = tmp_path / "pool.prom"
     with socket.create_server(("127.0.0.1", 0), backlog=10) as pooler, contextlib.ExitStack() as clients:
-        queue = Waiting(pooler.getsockname()[1], file, said.append)
-        queue.look()
+        queue = Waiting(pooler.getsockname()[1], file, events.append)
+        queue.sample()
         assert told(file) == 0
 
         for _ in range(3):
             clients.enter_context(socket.create_connection(pooler.getsockname()))
-        queue.look()
-        assert (told(file), said) == (3, [])
-        queue.look()
-        queue.look()
-        assert [event.split()[0] for event in said] == ["event=clients-wait"]
+        queue.sample()
+        assert (told(file), events) == (3, [])
+        queue.sample()
+        queue.sample()
+        assert [event.split()[0] for event in events] == ["event=clients-wait"]
 
         for _ in range(3):
             clients.enter_context(pooler.accept()[0])
-        queue.look()
+        queue.sample()
         assert told(file) == 0
-        assert said[-1] == "event=clients-served"
+        assert events[-1] == "event=clients-served"

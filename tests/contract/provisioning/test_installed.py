@@ -30,6 +30,18 @@ OWN_PLAYBOOK = """
   tasks:
     - ansible.builtin.include_role: {name: primacy.primacy.postgresql, tasks_from: settings}
 """
+HOST_PROGRAMS = """
+- hosts: localhost
+  gather_facts: false
+  tasks:
+    - primacy.primacy.host_program: {name: make_locales, arguments: {names: [C, xx_XX]}}
+      register: locales
+      failed_when: locales.result.missing != ['xx_XX']
+    - primacy.primacy.file_set:
+        root: "{{ playbook_dir }}"
+        entries: "{{ 'update.pending' | primacy.primacy.host_program_files('/updates.py') }}"
+    - ansible.builtin.command: "{{ ansible_playbook_python }} -I -S updates.py --help"
+"""
 
 
 @pytest.fixture(scope="module")
@@ -77,6 +89,9 @@ def test_a_tarball_and_a_git_url_give_the_same_collection_with_the_agent_and_wit
     }
     assert "src/failover_agent/daemon.py" in contents(collection)
     assert [path for path in collection.rglob("*") if path.name == "password"] == []
+    (tmp_path / "programs.yml").write_text(HOST_PROGRAMS)
+    for one in (collection, cloned):  # the module's imports go through a link
+        run("ansible-playbook", "programs.yml", cwd=tmp_path, ANSIBLE_COLLECTIONS_PATH=str(one.parents[2]))
 
 
 def test_collection_and_package_have_one_version() -> None:

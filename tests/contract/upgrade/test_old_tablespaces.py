@@ -10,7 +10,6 @@ import itertools
 import json
 import os
 import shutil
-import subprocess
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -24,6 +23,7 @@ from failover_agent.adapters.postgres.rebuild import rewind
 from failover_agent.adapters.postgres.server import settings
 from failover_agent.adapters.postgres.upgrade import discard, prepare
 from failover_agent.errors import UpgradeFailed
+from primacy.common.programs import Finished
 from primacy.hosts import switch_version
 from tests.contract.replication.test_tablespaces import Died, contents, die, folder
 from tests.contract.upgrade.linked_nodes import Node, clone, create, node, stop_both
@@ -124,7 +124,7 @@ class Host:
 
     def __init__(self, one: Node) -> None:
         self.one, self.root = one, one.place
-        self.node = switch_version.Node(self.root, lambda *words: subprocess.CompletedProcess(words, 0, "{}"))
+        self.node = switch_version.Node(self.root, lambda *_: Finished(0, "{}", ""))
         self._write(self.root, 17)
 
     def _write(self, below: Path, version: int) -> None:
@@ -135,7 +135,7 @@ class Host:
     def stage(self, version: int) -> None:
         self.node.begin()
         self._write(self.root / "var/lib/failover-agent/upgrade/files", version)
-        self.node.plan('{"hold_back": false}')
+        self.node.plan({"hold_back": False})
 
     def switch(self) -> None:
         self.stage(18)

@@ -65,20 +65,13 @@ def test_it_outlasts_an_agent_that_restarts_and_a_standby_that_rejoins():
     assert healthy.wait(lambda _: next(answers), None, False, timeout_s=600) == (status(), [])
 
 
-@pytest.mark.parametrize(("seen", "exit_status"), [(status(), 0), (status(db2="stopped"), 1)])
-def test_the_file_alone_waits_on_a_node_of_an_earlier_release(tmp_path, seen, exit_status):
+@pytest.mark.parametrize(("seen", "problems"), [(status(), ""), (status(db2="stopped"), "db2 stopped")])
+def test_playbooks_wait_on_a_node_of_an_earlier_release(tmp_path, monkeypatch, seen, problems):
     (tmp_path / "failoverctl").write_text(f"#!/bin/sh\necho '{json.dumps(seen)}'\n")
     (tmp_path / "failoverctl").chmod(0o755)
-    request = json.dumps({"nodes": None, "routed": False, "timeout_s": 0})
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.defpath}")
 
-    done = subprocess.run(
-        (sys.executable, "-S", "-c", Path(healthy.__file__).read_text(), request),
-        env={"PATH": f"{tmp_path}:{os.defpath}"},
-        capture_output=True,
-    )
-
-    assert done.returncode == exit_status
-    assert json.loads(done.stdout) == ({"value": "db2 stopped"} if exit_status else seen)
+    assert healthy.wait_healthy(timeout_s=0) == {"status": seen, "problems": problems, "progress": {}}
 
 
 @pytest.mark.parametrize(

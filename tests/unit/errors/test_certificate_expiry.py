@@ -37,7 +37,7 @@ def test_the_poolers_metrics_tell_when_its_certificate_expires(tmp_path: Path) -
     path, _key = Authority(tmp_path).certificate("pool1", "10.0.0.1")
     end = x509.load_pem_x509_certificate(path.read_bytes()).not_valid_after_utc.timestamp()
 
-    Waiting(None, tmp_path / "pool.prom", certificate=path).look()
+    Waiting(None, tmp_path / "pool.prom", certificate=path).sample()
 
     name, value = (tmp_path / "pool.prom").read_text().split()[-2:]
     assert (name, float(value)) == ("primacy_pool_certificate_expiry_timestamp_seconds", end)

@@ -49,7 +49,7 @@ def test_clients_go_on_as_soon_as_a_primary_answers(told: Pooler) -> None:
     clients = made(told)
 
     clients.begins()
-    clients.goes_on()
+    clients.extend()
     assert told.told == ["pause"]
     clients.ends()
 
@@ -60,7 +60,7 @@ def test_who_was_not_paused_is_not_resumed(told: Pooler) -> None:
     """A person may have paused it."""
     clients = made(told)
 
-    clients.goes_on()
+    clients.extend()
     clients.ends()
 
     assert told.told == []
@@ -82,7 +82,7 @@ def test_clients_go_on_where_no_other_primary_comes(told: Pooler, monkeypatch: p
     clients = made(told)
 
     clients.begins()
-    clients.goes_on()
+    clients.extend()
 
     assert told.resumed.wait(SOON_S)
 
@@ -92,7 +92,7 @@ def test_a_major_upgrade_holds_clients_for_longer(told: Pooler, monkeypatch: pyt
     clients = made(told)
 
     clients.begins()
-    clients.goes_on(hold_s=SOON_S)
+    clients.extend(hold_s=SOON_S)
 
     assert not told.resumed.wait(0.1)
     clients.ends()
@@ -103,7 +103,7 @@ def test_only_a_major_upgrade_resets_the_server_version_and_a_failure_still_resu
 
     for hold_s in (SOON_S, 0):
         clients.begins()
-        clients.goes_on(hold_s)
+        clients.extend(hold_s)
         clients.ends()
 
     assert told.told == ["pause", "reconnect", "resume", "pause", "resume"]

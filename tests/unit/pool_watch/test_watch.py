@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 
 import pytest
 
-from primacy.hosts.pool_watch.watch import AGAIN_AFTER_S, BLIP_S, End, Moved, Server, follow
+from primacy.hosts.pool_watch.watch import BLIP_S, RETRY_S, End, Moved, Server, follow
 
 DB1, DB2 = Server("172.16.52.1", "db1's"), Server("172.16.52.1", "db2's")
 IN_ORDER, RESET, SILENT = End
@@ -98,7 +98,7 @@ def test_a_lost_packet_ends_nothing() -> None:
 
 
 def test_a_server_that_was_away_for_long_has_restarted() -> None:
-    attempts = int(BLIP_S / AGAIN_AFTER_S) + 2
+    attempts = int(BLIP_S / RETRY_S) + 2
     host = Host((DB1, RESET), *[REFUSED] * attempts, (DB1, IN_ORDER))
 
     assert [moved.server for moved in told(host)] == [DB1]

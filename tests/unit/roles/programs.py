@@ -1,6 +1,17 @@
 """Where the roles are, and the programs that they send to hosts."""
 
+import runpy
 from pathlib import Path
 
 ROLES = Path(__file__).resolve().parents[3] / "roles"
-HOST_PROGRAMS = ROLES.parent / "src/primacy/hosts"
+
+
+def copy_program(program: str, launcher: Path) -> Path:
+    """Install a program of `primacy.hosts` as the roles do for units, and return its script."""
+    entries = runpy.run_path(str(ROLES.parent / "plugins/filter/host_programs.py"))["host_program_files"]
+    for entry in entries(program, str(launcher)):
+        if "content" in entry:
+            Path(entry["path"]).write_text(entry["content"])
+        else:
+            Path(entry["path"]).mkdir(exist_ok=True)
+    return launcher

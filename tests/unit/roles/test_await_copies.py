@@ -24,21 +24,21 @@ def status(state, lag=None):
 
 
 def waited_s(state_at, lag_at=lambda _: None):
-    """As the task does: in calls of a minute, each of which gets what the last one noted."""
-    now, noted = 0, "{}"
+    """As the task does: in calls of a minute, each of which gets what the last one recorded."""
+    now, record = 0, "{}"
 
     def read(_timeout_s):
         return status(state_at(now), lag_at(now)) if state_at(now) else None
 
     while True:
-        progress = Progress(read, AWAITED, json.loads(noted), lambda: now)  # noqa: B023  # the present value
+        progress = Progress(read, AWAITED, json.loads(record), lambda: now)  # noqa: B023  # the present value
         for _ in range(12):
             if (seen := progress(1)) and not list(problems(seen, AWAITED, routed=False)):
                 return now
             now += 5
         if progress.has_stalled(100):
             return now
-        noted = json.dumps(progress.noted)
+        record = json.dumps(progress.record)
 
 
 def test_a_clone_of_14_hours_is_awaited_although_the_agent_sometimes_gives_no_answer():
@@ -88,11 +88,12 @@ def test_the_playbooks_show_the_progress_until_the_node_streams(tmp_path, role, 
     }
     (tmp_path / "play.yml").write_text(json.dumps([play]))
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")}
+    own = {"PATH": f"{tmp_path}:{os.environ['PATH']}", "ANSIBLE_CONFIG": str(ROLES.parent / "ansible.cfg")}
 
     done = subprocess.run(
-        (sys.executable, "-m", "ansible.cli.playbook", "play.yml"),
+        (sys.executable, "-m", "ansible.cli.playbook", "-i", "localhost,", "-c", "local", "play.yml"),
         cwd=tmp_path,
-        env=inherited | {"PATH": f"{tmp_path}:{os.environ['PATH']}", "ANSIBLE_ROLES_PATH": str(ROLES)},
+        env=inherited | own,
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,

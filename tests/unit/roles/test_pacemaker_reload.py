@@ -6,6 +6,7 @@ import pytest
 from jinja2 import Environment
 from tests.unit.roles.programs import ROLES
 
+from primacy.common.errors import Failure
 from primacy.hosts import reload_corosync as program
 
 
@@ -87,5 +88,5 @@ def test_the_final_votes_wait_until_the_members_have_quorum_with_them(
 def test_a_change_that_would_cost_a_member_or_quorum_is_refused(
     now: program.Running, wanted: dict[str, str], error: str
 ) -> None:
-    with pytest.raises(SystemExit, match=error):
+    with pytest.raises(Failure, match=error):
         program.refuse(now, wanted, ["db1", "db2"])

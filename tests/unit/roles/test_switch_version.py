@@ -5,13 +5,14 @@ from __future__ import annotations
 import itertools
 import json
 import os
-import subprocess
 from pathlib import Path
 
 import pytest
 
 from failover_agent.adapters.postgres.data_dir import tablespaces
-from primacy.hosts.switch_version import AGENT, AGENT_CONFIG, KEPT, OLD, Node, Refused
+from primacy.common.errors import Failure
+from primacy.common.programs import Finished
+from primacy.hosts.switch_version import AGENT, AGENT_CONFIG, KEPT, OLD, Node
 
 FOLDER = "var/lib/failover-agent/upgrade"
 FILES = (AGENT_CONFIG, "etc/pgbackrest.conf", "etc/systemd/system/primacy-postgresql.service")
@@ -41,7 +42,7 @@ class Host:
     def stage(self, version: int, hold_back: bool = False) -> None:
         self.node.begin()
         self.write(self.root / FOLDER / "files", version)
-        self.node.plan(json.dumps({"hold_back": hold_back}))
+        self.node.plan({"hold_back": hold_back})
 
     def upgrade(self) -> None:
         self.stage(18)
@@ -54,10 +55,10 @@ class Host:
     def version_of(self, name: str) -> int:
         return int((self.root / name).read_text().split()[2])
 
-    def run(self, *words: str) -> subprocess.CompletedProcess[str]:
-        if words[-2:] == ("try-restart", AGENT):
+    def run(self, *argv: str) -> Finished:
+        if argv[-2:] == ("try-restart", AGENT):
             self.versions_at_restart.append({self.version_of(name) for name in FILES})
-        return subprocess.CompletedProcess(words, 0, json.dumps(self.status), "")
+        return Finished(0, json.dumps(self.status), "")
 
 
 @pytest.fixture
@@ -107,7 +108,7 @@ def test_files_that_were_only_checked_or_staged_again_are_never_used(host: Host)
     host.node.permit()
     host.stage(18)
 
-    with pytest.raises(Refused):
+    with pytest.raises(Failure, match="UpgradeRefused"):
         host.node.switch()
     assert {host.version_of(name) for name in FILES} == {17}
 
@@ -118,9 +119,9 @@ def test_files_that_the_agent_needs_are_not_discarded(host: Host, status: dict[s
     host.node.permit()
     host.status = status
 
-    with pytest.raises(Refused):
+    with pytest.raises(Failure, match="UpgradeRefused"):
         host.node.begin()
-    assert host.node.look("/srv/18/main")["busy"]
+    assert host.node.inspect("/srv/18/main")["busy"]
 
 
 def test_a_standby_that_is_held_back_is_not_awaited(host: Host) -> None:
@@ -128,7 +129,7 @@ def test_a_standby_that_is_held_back_is_not_awaited(host: Host) -> None:
     host.node.permit()
     host.status = {"lease": {"postgres_version": 18}}
 
-    assert not host.node.look("/srv/18/main")["busy"]
+    assert not host.node.inspect("/srv/18/main")["busy"]
 
 
 def test_only_the_old_directory_and_its_part_of_a_tablespace_are_removed(host: Host) -> None:

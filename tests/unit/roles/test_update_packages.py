@@ -6,7 +6,8 @@ import subprocess
 import pytest
 
 from failover_agent.adapters.postgres.access.poolers import CHANNEL
-from primacy.hosts.update.packages import ENVIRONMENT, Stop, no_restarts, parse
+from primacy.common.errors import Failure
+from primacy.hosts.update.packages import ENVIRONMENT, no_restarts, parse
 from primacy.hosts.update.services import HANDOVER
 
 OWN = "#!/bin/sh\nexit 104\n"
@@ -33,7 +34,7 @@ def test_the_plan_has_upgrades_and_the_new_packages_that_they_need():
     ],
 )
 def test_more_than_an_update_is_refused(simulated, error):
-    with pytest.raises(Stop, match=error):
+    with pytest.raises(Failure, match=error):
         parse(simulated)
 
 

@@ -38,7 +38,3 @@ def main() -> None:
         except OSError as error:
             if step != "abort":
                 sys.exit(f"aws_s3: the worker does not answer: {error}")
-
-
-if __name__ == "__main__":
-    main()

@@ -12,11 +12,12 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from primacy.common import sockets
-from primacy.hosts.pool_watch import pooler, server, silence, watch
-from primacy.hosts.pool_watch.pause import Pause
-from primacy.hosts.pool_watch.silence import Silence
-from primacy.hosts.pool_watch.waiting import Waiting
+from ...common import sockets
+from ...common.logfmt import line
+from . import pooler, server, silence, watch
+from .pause import Pause
+from .silence import Silence
+from .waiting import Waiting
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,10 +37,10 @@ class Address:
             held = server.Connection(self.host, self.port)
         except OSError as error:
             if self.silence and isinstance(error, TimeoutError):
-                self.silence.goes_on()
+                self.silence.record_timeout()
             raise
         if self.silence:
-            self.silence.ends()
+            self.silence.record_success()
         return held
 
     def connections(self, to: watch.Server) -> Collection[sockets.Connection]:
@@ -49,10 +50,10 @@ class Address:
         return sockets.end(found)
 
     def follow(self) -> None:
-        watch.follow(self, time.monotonic, time.sleep, self._say)
+        watch.follow(self, time.monotonic, time.sleep, self._log)
 
-    def _say(self, moved: watch.Moved) -> None:
-        print(f"event=address-moved address={self.host} ended={moved.ended}", flush=True)
+    def _log(self, moved: watch.Moved) -> None:
+        print(line("address-moved", {"address": self.host, "ended": moved.ended}))
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,18 +88,18 @@ class Listening:
         try:
             return self.connection.wait(self.pause.begins)
         finally:
-            self.pause.goes_on(self.connection.hold_s)
+            self.pause.extend(self.connection.hold_s)
 
     def close(self) -> None:
         self.connection.close()
 
 
 def reader(host: str, port: int) -> Address:
-    def gone_past(address: str) -> None:
+    def on_blocked(address: str) -> None:
         """Terminate the connections to an unreachable reader, so that no session waits for them."""
         sockets.end(sockets.leading_to(address, port))
 
-    return Address(host, port, Silence(host, port, gone_past))
+    return Address(host, port, Silence(host, port, on_blocked))
 
 
 def run(work: Callable[[], None]) -> None:
@@ -133,27 +134,27 @@ def main() -> None:
         action="store_true",
         help="close pgpool's cached connections after a password change, and exit",
     )
-    asked = parser.parse_args()
-    if asked.forget:
-        print(f"event=forgotten children={pooler.replace_waiting()}")
+    args = parser.parse_args()
+    if args.forget:
+        print(line("forgotten", {"children": pooler.replace_waiting()}))
         return
-    if asked.resume or asked.login:
+    if args.resume or args.login:
         pooler.resume()
-    if asked.resume:
+    if args.resume:
         return
     hosts = [
-        Writer(host, asked.port, secret=asked.login) if asked.login else Address(host, asked.port)
-        for host in asked.writer
+        Writer(host, args.port, secret=args.login) if args.login else Address(host, args.port)
+        for host in args.writer
     ]
-    hosts += [reader(host, asked.port) for host in asked.reader]
+    hosts += [reader(host, args.port) for host in args.reader]
     if not hosts:
         parser.error("one of --writer, --reader and --forget is required")
-    if asked.reader:
+    if args.reader:
         silence.forget_all()
     work: list[Callable[[], None]] = [host.follow for host in hosts]
-    work += [partial(silence.keep_probing, host, asked.port) for host in asked.reader]
-    if asked.metrics:
-        work.append(Waiting(asked.clients_port, asked.metrics, certificate=asked.certificate).watch)
+    work += [partial(silence.keep_probing, host, args.port) for host in args.reader]
+    if args.metrics:
+        work.append(Waiting(args.clients_port, args.metrics, certificate=args.certificate).watch)
     for each in work:
         threading.Thread(target=run, args=(each,)).start()
 

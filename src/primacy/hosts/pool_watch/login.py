@@ -8,7 +8,7 @@ from pathlib import Path
 import psycopg
 from psycopg import pq
 
-from primacy.hosts.pool_watch.watch import LoginRefused
+from .watch import LoginRefused
 
 ROLE = "primacy_pool_watch"
 CHANNEL = "primacy_handover"
@@ -34,7 +34,7 @@ class Session:
         except OSError as error:
             raise LoginRefused(f"{secret}: {error.strerror}") from error
         self._senders: dict[int, float] = {}  # by PID: for how long each asks to hold the clients
-        self._asked_hold_s = 0.0  # of the sender that is being checked
+        self._requested_hold_s = 0.0  # of the sender that is being checked
         self.hold_s = 0.0  # of the last announcement; 0: as for a switchover
         self.connection = _connect(f"hostaddr={address} port={port} {_OPTIONS}", password)
         try:
@@ -66,7 +66,7 @@ class Session:
             raise EOFError from error
         while not server.is_busy() and (result := server.get_result()):
             if result.ntuples > 0:
-                announced, self.hold_s = True, self._asked_hold_s
+                announced, self.hold_s = True, self._requested_hold_s
         while notification := server.notifies():
             self._senders[notification.be_pid] = (
                 float(notification.extra) if notification.extra.isdigit() else 0.0
@@ -78,7 +78,7 @@ class Session:
         """Check the next sender, or else send an empty query to provoke a reset. Raises OSError."""
         server = self.connection.pgconn
         if server.transaction_status == pq.TransactionStatus.IDLE and (always or self._senders):
-            sender, self._asked_hold_s = self._senders.popitem() if self._senders else (0, 0.0)
+            sender, self._requested_hold_s = self._senders.popitem() if self._senders else (0, 0.0)
             try:
                 server.send_query(_IS_SUPERUSER.format(sender).encode() if sender else b"")
             except psycopg.OperationalError as error:

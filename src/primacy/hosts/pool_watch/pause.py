@@ -12,7 +12,8 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
-from primacy.hosts.pool_watch import pooler
+from ...common.logfmt import line
+from . import pooler
 
 UNMOVED_S = 2.0  # the agent gives transactions half a second, then closes its gate
 LONGEST_S = 10.0
@@ -25,29 +26,29 @@ class Pause:
         self,
         pause: Callable[[], int] = pooler.pause,
         resume: Callable[[], int] = pooler.resume,
-        say: Callable[[str], object] = lambda event: print(event, flush=True),
+        log: Callable[[str], object] = print,
         reconnect: Callable[[], str] = pooler.reconnect,
     ) -> None:
-        self._pause, self._resume, self._say, self._reconnect = pause, resume, say, reconnect
+        self._pause, self._resume, self._log, self._reconnect = pause, resume, log, reconnect
         self._is_upgrade = False
         self._lock = threading.Lock()
         self._limit: threading.Timer | None = None  # only while paused
-        self._told = ""
+        self._last_refusal = ""
 
     def cannot_begin(self, why: str) -> None:
         """Log a refused login, once per reason. Until a retry succeeds, a switchover disconnects clients."""
-        if why != self._told:
-            self._say(f"event=login-refused why={why!r}")
-        self._told = why
+        if why != self._last_refusal:
+            self._log(line("login-refused", {"why": why}))
+        self._last_refusal = why
 
     def begins(self) -> None:
         """Pause PgBouncer, because the primary has announced a switchover."""
         with self._lock:
             self._end_after(UNMOVED_S)
             self._pause()
-        self._say("event=clients-wait because=handover")
+        self._log(line("clients-wait", {"because": "handover"}))
 
-    def goes_on(self, hold_s: float = 0.0) -> None:
+    def extend(self, hold_s: float = 0.0) -> None:
         """Extend the pause, because the old primary has closed the connection."""
         with self._lock:
             if self._limit:
@@ -62,10 +63,10 @@ class Pause:
             self._limit = None
             # While it is paused: RECONNECT fails the logins that are in progress.
             if self._is_upgrade and (why := self._reconnect()):
-                self._say(f"event=old-server-version-kept why={why!r}")
+                self._log(line("old-server-version-kept", {"why": why}))
             self._is_upgrade = False
             self._resume()
-        self._say(f"event=clients-served because={because}")
+        self._log(line("clients-served", {"because": because}))
 
     def _end_after(self, seconds: float) -> None:
         if self._limit:

@@ -12,14 +12,14 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from primacy.common.certificates import common_name
-from primacy.hosts.pool_watch.silence import MARK
-from primacy.hosts.pool_watch.watch import End, LoginRefused, Server
+from ...common.certificates import common_name
+from .silence import MARK
+from .watch import End, LoginRefused, Server
 
 CONNECT_TIMEOUT_S = 0.1  # enough within a region; a timeout is retried immediately
 HANDSHAKE_TIMEOUT_S = 2.0
 KEEPALIVE_S = 1
-LOOK_AFTER_S = 0.1
+POLL_S = 0.1
 SILENT_S = 1.2  # the keepalive probe sent after one second got no reply
 LOOK_UP_AFTER_S = 1.0  # for host names only
 LEAVES_WITHIN_S = 5.0  # after announcing a switchover
@@ -34,11 +34,11 @@ class Connection:
         """Connect, and log in if `secret` is given. Raises OSError if no server answers, or LoginRefused."""
         self._host, self._port = host, port
         self._session = None
-        self._line = _marked(host, port)
+        self._socket = _marked(host, port)
         try:
-            address = str(self._line.getpeername()[0])
+            address = str(self._socket.getpeername()[0])
             if secret:
-                from primacy.hosts.pool_watch import login  # pgpool's hosts have no psycopg
+                from . import login  # pgpool's hosts have no psycopg
 
                 self._session = login.Session(address, port, secret)
             # libpq does not show the certificate. This connection spans the login, so both reach one server.
@@ -47,9 +47,9 @@ class Connection:
             self.close()
             raise
         if self._session:
-            self._line.close()
-            self._line = socket.socket(fileno=socket.dup(self._session.connection.fileno()))
-        self._line.setblocking(False)
+            self._socket.close()
+            self._socket = socket.socket(fileno=socket.dup(self._session.connection.fileno()))
+        self._socket.setblocking(False)
         self._was_here = _is_here(address)
 
     def wait(self, announced: Callable[[], None] = lambda: None) -> End:
@@ -57,9 +57,9 @@ class Connection:
         looked_up, ask_until = time.monotonic(), 0.0
         while True:
             try:
-                if select.select([self._line], [], [], LOOK_AFTER_S)[0]:
+                if select.select([self._socket], [], [], POLL_S)[0]:
                     # Below TLS, which does not tell a reset from an orderly close.
-                    if not socket.socket.recv(self._line, 1024, socket.MSG_PEEK if self._session else 0):
+                    if not socket.socket.recv(self._socket, 1024, socket.MSG_PEEK if self._session else 0):
                         return End.IN_ORDER
                     if self._session and self._session.is_announced():
                         ask_until = time.monotonic() + LEAVES_WITHIN_S
@@ -89,28 +89,28 @@ class Connection:
         return self._session.hold_s if self._session else 0.0
 
     def close(self) -> None:
-        self._line.close()
+        self._socket.close()
         if self._session:
             self._session.connection.close()
 
     def _identify(self) -> str:
         """Negotiate TLS, and return the certificate's name, which a renewal keeps; empty without TLS."""
-        self._line.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         for option in (socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL):
-            self._line.setsockopt(socket.IPPROTO_TCP, option, KEEPALIVE_S)
-        self._line.settimeout(HANDSHAKE_TIMEOUT_S)
-        self._line.sendall(_TLS_WANTED)
-        if not (answer := self._line.recv(1)):
+            self._socket.setsockopt(socket.IPPROTO_TCP, option, KEEPALIVE_S)
+        self._socket.settimeout(HANDSHAKE_TIMEOUT_S)
+        self._socket.sendall(_TLS_WANTED)
+        if not (answer := self._socket.recv(1)):
             raise ConnectionResetError("the server closed the connection")
         if answer != b"S":
             return ""
-        self._line = secured = _context().wrap_socket(self._line)
+        self._socket = secured = _context().wrap_socket(self._socket)
         der = secured.getpeercert(binary_form=True) or b""
         return common_name(der) or hashlib.sha256(der).hexdigest()
 
     def _silent_s(self) -> float:
         """Return the seconds since the peer's last TCP ACK, which its kernel sends without PostgreSQL."""
-        info = self._line.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _LAST_ACK_AT + 4)
+        info = self._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _LAST_ACK_AT + 4)
         return int(struct.unpack_from("=I", info, _LAST_ACK_AT)[0]) / 1000
 
     def _is_still_named(self) -> bool:

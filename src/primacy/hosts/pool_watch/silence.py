@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import ipaddress
 import socket
-import subprocess
 import time
 from collections.abc import Callable
 
-from primacy.common import sockets
+from ...common import sockets
+from ...common.logfmt import line
+from ..system import nft
 
-BORNE_S = 5.0  # the agents have rerouted a virtual IP by then
+BLOCK_AFTER_S = 5.0  # the agents have rerouted a virtual IP by then
 PROBE_S = 2.0
 MARK = 0x9001  # firewall mark of the watcher's own connections, which are never rejected
 NFT_TIMEOUT_S = 5.0
@@ -32,39 +33,39 @@ add rule inet primacy_pool out ip6 daddr . tcp dport @silent6 reject with tcp re
 
 
 class Silence:
-    """Tracks how long one reader has been unreachable, and blocks it after BORNE_S."""
+    """Tracks how long one reader has been unreachable, and blocks it after BLOCK_AFTER_S."""
 
     def __init__(
         self,
         host: str,
         port: int,
-        gone_past: Callable[[str], None],
+        on_blocked: Callable[[str], None],
         now: Callable[[], float] = time.monotonic,
     ) -> None:
-        """Call `gone_past` once for each address when it becomes blocked."""
+        """Call `on_blocked` once for each address when it becomes blocked."""
         self._host, self._port = host, port
-        self._gone_past, self._now = gone_past, now
+        self._on_blocked, self._now = on_blocked, now
         self._since: float | None = None
         self._refused: list[str] = []
 
-    def goes_on(self) -> None:
+    def record_timeout(self) -> None:
         """Record a connection timeout. Raises OSError if the nftables table cannot be written."""
         if self._since is None:
             self._since = self._now()
-        if self._refused or self._now() - self._since <= BORNE_S:
+        if self._refused or self._now() - self._since <= BLOCK_AFTER_S:
             return
         self._refused = _addresses(self._host, self._port)
         write(_TABLE + self._elements("add"))
-        print(f"event=reader-silent host={self._host} for_s={BORNE_S:g}", flush=True)
+        print(line("reader-silent", {"host": self._host, "for_s": f"{BLOCK_AFTER_S:g}"}))
         for address in self._refused:
-            self._gone_past(address)
+            self._on_blocked(address)
 
-    def ends(self) -> None:
+    def record_success(self) -> None:
         self._since = None
         if self._refused:
             write(_TABLE + self._elements("add") + self._elements("delete"))  # also after a flush
             self._refused = []
-            print(f"event=reader-answers host={self._host}", flush=True)
+            print(line("reader-answers", {"host": self._host}))
 
     def _elements(self, verb: str) -> str:
         return "".join(
@@ -89,7 +90,7 @@ def keep_probing(host: str, port: int) -> None:
             sockets.tickle_own(host, port)
             time.sleep(PROBE_S)
     except PermissionError:
-        print(f"event=cannot-probe host={host} needs=CAP_NET_RAW", flush=True)
+        print(line("cannot-probe", {"host": host, "needs": "CAP_NET_RAW"}))
 
 
 def forget_all() -> None:
@@ -99,10 +100,8 @@ def forget_all() -> None:
 
 def write(text: str) -> None:
     """Apply nftables commands atomically. Raises OSError."""
-    command = ("/usr/sbin/nft", "-f", "-")
-    done = subprocess.run(command, input=text, text=True, capture_output=True, timeout=NFT_TIMEOUT_S)
-    if done.returncode:
-        raise OSError(f"nft: {done.stderr.strip()[:300]}")
+    if not (done := nft(text, NFT_TIMEOUT_S)).ok:
+        raise OSError(f"nft: {done.err.strip()[:300]}")
 
 
 def _addresses(host: str, port: int) -> list[str]:

@@ -10,8 +10,9 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from primacy.common import sockets
-from primacy.common.certificates import expiries
+from ...common import sockets
+from ...common.certificates import expiries
+from ...common.logfmt import line
 
 EVERY_S = 5.0
 TEXT = """\
@@ -26,23 +27,19 @@ primacy_pool_certificate_expiry_timestamp_seconds {at:.0f}
 """
 
 
-def say(event: str) -> None:
-    print(event, flush=True)
-
-
 class Waiting:
     def __init__(
         self,
         port: int | None,
         file: Path,
-        say: Callable[[str], object] = say,
+        log: Callable[[str], object] = print,
         certificate: Path | None = None,
     ) -> None:
         self._certificates = {"pooler": certificate} if certificate else {}
-        self._port, self._file, self._say = port, file, say
+        self._port, self._file, self._log = port, file, log
         self._waited = 0  # consecutive samples with waiting clients
 
-    def look(self) -> None:
+    def sample(self) -> None:
         """Sample the listen queue and write the metrics. Raises OSError."""
         waiting = sockets.waiting(self._port) if self._port else 0
         text = "".join(EXPIRY_TEXT.format(at=at) for _, at in expiries(self._certificates))
@@ -52,13 +49,13 @@ class Waiting:
         if waiting:
             self._waited += 1
             if self._waited == 2:  # ignore a short burst of new clients
-                self._say(f"event=clients-wait waiting={waiting}")
+                self._log(line("clients-wait", {"waiting": waiting}))
             return
         if self._waited > 1:
-            self._say("event=clients-served")
+            self._log(line("clients-served", {}))
         self._waited = 0
 
     def watch(self) -> None:
         while True:
-            self.look()
+            self.sample()
             time.sleep(EVERY_S)  # the kernel offers no notification for this

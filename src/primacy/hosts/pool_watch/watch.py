@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Protocol, TypeVar
 
-AGAIN_AFTER_S = 0.05
+RETRY_S = 0.05
 # A lost packet or a busy server terminates nothing. After a longer outage the same server may have restarted.
 BLIP_S = 1.0
 
@@ -79,7 +79,7 @@ def follow(
     host: PoolerHost[Connection],
     now: Callable[[], float],
     sleep: Callable[[float], None],
-    say: Callable[[Moved], None],
+    log: Callable[[Moved], None],
 ) -> None:
     """Watch one address forever. Raises OSError if connections cannot be listed or terminated."""
     seen: Server | None = None
@@ -91,13 +91,13 @@ def follow(
             held = host.connect()
         except OSError:
             dead, refused = there, True
-            sleep(AGAIN_AFTER_S)
+            sleep(RETRY_S)
             continue
         with closing(held):
             moved = seen not in (None, held.server)
             restarted = how is not End.IN_ORDER and refused and now() - since > BLIP_S
             if restarted or (moved and (how is End.SILENT or not host.is_reader)):
-                say(Moved(held.server, host.end(dead)))
+                log(Moved(held.server, host.end(dead)))
             seen, refused = held.server, False
             how = held.wait()
             dead, since = host.connections(seen), now()

@@ -1,4 +1,4 @@
-"""The steps of `update.yml` on one host. `main` takes the role's request and prints the result as JSON.
+"""The steps of `update.yml` on one host.
 
 Each step can be repeated. From the first change until the host has been verified, `unfinished.json` records
 what ran and what was held before, so that a later run judges the host by the same standard.
@@ -9,7 +9,6 @@ from __future__ import annotations
 import fcntl
 import json
 import signal
-import sys
 import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -17,10 +16,14 @@ from fnmatch import fnmatch
 from pathlib import Path
 from typing import Any
 
-from primacy.hosts.update import packages, services
-from primacy.hosts.update import pending as updates
-from primacy.hosts.update.packages import STATE, Stop, must, run
-from primacy.hosts.update.services import PACEMAKER, POOLERS, POSTGRES, Server, systemctl
+from ...common.errors import Failure
+from ...common.files import write_durably
+from ...common.wait import wait_until
+from ..system import is_active, must, run
+from . import packages, services
+from . import pending as updates
+from .packages import STATE
+from .services import PACEMAKER, POOLERS, POSTGRES, Server, systemctl
 
 PLAN, UNFINISHED, POOLS = STATE / "plan.json", STATE / "unfinished.json", STATE / "resize-pools"
 # What the roles hold on a database node. Any other hold is the user's.
@@ -57,8 +60,10 @@ def _read(path: Path) -> Result:
     return dict(json.loads(path.read_text())) if path.exists() else {}
 
 
-def _our_holds(asked: Request) -> set[str]:
-    found = {name for name in packages.held() if asked.postgres and any(fnmatch(name, ours) for ours in OURS)}
+def _our_holds(request: Request) -> set[str]:
+    found = {
+        name for name in packages.held() if request.postgres and any(fnmatch(name, ours) for ours in OURS)
+    }
     return found | set(_read(UNFINISHED).get("holds", ()))
 
 
@@ -75,25 +80,25 @@ def _restarts() -> tuple[list[str], list[str]]:
     return reasons, sorted(units)
 
 
-def _describe(asked: Request, found: Result) -> Iterator[str]:
+def _describe(request: Request, found: Result) -> Iterator[str]:
     if found["unfinished"]:
         yield "finish an interrupted update"
     for name, one in found["packages"].items():
         yield f"install {name} {one['version']} ({one['installed'] or 'new'})"
     for reason in found["reboot"]:
-        yield f"reboot{'' if asked.reboot else ' (not with update_reboot=false)'}: {reason}"
+        yield f"reboot{'' if request.reboot else ' (not with update_reboot=false)'}: {reason}"
     yield from (f"restart {unit}" for unit in found["restart"])
     yield from (f"restart PostgreSQL for {name}" for name in found["settings"])
     yield from (f"restart PostgreSQL, the primary first, to lower {name}" for name in found["lower"])
 
 
-def look(asked: Request, chosen: packages.Plan | None = None) -> Result:
+def inspect(request: Request, chosen: packages.Plan | None = None) -> Result:
     """Return what is due. Settings that were written but not loaded count, too."""
-    server = asked.server
-    if server and not asked.check:
+    server = request.server
+    if server and not request.check:
         server.reload()
     settings, lower = server.pending() if server else ([], [])
-    if "max_connections" in settings + lower and not asked.check:
+    if "max_connections" in settings + lower and not request.check:
         POOLS.touch()
     reboot, restart = _restarts()
     found: Result = {
@@ -106,64 +111,62 @@ def look(asked: Request, chosen: packages.Plan | None = None) -> Result:
     }
     return found | {
         "due": bool(
-            found["packages"] or found["unfinished"] or restart or settings or (reboot and asked.reboot)
+            found["packages"] or found["unfinished"] or restart or settings or (reboot and request.reboot)
         ),
-        "lines": list(_describe(asked, found)),
+        "lines": list(_describe(request, found)),
         "primary": bool(server and server.is_primary()),
         "pools": POOLS.exists(),
         "release": Path("/etc/debian_version").read_text().strip().partition(".")[0],
     }
 
 
-def plan(asked: Request) -> Result:
+def plan(request: Request) -> Result:
     """Choose the versions and download them. In check mode only the package lists change."""
     interrupted = packages.is_interrupted()
-    if not asked.check:
+    if not request.check:
         PLAN.unlink(missing_ok=True)
         if interrupted:
             packages.complete()
         packages.hold(_read(UNFINISHED).get("holds", ()))
     chosen: packages.Plan = {}
-    if asked.packages != "none":
+    if request.packages != "none":
         packages.refresh()
-        only = None if asked.packages == "all" else [p["name"] for p in updates.packages() if p["security"]]
+        only = None if request.packages == "all" else [p["name"] for p in updates.packages() if p["security"]]
         with tempfile.TemporaryDirectory() as scratch:
-            place = Path(scratch) if asked.check else STATE
-            packages.keep_lists(place, [*packages.held() - _our_holds(asked), *asked.exclude])
+            place = Path(scratch) if request.check else STATE
+            packages.keep_lists(place, [*packages.held() - _our_holds(request), *request.exclude])
             chosen = packages.choose(place, only)
-    if not asked.check:
+    if not request.check:
         if chosen:
             packages.download(STATE, chosen)
-        packages.write(PLAN, json.dumps(chosen))
-    return look(asked, chosen)
+        write_durably(PLAN, json.dumps(chosen), mode=0o644)
+    return inspect(request, chosen)
 
 
-def begin(asked: Request) -> Result:
+def begin(request: Request) -> Result:
     """Record the state before the update, unless an earlier run has. `tables` are added to the record."""
-    server = asked.server
+    server = request.server
     before = _read(UNFINISHED) or {
         "services": [unit["Id"] for unit in services.running()],
         "collations": server.collations() if server else {},
-        "holds": sorted(_our_holds(asked)),
+        "holds": sorted(_our_holds(request)),
         "tables": [],
     }
-    before["tables"] = sorted({*before["tables"], *asked.tables})
-    packages.write(UNFINISHED, json.dumps(before))
+    before["tables"] = sorted({*before["tables"], *request.tables})
+    write_durably(UNFINISHED, json.dumps(before), mode=0o644)
     return before
 
 
-def _refuse_the_primary(asked: Request) -> None:
-    if asked.server and not asked.alone and asked.server.is_primary():
-        raise Stop(
-            "BecamePrimary: this node became the primary during its update, so nothing was restarted. HINT:"
-            " run this playbook again; it switches over first."
-        )
+def _refuse_the_primary(request: Request) -> None:
+    if request.server and not request.alone and request.server.is_primary():
+        message = "this node became the primary during its update, so nothing was restarted."
+        raise Failure("BecamePrimary", message, "run this playbook again; it switches over first.")
 
 
-def apply(asked: Request) -> Result:
+def apply(request: Request) -> Result:
     """Install the plan and restart what needs it. The role reboots, or restarts an only node."""
-    _refuse_the_primary(asked)
-    before, server = begin(asked), asked.server
+    _refuse_the_primary(request)
+    before, server = begin(request), request.server
     if chosen := _read(PLAN):
         packages.install(STATE, chosen, before["holds"])
         PLAN.unlink()
@@ -173,25 +176,25 @@ def apply(asked: Request) -> Result:
         )
         must("AgentBroken", hint, "failoverctl", "--version")
     reasons, units = _restarts()
-    reboot = bool(reasons) and asked.reboot
+    reboot = bool(reasons) and request.reboot
     if server:
         settings, lower = server.pending()
-        units += [POSTGRES] if settings or (lower and asked.lower) else []
-    if any(services.is_active(unit) and (reboot or unit in units) for unit in POOLERS):
+        units += [POSTGRES] if settings or (lower and request.lower) else []
+    if any(is_active(unit) and (reboot or unit in units) for unit in POOLERS):
         # A drained node's pool endpoint has moved. The only node or pool host has nowhere to send clients.
-        wait_s = 0 if asked.alone else asked.pool_wait_s
-        services.await_pool_clients(asked.pool_port, wait_s, refuse_new=not server and not asked.alone)
-    _refuse_the_primary(asked)
-    if server and asked.lower:
+        wait_s = 0 if request.alone else request.pool_wait_s
+        services.await_pool_clients(request.pool_port, wait_s, refuse_new=not server and not request.alone)
+    _refuse_the_primary(request)
+    if server and request.lower:
         server.await_replay()
     # The only node of a standby cluster restarts like any standby.
-    in_place = asked.alone and POSTGRES in units and not (server and server.is_standby())
+    in_place = request.alone and POSTGRES in units and not (server and server.is_standby())
     if not reboot:
-        _restart(asked, set(units) - ({POSTGRES} if in_place else set()), set(before["services"]))
+        _restart(request, set(units) - ({POSTGRES} if in_place else set()), set(before["services"]))
     return {"reboot": reboot, "in_place": in_place and not reboot}
 
 
-def _restart(asked: Request, units: set[str], ran: set[str]) -> None:
+def _restart(request: Request, units: set[str], ran: set[str]) -> None:
     """Restart `units`, and start those that an interrupted or failed run left stopped."""
     stopped = {u["Id"] for u in services.show(*ran) if u.get("UnitFileState") == "enabled"}
     stopped -= {unit["Id"] for unit in services.running()}
@@ -199,7 +202,7 @@ def _restart(asked: Request, units: set[str], ran: set[str]) -> None:
         must("ServiceFailed", "see `journalctl` on this host.", "systemctl", "daemon-reexec")
     for unit in sorted((units | stopped) - {SYSTEMD, POSTGRES, *PACEMAKER}):
         systemctl("restart", unit)
-    if asked.pool_port and set(POOLERS) & ran:
+    if request.pool_port and set(POOLERS) & ran:
         services.admit_pool_clients()
     stack = [unit for unit in PACEMAKER if unit in ran]
     if units & {*PACEMAKER}:
@@ -211,24 +214,24 @@ def _restart(asked: Request, units: set[str], ran: set[str]) -> None:
         systemctl("start", unit)
 
 
-def verify(asked: Request) -> Result:
+def verify(request: Request) -> Result:
     """Fail if the host is worse off than before its update."""
-    before, server = _read(UNFINISHED), asked.server
+    before, server = _read(UNFINISHED), request.server
     services.require_running(before["services"])
     if packages.is_interrupted():
-        raise Stop(
-            "PackageFailed: a package is not fully installed. HINT: see `dpkg --audit` on this host. Mend the"
-            " package or wait for a newer one, then run this playbook again."
+        raise Failure(
+            "PackageFailed",
+            "a package is not fully installed.",
+            "see `dpkg --audit` on this host. Mend the package or wait for a newer one, then run this"
+            " playbook again.",
         )
-    if asked.reboot and (reasons := updates.reboot()):
-        raise Stop(
-            f"RebootDidNotHelp: a reboot is still due: {'; '.join(reasons)}. HINT: check which kernel the"
-            " boot loader starts, or go on with -e update_reboot=false."
-        )
+    if request.reboot and (reasons := updates.reboot()):
+        hint = "check which kernel the boot loader starts, or go on with -e update_reboot=false."
+        raise Failure("RebootDidNotHelp", f"a reboot is still due: {'; '.join(reasons)}.", hint)
     if server:
-        services.wait_until(server.answers, 2 * services.START_S)
-        services.wait_until(lambda: server.answers() or not _is_starting(), RECOVERY_S)
-        _compare_collations(asked, before["collations"], server.collations())
+        wait_until(server.answers, 2 * services.START_S)
+        wait_until(lambda: server.answers() or not _is_starting(), RECOVERY_S)
+        _compare_collations(request, before["collations"], server.collations())
     return {}
 
 
@@ -236,40 +239,41 @@ def _is_starting() -> bool:
     return services.show(POSTGRES)[0]["ActiveState"] in ("activating", "active")
 
 
-def _compare_collations(asked: Request, before: dict[str, str], now: dict[str, str]) -> None:
+def _compare_collations(request: Request, before: dict[str, str], now: dict[str, str]) -> None:
     changed = [
         f"{what} from {old} to {now[what]}" for what, old in before.items() if now.get(what, old) != old
     ]
-    if changed and not asked.accept_collations:
+    if changed and not request.accept_collations:
         run("failoverctl", "drain")  # again, after a reboot
-        raise Stop(
-            f"CollationChanged: the update changed the version of {', '.join(changed)}. Indexes on text may"
-            " give wrong results on this node, so it stays drained. HINT: reinstall the previous libc6 or"
-            " libicu here; or go on with -e update_accept_collations=true and then REINDEX"
-            " (docs/how-to/update.md)."
+        raise Failure(
+            "CollationChanged",
+            f"the update changed the version of {', '.join(changed)}. Indexes on text may give wrong results"
+            " on this node, so it stays drained.",
+            "reinstall the previous libc6 or libicu here; or go on with -e update_accept_collations=true and"
+            " then REINDEX (docs/how-to/update.md).",
         )
 
 
-def finish(asked: Request) -> Result:
+def finish(request: Request) -> Result:
     """End the update. The drain ends first: without the record, no later run would come back for it."""
-    if asked.postgres and run("failoverctl", "undrain", "--help").returncode == 0:
+    if request.postgres and run("failoverctl", "undrain", "--help").ok:
         services.failoverctl("undrain")
     UNFINISHED.unlink()
-    run("apt-get", "clean")
+    packages.run("apt-get", "clean")
     run("systemctl", "start", "--no-block", "primacy-updates.service")  # so that status is up to date
     return {}
 
 
-def in_place(asked: Request) -> Result:
+def in_place(request: Request) -> Result:
     """Restart the primary without a failover. An operator's pause stays."""
-    server = asked.server
+    server = request.server
     if not (server and server.is_primary()):
-        raise Stop("PrimaryMoved: this node is no longer the primary. HINT: run this playbook again.")
+        raise Failure("PrimaryMoved", "this node is no longer the primary.", "run this playbook again.")
     paused = services.failoverctl("pause")["changed"]
     try:
-        if services.is_active("pacemaker.service"):
-            hands_off = ("crm_attribute", "--query", "--quiet", "--name", "maintenance-mode")
-            services.wait_until(lambda: run(*hands_off).stdout.strip() == "true", 30)
+        if is_active("pacemaker.service"):
+            maintenance = ("crm_attribute", "--query", "--quiet", "--name", "maintenance-mode")
+            wait_until(lambda: run(*maintenance).out.strip() == "true", 30)
         server.restart_primary()
     finally:
         if paused:
@@ -277,18 +281,15 @@ def in_place(asked: Request) -> Result:
     return {}
 
 
-STEPS = {step.__name__: step for step in (plan, look, begin, apply, verify, finish, in_place)}
+STEPS = {step.__name__: step for step in (plan, inspect, begin, apply, verify, finish, in_place)}
 
 
-def main(request: Result) -> None:
+def run_step(**arguments: Any) -> Result:
     """Run a step to its end even if the controller goes away. The next run's first step waits for that."""
-    asked = Request(**request)
+    request = Request(**arguments)
     signal.signal(signal.SIGHUP, lambda *_: None)
-    if not asked.check:
+    if not request.check:
         STATE.mkdir(exist_ok=True)
     with Path("/run/primacy-update.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        try:
-            print(json.dumps(STEPS[asked.step](asked)))
-        except (Stop, updates.AptFailed) as stop:
-            sys.exit(str(stop))
+        return STEPS[request.step](request)

@@ -1,4 +1,4 @@
-"""Chooses, downloads and installs package updates for `update_host`, without starting or stopping a service.
+"""Chooses, downloads and installs package updates without starting or stopping a service.
 
 The plan is made from a private copy of the package lists, so a later `apt-get update` changes no version.
 """
@@ -9,10 +9,15 @@ import contextlib
 import os
 import re
 import shutil
-import subprocess
-import time
 from collections.abc import Collection, Iterator, Mapping
+from functools import partial
 from pathlib import Path
+
+from ...common import programs
+from ...common.errors import Failure
+from ...common.files import write_durably
+from ...common.wait import poll
+from .. import system
 
 STATE = Path("/var/lib/primacy-update")
 LISTS = Path("/var/lib/apt/lists")
@@ -40,37 +45,20 @@ _REMOVES = re.compile(r"^Remv (\S+)", re.MULTILINE)
 Plan = Mapping[str, Mapping[str, str]]  # by package: `installed` (empty for a new one) and `version`
 
 
-class Stop(Exception):
-    """The update cannot go on. The message says why, and what to do."""
+def run(*argv: str) -> programs.Finished:
+    """Run apt or dpkg, and again while another one has their lock. They may need the host's proxy."""
+    for _ in poll(LOCK_S, 1):
+        done = programs.run(argv, env=os.environ | ENVIRONMENT, timeout_s=system.LONGEST_S)
+        if done.ok or not _LOCKED.search(done.err):
+            break
+    return done
 
 
-def run(*words: str) -> subprocess.CompletedProcess[str]:
-    """Run a program, and again for as long as another one has apt's or dpkg's lock."""
-    until = time.monotonic() + LOCK_S
-    while True:
-        done = subprocess.run(
-            words,
-            env=os.environ | ENVIRONMENT,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            errors="replace",
-        )
-        if not (done.returncode and _LOCKED.search(done.stderr) and time.monotonic() < until):
-            return done
-        time.sleep(1)
-
-
-def must(error: str, hint: str, *words: str) -> str:
-    """Run a program and return its output. Raises Stop with the end of that output."""
-    done = run(*words)
-    if done.returncode:
-        said = " | ".join(filter(None, (*done.stdout.splitlines()[-12:], *done.stderr.splitlines()[-8:])))
-        raise Stop(f"{error}: `{words[0]}` exited with {done.returncode}: {said}. HINT: {hint}")
-    return done.stdout
+must = partial(system.must, run=run)
 
 
 def held() -> set[str]:
-    return set(run("apt-mark", "showhold").stdout.split())
+    return set(run("apt-mark", "showhold").out.split())
 
 
 def hold(names: Collection[str]) -> None:
@@ -89,7 +77,7 @@ def keep_lists(place: Path, frozen: Collection[str]) -> None:
     shutil.copytree(LISTS, place / "lists", ignore=shutil.ignore_patterns("partial", "lock", "auxfiles"))
     (place / "lists/partial").mkdir()
     shown = "-f=${db:Status-Status} ${binary:Package} ${Version}\n"
-    rows = run("dpkg-query", "-W", shown, "--", *frozen).stdout.splitlines() if frozen else []
+    rows = run("dpkg-query", "-W", shown, "--", *frozen).out.splitlines() if frozen else []
     pins = [
         f"Package: {name}\nPin: version {version}\nPin-Priority: 1001\n\n"
         for status, name, version in (row.split(" ") for row in rows)
@@ -119,16 +107,18 @@ def _install(plan: Plan) -> tuple[str, ...]:
 
 
 def parse(simulated: str) -> Plan:
-    """Read the plan from the output of `apt-get --simulate`. Raises Stop if it is more than an update."""
+    """Read the plan from the output of `apt-get --simulate`. Raises Failure if it is more than an update."""
     plan = {name: {"installed": old, "version": new} for name, old, new in _INSTALLS.findall(simulated)}
     if removed := _REMOVES.findall(simulated):
-        raise Stop(f"UpdateRemoves: apt would remove {', '.join(removed)}. HINT: see `apt-get check`.")
+        raise Failure("UpdateRemoves", f"apt would remove {', '.join(removed)}.", "see `apt-get check`.")
     python = plan.get("python3", {"installed": "", "version": ""})
     if python["installed"].split(".")[:2] != python["version"].split(".")[:2]:
-        raise Stop(
-            f"ReleaseUpgrade: python3 would go from {python['installed']} to {python['version']}, which would"
-            " break Primacy's virtual environments. HINT: remove the newer Debian release from apt's sources;"
-            " to change the release, replace the hosts one at a time."
+        raise Failure(
+            "ReleaseUpgrade",
+            f"python3 would go from {python['installed']} to {python['version']}, which would break Primacy's"
+            " virtual environments.",
+            "remove the newer Debian release from apt's sources; to change the release, replace the hosts one"
+            " at a time.",
         )
     return plan
 
@@ -146,7 +136,7 @@ def choose(place: Path, only: Collection[str] | None) -> Plan:
 
 def _repair(place: Path) -> tuple[str, ...]:
     """Return the option that completes dependencies which an interrupted run left unmet, if there are any."""
-    broken = is_interrupted() and run(*_apt(place), "--simulate", "check").returncode
+    broken = is_interrupted() and not run(*_apt(place), "--simulate", "check").ok
     return ("--fix-broken",) if broken else ()
 
 
@@ -157,7 +147,7 @@ def download(place: Path, plan: Plan) -> None:
 
 def is_interrupted() -> bool:
     """True if dpkg has left a package half installed or unconfigured."""
-    states = run("dpkg-query", "-W", "-f=${db:Status-Status}\n").stdout.split()
+    states = run("dpkg-query", "-W", "-f=${db:Status-Status}\n").out.split()
     journal = any(file.name.isdigit() for file in Path("/var/lib/dpkg/updates").iterdir())
     return journal or not {*states} <= {"installed", "config-files", "not-installed"}
 
@@ -187,7 +177,7 @@ def no_restarts(policy: Path = POLICY) -> Iterator[None]:
     kept = policy.with_name(policy.name + ".primacy-kept")
     if policy.exists() and policy.read_bytes() != POLICY_TEXT.encode():
         policy.replace(kept)
-    write(policy, POLICY_TEXT, 0o755)
+    write_durably(policy, POLICY_TEXT, mode=0o755)
     try:
         yield
     finally:
@@ -195,17 +185,3 @@ def no_restarts(policy: Path = POLICY) -> Iterator[None]:
             kept.replace(policy)
         else:
             policy.unlink()
-
-
-def write(path: Path, text: str, mode: int = 0o644) -> None:
-    """Replace a file so that a power loss leaves the old or the new content."""
-    new = path.with_name(path.name + ".new")
-    with new.open("w") as file:
-        os.fchmod(file.fileno(), mode)
-        file.write(text)
-        file.flush()
-        os.fsync(file.fileno())
-    new.replace(path)
-    folder = os.open(path.parent, os.O_RDONLY)
-    os.fsync(folder)
-    os.close(folder)

@@ -1,8 +1,7 @@
 """Find what is due on this host: package updates, a reboot, and services that run replaced code.
 
-A stand-alone program for Debian's python3, so it imports only the standard library. Every host runs it from
-primacy-updates.timer, and update.yml uses the same functions. It installs nothing. The monitor only reads the
-file that it writes.
+Every host runs it from primacy-updates.timer, and update.yml uses the same functions. It installs nothing.
+The monitor only reads the file that it writes.
 """
 
 from __future__ import annotations
@@ -11,12 +10,15 @@ import argparse
 import json
 import os
 import re
-import subprocess
 import sys
 import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
+
+from ...common import programs
+from ...common.errors import Failure
+from ...common.files import write_durably
 
 DIRECTORY = Path("/var/lib/primacy-updates")
 REPORT, METRICS = "updates.json", "updates.prom"
@@ -30,12 +32,8 @@ _POSTGRESQL = re.compile(r"postgresql(-client)?-\d+|libpq5")
 _REPLACED = re.compile(rb"^\S+ ..x. \S+ \S+ \S+ +/(?:usr|lib|lib64|bin|sbin)/.* \(deleted\)$", re.MULTILINE)
 
 
-class AptFailed(Exception):
-    """apt could not refresh its package lists, or could not plan an upgrade."""
-
-
 def packages(lists: Path | None = None) -> list[dict[str, Any]]:
-    """Return what a full upgrade would install, held packages included. Raises AptFailed.
+    """Return what a full upgrade would install, held packages included. Raises Failure.
 
     `lists` replaces the system's package lists. `installed` is empty for a new package, such as a kernel.
     """
@@ -91,7 +89,7 @@ def restart(root: Path = ROOT) -> list[str]:
 
 
 def refresh(lists: Path | None = None) -> None:
-    """Download the package lists of every source. Raises AptFailed if any of them fails."""
+    """Download the package lists of every source. Raises Failure if any of them fails."""
     if lists is not None:
         (lists / "partial").mkdir(parents=True, exist_ok=True)
     _run("apt-get", *_options(lists), "--quiet", "--error-on=any", "update")
@@ -105,14 +103,13 @@ def _options(lists: Path | None) -> list[str]:
 
 def _run(*argv: str) -> str:
     try:
-        done = subprocess.run(
-            argv, capture_output=True, env=os.environ | {"LC_ALL": "C"}, timeout=APT_S, check=False
-        )
-    except (OSError, subprocess.TimeoutExpired) as error:
-        raise AptFailed(f"{argv[0]} {argv[-1]}: {error}") from error
-    if done.returncode:
-        raise AptFailed(f"{argv[0]} {argv[-1]}: {done.stderr.decode(errors='replace').strip()}")
-    return done.stdout.decode(errors="replace")
+        done = programs.run(argv, env=os.environ | {"LC_ALL": "C"}, timeout_s=APT_S)  # with the host's proxy
+    except (OSError, programs.TookTooLong) as error:
+        done = programs.Finished(1, "", str(error))
+    if not done.ok:
+        hint = "Run `apt-get update` and `apt-get check`, and fix what they report."
+        raise Failure("AptFailed", f"{argv[0]} {argv[-1]}: {done.err.strip()}", hint)
+    return done.out
 
 
 def _read(path: Path) -> bytes:
@@ -195,21 +192,17 @@ def exposition(due: Mapping[str, Any]) -> str:
 
 
 def check(directory: Path) -> None:
-    """Write the report and the metrics. Raises AptFailed, after writing them if only the refresh failed."""
+    """Write the report and the metrics. Raises Failure, after writing them if only the refresh failed."""
     lists, failure = directory / "lists", None
     before = json.loads((directory / REPORT).read_text()) if read(directory) else {}
     try:
         refresh(lists)
-    except AptFailed as error:
+    except Failure as error:
         failure = error
     has_lists = failure is None or before.get("lists_refreshed_at")  # empty lists would show no updates
     found = report(packages(lists if has_lists else None), before, time.time(), refreshed=failure is None)
     for name, text in ((REPORT, json.dumps(found)), (METRICS, exposition(summary(found)))):
-        with (directory / f"{name}.new").open("w") as file:
-            file.write(text)
-            file.flush()
-            os.fsync(file.fileno())
-        (directory / f"{name}.new").replace(directory / name)
+        write_durably(directory / name, text, mode=0o644)
     if failure is not None:
         raise failure
 
@@ -223,17 +216,13 @@ def main() -> None:
         type=Path,
         help="refresh a copy of the package lists in DIRECTORY, and write the report there instead",
     )
-    asked = parser.parse_args()
+    args = parser.parse_args()
     try:
-        if asked.write:
-            check(asked.write.absolute())
+        if args.write:
+            check(args.write.absolute())
             return
-        if asked.refresh:
+        if args.refresh:
             refresh()
-        print(json.dumps(report(packages(), {}, time.time(), refreshed=asked.refresh)))
-    except AptFailed as error:
-        sys.exit(f"{error}\nHINT: Run `apt-get update` and `apt-get check`, and fix what they report.")
-
-
-if __name__ == "__main__":
-    main()
+        print(json.dumps(report(packages(), {}, time.time(), refreshed=args.refresh)))
+    except Failure as error:
+        sys.exit(str(error))

@@ -1,4 +1,4 @@
-"""Inspects and restarts this host's services for `update_host`: PostgreSQL, poolers, Pacemaker and others."""
+"""Inspects and restarts this host's services: PostgreSQL, poolers, Pacemaker and others."""
 
 from __future__ import annotations
 
@@ -8,12 +8,15 @@ import os
 import re
 import select
 import signal
-import time
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from typing import Any
 
-from primacy.common import session_options
-from primacy.hosts.update.packages import Stop, must, run
+from ...common import session_options
+from ...common.errors import Failure
+from ...common.programs import Finished
+from ...common.psql import psql
+from ...common.wait import wait_until
+from ..system import LONGEST_S, checked, must, nft, run
 
 POSTGRES = "primacy-postgresql.service"
 POOLERS = ("primacy-pgbouncer.service", "primacy-pgpool.service")
@@ -43,7 +46,8 @@ SELECT datname, datallowconn, CASE WHEN datcollate !~ '^(C|POSIX)([.]|$)' THEN '
 _USED_COLLATIONS = """
 SELECT collname, pg_collation_actual_version(oid) AS version FROM pg_collation WHERE collprovider <> 'd'
    AND oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass)"""
-_OPTIONS = session_options.options({**session_options.NO_TRIGGERS, "synchronous_commit": "local"})
+_SETTINGS = {**session_options.NO_TRIGGERS, "synchronous_commit": "local"}
+_HINT = "see `failoverctl status` and `journalctl -u primacy-postgresql` on this node."
 HANDOVER = "primacy_handover"  # the channel on which the pool watches listen
 # The session stays while the watches check who sent it, and the poolers' open transactions end. A stalled
 # logical consumer would block the shutdown checkpoint.
@@ -51,31 +55,18 @@ _ANNOUNCE = f"""BEGIN; NOTIFY {HANDOVER}; COMMIT; SELECT pg_sleep(0.5);
 SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_type = 'logical'"""  # noqa: S608
 
 
-def wait_until(condition: Callable[[], object], within_s: float) -> bool:
-    until = time.monotonic() + within_s
-    while not condition():
-        if time.monotonic() >= until:
-            return False
-        time.sleep(0.1)
-    return True
-
-
 def show(*units: str) -> list[dict[str, str]]:
     """Return systemd's view of the loaded units that match."""
     names = (
         "--property=Id,ActiveState,SubState,Type,Transient,UnitFileState,RefuseManualStop,RefuseManualStart"
     )
-    blocks = run("systemctl", "show", names, "--", *units).stdout.split("\n\n") if units else []
+    blocks = run("systemctl", "show", names, "--", *units).out.split("\n\n") if units else []
     return [dict(line.split("=", 1) for line in block.splitlines()) for block in blocks if block.strip()]
 
 
 def running() -> list[dict[str, str]]:
     """Return the services that run continuously. Jobs such as a backup end by themselves."""
     return [u for u in show("*.service") if u["SubState"] == "running" and u["Transient"] != "yes"]
-
-
-def is_active(unit: str) -> bool:
-    return run("systemctl", "--quiet", "is-active", unit).returncode == 0
 
 
 def systemctl(verb: str, *units: str, wait: bool = True) -> None:
@@ -85,21 +76,19 @@ def systemctl(verb: str, *units: str, wait: bool = True) -> None:
 
 
 def require_running(units: Collection[str]) -> None:
-    """Wait for those of `units` that are still enabled. Raises Stop."""
+    """Wait for those of `units` that are still enabled. Raises Failure."""
 
     def down() -> list[str]:
         enabled = (unit for unit in show(*units) if unit.get("UnitFileState") == "enabled")
         return [unit["Id"] for unit in enabled if unit["ActiveState"] != "active"]
 
     def failed() -> bool:
-        return run("systemctl", "--quiet", "is-failed", "--", *down() or ["-.mount"]).returncode == 0
+        return run("systemctl", "--quiet", "is-failed", "--", *down() or ["-.mount"]).ok
 
     wait_until(lambda: not down() or failed(), BOOT_S)
     if lost := down():
-        raise Stop(
-            f"ServiceLost: {', '.join(lost)} ran before the update, and does not now. HINT: see"
-            f" `journalctl -u {lost[0]}` on this host. Start or disable it, then run this playbook again."
-        )
+        hint = f"see `journalctl -u {lost[0]}` here. Start or disable it, then run this playbook again."
+        raise Failure("ServiceLost", f"{', '.join(lost)} ran before the update, and does not now.", hint)
 
 
 def await_pool_clients(port: int, within_s: float, *, refuse_new: bool) -> None:
@@ -111,33 +100,38 @@ def await_pool_clients(port: int, within_s: float, *, refuse_new: bool) -> None:
             f" {int(within_s) + 60}s }}; }}; chain input {{ type filter hook input priority filter;"
             " tcp dport @ports tcp flags & (syn | ack) == syn reject with tcp reset; }; }"
         )
-        must("PoolerNotDrained", "see `nft list ruleset` on this host.", "nft", table)
+        checked("PoolerNotDrained", "see `nft list ruleset` on this host.", "nft", nft(table))
     clients = ("ss", "-Htn", "state", "established", "state", "syn-recv", f"sport = :{port}")
-    wait_until(lambda: not run(*clients).stdout.strip(), within_s)
+    wait_until(lambda: not run(*clients).out.strip(), within_s)
 
 
 def admit_pool_clients() -> None:
-    run("nft", "delete", "table", "inet", "primacy_update")
+    nft("delete table inet primacy_update")
 
 
 class Server:
     """The local PostgreSQL. Only the agent starts it."""
 
     def __init__(self, bin_dir: str, port: int) -> None:
-        self._bin_dir = bin_dir
-        self._psql = (f"{bin_dir}/psql", "-XAtq", "-h", "/run/postgresql", "-p", str(port), "-U", "postgres")
+        self._bin_dir, self._port = bin_dir, port
 
-    def _words(self, statement: str, database: str = "postgres") -> tuple[str, ...]:
-        return ("env", f"PGOPTIONS={_OPTIONS}", f"PGDATABASE={database}", *self._psql, "-c", statement)
+    def _psql(self, statement: str, database: str = "postgres") -> Finished:
+        return psql(
+            statement,
+            port=self._port,
+            bin_dir=self._bin_dir,
+            database=database,
+            settings=_SETTINGS,
+            timeout_s=LONGEST_S,
+        )
 
     def value(self, statement: str) -> str:
         """Return the statement's output, which is empty if the server does not answer."""
-        return run(*self._words(statement)).stdout.strip()
+        return self._psql(statement).out.strip()
 
     def rows(self, query: str, database: str = "postgres") -> list[dict[str, Any]]:
-        words = self._words(f"SELECT coalesce(json_agg(r), '[]') FROM ({query}) r", database)  # noqa: S608
-        hint = "see `failoverctl status` and `journalctl -u primacy-postgresql` on this node."
-        return list(json.loads(must("PostgresqlSilent", hint, *words)))
+        done = self._psql(f"SELECT coalesce(json_agg(r), '[]') FROM ({query}) r", database)  # noqa: S608
+        return list(json.loads(checked("PostgresqlSilent", _HINT, "psql", done)))
 
     def answers(self) -> bool:
         return self.value("SELECT true") == "t"
@@ -182,24 +176,22 @@ class Server:
         self.value("CHECKPOINT")
         self.value("CHECKPOINT")  # of what was written during the first
         self._stop_primary()
-        hint = "see `failoverctl status` and `journalctl -u primacy-postgresql` on this node."
         if not wait_until(self.is_primary, START_S):
-            raise Stop(
-                f"PrimaryNotBack: PostgreSQL is not the primary {START_S:g} s after its stop. HINT: {hint}"
-            )
-        must("PrimaryNotBack", hint, "failoverctl", "wait", "--timeout", "60")
+            message = f"PostgreSQL is not the primary {START_S:g} s after its stop."
+            raise Failure("PrimaryNotBack", message, _HINT)
+        must("PrimaryNotBack", _HINT, "failoverctl", "wait", "--timeout", "60")
 
     def _stop_primary(self) -> None:
         """Stop cleanly, without waiting long for the archiver or a standby: both resume afterwards."""
         control = (f"{self._bin_dir}/pg_controldata", self.value("SHOW data_directory"))
-        postmaster = os.pidfd_open(int(run("systemctl", "show", "-P", "MainPID", POSTGRES).stdout))
+        postmaster = os.pidfd_open(int(run("systemctl", "show", "-P", "MainPID", POSTGRES).out))
 
         def has_ended() -> bool:
             return bool(select.select([postmaster], [], [], 0)[0])
 
         self.value(_ANNOUNCE)
         systemctl("stop", POSTGRES, wait=False)
-        wait_until(lambda: has_ended() or " shut down\n" in run(*control).stdout, BOOT_S)
+        wait_until(lambda: has_ended() or " shut down\n" in run(*control).out, BOOT_S)
         if not wait_until(has_ended, ARCHIVER_S):
             with contextlib.suppress(ProcessLookupError):
                 signal.pidfd_send_signal(postmaster, signal.SIGQUIT)
@@ -207,6 +199,6 @@ class Server:
         os.close(postmaster)
 
 
-def failoverctl(*words: str) -> dict[str, Any]:
+def failoverctl(*args: str) -> dict[str, Any]:
     hint = "see `failoverctl status` on this node, then run this playbook again."
-    return dict(json.loads(must("AgentRefused", hint, "failoverctl", *words, "--json")))
+    return dict(json.loads(must("AgentRefused", hint, "failoverctl", *args, "--json")))

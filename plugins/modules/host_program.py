@@ -1,0 +1,121 @@
+"""Ansible module: run one of the programs in src/primacy/hosts, which travel with it."""
+
+from __future__ import annotations
+
+import os
+import sys
+import threading
+from collections.abc import Callable
+from typing import Any, NoReturn
+
+from ansible.module_utils.basic import AnsibleModule  # type: ignore[import-untyped]  # Ansible ships no types
+
+DOCUMENTATION = r"""
+module: host_program
+short_description: Run one of Primacy's programs on a host that may have nothing installed
+description:
+  - Internal to Primacy's roles. It is skipped in check mode.
+options:
+  name: {description: The program., type: str, required: true}
+  arguments: {description: Its keyword arguments. Set no_log if they hold a secret., type: dict, default: {}}
+  timeout_s: {description: Give up after this time even if a volume hangs., type: float}
+"""
+
+EXAMPLES = r"""
+- name: Look for missing locales
+  primacy.primacy.host_program: {name: make_locales, arguments: {names: [de_DE.UTF-8]}}
+"""
+
+RETURN = r"""
+result: {description: The program's result. Its field `changed` is the task's., type: raw, returned: success}
+error: {description: The error's name., type: str, returned: failure}
+"""
+
+HINT = "mend that on this host, then run this playbook again."
+
+
+def programs() -> dict[str, Callable[..., Any]]:
+    """Return the programs by name. Ansible sends what it finds in import statements."""
+    from ..module_utils.primacy.hosts import (
+        filesystem,
+        healthy,
+        inspect_server,
+        load_cib,
+        make_locales,
+        pgbouncer_auth,
+        plain_server,
+        read_node,
+        reload_corosync,
+        switch_version,
+        try_server,
+        verify_prometheus,
+    )
+    from ..module_utils.primacy.hosts.update import host as update
+
+    return {
+        "grow_filesystem": filesystem.grow_to,
+        "inspect_server": inspect_server.inspect,
+        "load_cib": load_cib.load,
+        "make_locales": make_locales.make_locales,
+        "pgbouncer_auth": pgbouncer_auth.prepare,
+        "plain_server": plain_server.convert,
+        "read_node": read_node.read,
+        "reload_corosync": reload_corosync.run_step,
+        "switch_version": switch_version.run_step,
+        "try_server": try_server.problems,
+        "update": update.run_step,
+        "verify_prometheus": verify_prometheus.verify,
+        "wait_healthy": healthy.wait_healthy,
+        "wait_idle": healthy.wait_idle,
+        "wait_restarted": healthy.wait_restarted,
+    }
+
+
+def run(module: AnsibleModule) -> None:
+    from ..module_utils.primacy.common.errors import Failure
+    from ..module_utils.primacy.common.programs import TookTooLong
+    from ..module_utils.primacy.hosts.filesystem import CannotGrow
+
+    name, timeout_s = module.params["name"], module.params["timeout_s"]
+
+    def fail(failure: Failure) -> None:
+        module.fail_json(msg=str(failure), error=failure.name)
+
+    def give_up() -> NoReturn:
+        try:
+            fail(Failure("HostProgramFailed", f"{name} took longer than {timeout_s:g} s.", HINT))
+        finally:
+            sys.stdout.flush()
+            os._exit(1)  # an exception would not reach a thread that hangs in the kernel
+
+    if timeout_s:
+        watchdog = threading.Timer(timeout_s, give_up)
+        watchdog.daemon = True
+        watchdog.start()
+    try:
+        result = programs()[name](**module.params["arguments"])
+    except Failure as failure:
+        fail(failure)
+    except CannotGrow as error:
+        module.fail_json(msg=str(error), error="FilesystemNotGrown")
+    except (TookTooLong, OSError) as error:
+        fail(Failure("HostProgramFailed", f"{name}: {error}.", HINT))
+    module.exit_json(result=result, changed=isinstance(result, dict) and bool(result.get("changed")))
+
+
+def main() -> None:
+    module = AnsibleModule(
+        argument_spec={
+            "name": {"type": "str", "required": True},
+            "arguments": {"type": "dict", "default": {}},
+            "timeout_s": {"type": "float"},
+        }
+    )
+    if sys.version_info < (3, 11):  # noqa: UP036  # this runs before a role has checked the distribution
+        name, hint = "DistributionUnsupported", "use an image of Debian 12 or 13."
+        module.fail_json(msg=f"{name}: this host's Python is older than 3.11. HINT: {hint}", error=name)
+    run(module)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,115 @@
+"""Programs reach a host that has nothing of ours: inside the module `host_program`, or as a copy."""
+
+from __future__ import annotations
+
+import ast
+import json
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+from tests.unit.roles.programs import ROLES, copy_program
+
+from primacy.common.errors import Failure
+from primacy.hosts import healthy
+
+ROOT = ROLES.parent
+
+
+def test_shared_code_imports_itself_relatively_so_that_ansible_and_the_copy_find_it() -> None:
+    sources = (path for name in ("common", "hosts") for path in (ROOT / "src/primacy" / name).rglob("*.py"))
+
+    assert [path for path in sources if re.search(r"(?m)^ *(from|import) primacy\b", path.read_text())] == []
+
+
+def test_the_tasks_call_exactly_the_programs_that_the_module_has() -> None:
+    tree = ast.parse((ROOT / "plugins/modules/host_program.py").read_text())
+    table = next(node.value for node in ast.walk(tree) if isinstance(node, ast.Return))
+    tasks = "".join(path.read_text() for path in ROLES.glob("*/tasks/*.yml"))
+
+    assert set(re.findall(r"host_program:\s+name: (\w+)", tasks)) == {key.value for key in table.keys}
+
+
+@pytest.mark.parametrize(
+    ("program", "args", "output"),
+    [
+        ("pool_watch.__main__", ["--help"], "usage: failover-pool-watch"),
+        ("update.pending", ["--help"], "what is due"),
+        ("switch_version", [".", "switch"], "UpgradeRefused: no upgrade is prepared"),
+    ],
+)
+def test_a_copy_runs_with_the_standard_library_alone(
+    program: str, args: list[str], output: str, tmp_path: Path
+) -> None:
+    argv = (sys.executable, "-I", "-S", copy_program(program, tmp_path / "program.py"), *args)
+
+    done = subprocess.run(argv, cwd=tmp_path, capture_output=True, text=True, env={}, timeout=60)
+
+    assert output in done.stdout + done.stderr
+
+
+def test_a_copy_has_late_imports_and_no_other_program(tmp_path: Path) -> None:
+    copy_program("pool_watch.__main__", tmp_path / "watch.py")
+
+    names = {path.name for path in tmp_path.rglob("*.py")}
+    assert "login.py" in names
+    assert not names & {"healthy.py", "pending.py", "psql.py"}
+
+
+def status(state: str, epoch: int = 3) -> dict[str, Any]:
+    return {"epoch": epoch, "members": [{"name": "db1", "state": state}]}
+
+
+@pytest.mark.parametrize(
+    ("before", "paused", "after", "is_back"),
+    [
+        ("running", False, status("running"), True),
+        ("streaming", False, status("not streaming"), False),
+        ("stopped", False, status("absent"), True),
+        ("stopped", False, None, False),
+        ("running", False, status("stopped", epoch=4), True),  # the role reports LeaseMoved
+        ("running", True, status("stopped", epoch=4), False),
+    ],
+)
+def test_a_restarted_agent_must_return_to_its_state(
+    before: str, paused: bool, after: dict[str, Any] | None, is_back: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(healthy, "agent_status", lambda: after)
+
+    if is_back:
+        assert healthy.wait_restarted("db1", before, 3, paused, timeout_s=0) == after
+    else:
+        with pytest.raises(Failure, match="AgentNotBack"):
+            healthy.wait_restarted("db1", before, 3, paused, timeout_s=0)
+
+
+def test_an_agent_that_clones_is_not_restarted(monkeypatch: pytest.MonkeyPatch) -> None:
+    answers = iter((status("clone 40 %"), status("streaming")))
+    monkeypatch.setattr(healthy, "agent_status", lambda: next(answers))
+
+    with pytest.raises(Failure, match="AgentStillBusy"):
+        healthy.wait_idle("db1", timeout_s=0)
+    healthy.wait_idle("db1", timeout_s=0)
+
+
+@pytest.mark.playbook
+def test_the_module_gives_up_on_a_file_that_never_answers(tmp_path: Path) -> None:
+    (tmp_path / "etc/failover-agent").mkdir(parents=True)
+    os.mkfifo(tmp_path / "etc/failover-agent/agent.yml")
+    task = {"name": "read_node", "timeout_s": 0.5, "arguments": {"root": str(tmp_path), "encodings": []}}
+    ansible = (sys.executable, "-m", "ansible.cli.adhoc", "-i", "localhost,", "-c", "local", "localhost")
+
+    done = subprocess.run(
+        (*ansible, "-m", "primacy.primacy.host_program", "-a", json.dumps(task)),
+        cwd=ROOT,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        timeout=120,
+    )
+
+    assert "HostProgramFailed: read_node took longer than 0.5 s." in done.stdout
