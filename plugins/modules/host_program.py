@@ -73,7 +73,6 @@ def programs() -> dict[str, Callable[..., Any]]:
 
 def run(module: AnsibleModule) -> None:
     from ..module_utils.primacy.common.errors import Failure
-    from ..module_utils.primacy.common.programs import TookTooLong
     from ..module_utils.primacy.hosts.filesystem import CannotGrow
 
     name, timeout_s = module.params["name"], module.params["timeout_s"]
@@ -98,8 +97,8 @@ def run(module: AnsibleModule) -> None:
         fail(failure)
     except CannotGrow as error:
         module.fail_json(msg=str(error), error="FilesystemNotGrown")
-    except (TookTooLong, OSError) as error:
-        fail(Failure("HostProgramFailed", f"{name}: {error}.", HINT))
+    except Exception as error:  # Ansible would give a task with `failed_when: false` no message
+        fail(Failure("HostProgramFailed", f"{name}: {type(error).__name__}: {error}.", HINT))
     module.exit_json(result=result, changed=isinstance(result, dict) and bool(result.get("changed")))
 
 

@@ -38,6 +38,7 @@ def roll(place, *faults):
         (place / name).write_text(text)
         (place / name).chmod(0o644 if name == "hosts" else 0o755)
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")}
+    inherited["ANSIBLE_COLLECTIONS_PATH"] = str(ROLES.parent / "playbooks/collections")
     done = subprocess.run(
         (sys.executable, "-m", "ansible.cli.playbook", "-i", "hosts", "-c", "local", *AT_ONCE, "play.yml"),
         cwd=place,
