@@ -1,4 +1,4 @@
-"""docs/development/code-map.md has one short row for every directory with modules."""
+"""The code map, which is generated from docstrings, leaves out no directory and names no missing file."""
 
 from __future__ import annotations
 
@@ -6,38 +6,20 @@ import ast
 import re
 from pathlib import Path
 
-ROOT = Path(__file__).parents[2]
+from manual.code_map import HANDWRITTEN, PAGE, ROOT
+
 AGENT = ROOT / "src/failover_agent"
-MAP, RECIPES = (ROOT / "docs/development/code-map.md").read_text().split("\n## Adding a feature\n")
-MOST_WORDS = 14
-
-
-def rows() -> dict[Path, str]:
-    """Return each directory's description. Further names in a row are siblings of the first."""
-    found: dict[Path, str] = {}
-    for names, description in re.findall(r"^\| (`.+`) \| (.+) \|$", MAP, flags=re.MULTILINE):
-        first, *others = re.findall(r"`([^`]+)`", names)
-        directory = AGENT / first if (AGENT / first).is_dir() else ROOT / first
-        found |= dict.fromkeys([directory, *(directory.parent / name for name in others)], description)
-    return found
+PLUGINS = ROOT / "tools/ansible_speedups"  # Ansible loads its directories by path
 
 
 def modules() -> list[Path]:
     return sorted(path for top in ("src", "tools") for path in (ROOT / top).rglob("*.py"))
 
 
-def test_every_directory_with_modules_has_a_row() -> None:
-    directories = {path.parent for path in modules() if path.name != "__init__.py"}
+def test_every_directory_with_modules_is_a_package() -> None:
+    directories = {path.parent for path in modules() if PLUGINS not in path.parents}
 
-    assert sorted(str(path.relative_to(ROOT)) for path in directories - set(rows())) == []
-
-
-def test_every_row_names_a_directory_that_exists() -> None:
-    assert [str(directory) for directory in rows() if not directory.is_dir()] == []
-
-
-def test_rows_are_short() -> None:
-    assert {text for text in rows().values() if len(text.split()) > MOST_WORDS} == set()
+    assert sorted(str(path) for path in directories if not (path / "__init__.py").exists()) == []
 
 
 def test_every_module_has_a_docstring() -> None:
@@ -45,7 +27,7 @@ def test_every_module_has_a_docstring() -> None:
 
 
 def test_the_recipes_name_files_that_exist() -> None:
-    named = re.findall(r"`((?:adapters|core|runtime|errors|cli|roles|tests)/[\w./]+)`", RECIPES)
+    named = re.findall(r"`(\w+/[\w./]+)`", PAGE.read_text().partition(HANDWRITTEN)[2])
 
     assert named
     assert [name for name in named if not any((root / name).exists() for root in (AGENT, ROOT))] == []

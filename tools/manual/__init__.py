@@ -1,1 +1,1 @@
-"""Generates docs/reference from the code: `python -m manual`. Change a fact in the code, not on the page."""
+"""`python -m manual`: writes the reference, the code map, alert rules, dashboards and the nodes' policy."""

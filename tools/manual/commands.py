@@ -91,8 +91,8 @@ def _rows(way: str, command: click.Command) -> Iterator[tuple[str, str, str]]:
     context = click.Context(command, info_name=way)
     arguments = " ".join(p.make_metavar(context) for p in command.params if isinstance(p, click.Argument))
     options = (p.get_help_record(context) for p in command.params if isinstance(p, click.Option))
-    told = "<br>".join(f"`{record[0]}`: {record[1]}" for record in options if record)
-    yield f"`{f'{way} {arguments}'.strip()}`", inspect.cleandoc(command.help or ""), told
+    option_help = "<br>".join(f"`{record[0]}`: {record[1]}" for record in options if record)
+    yield f"`{f'{way} {arguments}'.strip()}`", inspect.cleandoc(command.help or ""), option_help
     for name, below in command.commands.items() if isinstance(command, click.Group) else ():
         if not below.hidden:
             yield from _rows(f"{way} {name}", below)

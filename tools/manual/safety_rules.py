@@ -48,9 +48,9 @@ PAGE = """\
 # Safety rule index
 
 This table shows where each [safety rule](../development/safety-rules.md) is implemented and tested;
-`git grep -w L3` finds the lines. Directories are relative to `src/failover_agent` or to the repository.
-`test_search.py` is the exhaustive search in `tests/model`. The [simulation](../development/simulation.md)
-lists the planted bugs.
+`git grep -w L3` finds the lines. Directories are relative to `src/failover_agent`, `src/primacy` or the
+repository. `test_search.py` is the exhaustive search in `tests/model`. The
+[simulation](../development/simulation.md) lists the planted bugs.
 
 """
 
@@ -83,8 +83,8 @@ def citations(directories: Iterable[str]) -> dict[str, list[Path]]:
 
 
 def _directory(path: Path) -> str:
-    """Return at most two levels of the file's directory, not counting the agent's package."""
-    return "/".join(path.parent.as_posix().removeprefix("src/failover_agent/").split("/")[:2])
+    """Return at most two levels of the file's directory, not counting our two packages."""
+    return "/".join(re.sub(r"^src/(failover_agent|primacy)/", "", path.parent.as_posix()).split("/")[:2])
 
 
 def _code(names: Iterable[str]) -> str:

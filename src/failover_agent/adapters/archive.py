@@ -94,8 +94,8 @@ def ask(agent: str, path: str) -> tuple[str, dict[str, object]]:
             client.settimeout(ASK_TIMEOUT_S)
             client.connect(agent)
             client.sendall(f"GET {path} HTTP/1.0\r\nHost: agent\r\n\r\n".encode())
-            said = b"".join(iter(lambda: client.recv(65536), b""))
-        head, _, body = said.partition(b"\r\n\r\n")
+            reply = b"".join(iter(lambda: client.recv(65536), b""))
+        head, _, body = reply.partition(b"\r\n\r\n")
         answer = json.loads(body)
         allowed = head.split(b" ", 2)[1:2] == [b"200"] and answer.get("may") is True
         why = "" if allowed else str(answer.get("why") or "the agent refused without giving a reason")

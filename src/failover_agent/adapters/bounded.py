@@ -65,7 +65,7 @@ class TimeoutPool:
         self._waiting: deque[_Job[Any]] = deque()
 
     def call(self, what: Callable[[], T], timeout_s: float) -> T:
-        """Return the result of `what` or raise its exception. Raises GaveUp after `timeout_s`."""
+        """Return the result of `what` or raise its exception. Raises CallTimedOut after `timeout_s`."""
         job = _Job(what)
         with self._lock:
             if self._idle:

@@ -21,9 +21,9 @@ from tests.unit.ec2_lab.test_api_rights import Node
 from tests.unit.test_config import but
 
 from ec2_lab.model import API_ADDRESS, DYNAMODB_ADDRESS
-from failover_agent.adapters.aws.iam import ACTIONS, STATEMENTS, policy
 from failover_agent.config import Config, parse
 from failover_agent.errors import AgentError, RightMissing
+from manual.node_policy import ACTIONS, STATEMENTS, policy
 from primacy.node.ctl.doctor import checks, cloud
 from primacy.node.ctl.doctor.checks import Finding
 from primacy.node.storage import settings as storage_settings
@@ -240,5 +240,5 @@ def test_the_agent_of_the_release_before_needs_nothing_that_the_policy_lacks() -
 
 
 def test_the_playbooks_policy_is_written_from_the_agents_list() -> None:
-    """python -m failover_agent.adapters.aws.iam > roles/provision/templates/node-policy.json.j2"""
+    """`python -m manual` writes it."""
     assert TEMPLATE.read_text() == policy()

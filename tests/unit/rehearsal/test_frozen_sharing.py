@@ -36,7 +36,7 @@ class Machine:
 
     def checkout(self, name, content=""):
         (self.place / name).mkdir(exist_ok=True)
-        (self.place / name / "README.md").write_text(content or name)
+        (self.place / name / "LICENSE").write_text(content or name)
         return self.place / name
 
     def save(self, name, age_s=0):

@@ -1,1 +1,1 @@
-"""AWS adapters for DynamoDB, EC2 and S3: the only users of botocore."""
+"""AWS adapters for DynamoDB and EC2: the agent's only users of botocore."""

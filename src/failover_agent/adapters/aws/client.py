@@ -12,7 +12,6 @@ from botocore.exceptions import BotoCoreError, ClientError, NoCredentialsError, 
 
 from failover_agent.adapters.aws import service_models
 from failover_agent.adapters.aws.clock_skew import SERVER_CLOCK
-from failover_agent.adapters.aws.iam import ACTIONS
 from failover_agent.core.model import Unknown
 from failover_agent.errors import (
     AgentError,
@@ -115,7 +114,7 @@ def client(
     session = botocore.session.get_session()
     session.register_component("credential_provider", _Ahead(credentials))
     session.register_component("data_loader", service_models.loader(service))
-    made = session.create_client(
+    created = session.create_client(
         service,
         region_name=region,
         endpoint_url=endpoint_url or None,
@@ -129,16 +128,16 @@ def client(
             account_id_endpoint_mode="disabled",
         ),
     )
-    SERVER_CLOCK.serve(made)
-    made.meta.events.register("provide-client-params", _refuse_what_no_role_may)
-    return made
+    SERVER_CLOCK.serve(created)
+    created.meta.events.register("provide-client-params", _refuse_what_no_role_may)
+    return created
 
 
 def _refuse_what_no_role_may(model: Any, **_more: object) -> None:
     """Deny calls outside the nodes' IAM policy, as AWS would, so that tests catch a missing permission."""
     action = f"{model.service_model.service_name}:{model.name}"
-    if action not in ACTIONS:
-        text = f"{action} is not in adapters/aws/iam.py"
+    if action not in service_models.ACTIONS:
+        text = f"{action} is not in the nodes' policy (tools/manual/node_policy.py)"
         raise ClientError({"Error": {"Code": "AccessDenied", "Message": text}}, model.name)
 
 

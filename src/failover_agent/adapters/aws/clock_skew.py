@@ -40,11 +40,11 @@ class ServerClock:
     def serve(self, client: Any) -> None:  # botocore creates its client classes at run time
         """Sign the requests of `client` with this clock, and update the offset from every response."""
 
-        def heard(response_dict: Mapping[str, Any], **_: object) -> None:
+        def on_response(response_dict: Mapping[str, Any], **_: object) -> None:
             self.learn({name.lower(): value for name, value in response_dict["headers"].items()})
 
         client.meta.events.register("choose-signer", lambda **_: SIGNATURE)
-        client.meta.events.register("before-parse", heard)
+        client.meta.events.register("before-parse", on_response)
 
     def signer(self) -> type[botocore.auth.SigV4Auth]:
         """Return a SigV4 signer that uses this clock."""

@@ -45,29 +45,29 @@ class DynamoCalls:
             self._signer.region_name,
             time.time() + SERVER_CLOCK.offset_s,
         )
-        made: Any = AWSPreparedRequest  # takes any mapping for its headers
-        answer = self._http.send(made("POST", self._url, headers, body, stream_output=False))
+        prepared: Any = AWSPreparedRequest  # takes any mapping for its headers
+        answer = self._http.send(prepared("POST", self._url, headers, body, stream_output=False))
         SERVER_CLOCK.learn(answer.headers)
         try:
-            said = json.loads(answer.content)
+            content = json.loads(answer.content)
         except ValueError as error:
             if answer.status_code == HTTPStatus.OK:  # not from DynamoDB: must not pass for "no item"
                 raise HTTPClientError(error=error) from error
-            said = {}
+            content = {}
         if answer.status_code != HTTPStatus.OK:
-            raise _refusal(action, answer.status_code, said)
-        return dict(said)
+            raise _refusal(action, answer.status_code, content)
+        return dict(content)
 
     get_item = partialmethod(_call, "GetItem")
     put_item = partialmethod(_call, "PutItem")
     query = partialmethod(_call, "Query")
 
 
-def _refusal(action: str, status: int, said: Mapping[str, Any]) -> ClientError:
+def _refusal(action: str, status: int, content: Mapping[str, Any]) -> ClientError:
     """Build the ClientError. Besides code and message, it has the item on which a condition failed."""
-    code = str(said.get("__type", status)).rpartition("#")[2]
-    text = said.get("message", said.get("Message", ""))
-    about: Any = {**said, "Error": {"Code": code, "Message": text}}
+    code = str(content.get("__type", status)).rpartition("#")[2]
+    text = content.get("message", content.get("Message", ""))
+    about: Any = {**content, "Error": {"Code": code, "Message": text}}
     return ClientError(about, action)
 
 
@@ -88,11 +88,11 @@ def signed(
     lines = "".join(f"{name}:{headers[name]}\n" for name in names)
     whole = f"POST\n{quote(where.path)}\n\n{lines}\n{';'.join(names)}\n{hashlib.sha256(body).hexdigest()}"
     scope = f"{at[:8]}/{region}/dynamodb/aws4_request"
-    said = f"AWS4-HMAC-SHA256\n{at}\n{scope}\n{hashlib.sha256(whole.encode()).hexdigest()}"
+    content = f"AWS4-HMAC-SHA256\n{at}\n{scope}\n{hashlib.sha256(whole.encode()).hexdigest()}"
     key = f"AWS4{credentials.secret_key}".encode()
     for word in scope.split("/"):
         key = hmac.digest(key, word.encode(), "sha256")
-    signature = hmac.digest(key, said.encode(), "sha256").hex()
+    signature = hmac.digest(key, content.encode(), "sha256").hex()
     headers["authorization"] = (
         f"AWS4-HMAC-SHA256 Credential={credentials.access_key}/{scope}, SignedHeaders={';'.join(names)}, "
         f"Signature={signature}"

@@ -102,13 +102,13 @@ class Ec2Egress:
 
     def lead(self, table_id: str, interface_id: str) -> Unknown | None:
         about = f"routing {EVERYWHERE} to {interface_id} in {table_id}"
-        wish = {
+        parameters = {
             "RouteTableId": table_id,
             "DestinationCidrBlock": EVERYWHERE,
             "NetworkInterfaceId": interface_id,
         }
         try:
-            self._bounded.call(lambda: self._client().replace_route(**wish), self._timeout_s * _SLOWER)
+            self._bounded.call(lambda: self._client().replace_route(**parameters), self._timeout_s * _SLOWER)
         except ClientError as error:
             found = aws.fault(error, about=about, action="ec2:ReplaceRoute")
             if error.response.get("ResponseMetadata", {}).get("HTTPStatusCode", 500) >= 500:
@@ -147,9 +147,9 @@ class Ec2Egress:
             return answer
         checks = ("SystemStatus", "InstanceStatus")
         return {
-            told["InstanceId"]
-            for told in answer["InstanceStatuses"]
-            if "impaired" in {told.get(check, {}).get("Status") for check in checks}
+            entry["InstanceId"]
+            for entry in answer["InstanceStatuses"]
+            if "impaired" in {entry.get(check, {}).get("Status") for check in checks}
         }
 
     def _table(self, table: dict[str, Any], hosts: list[dict[str, Any]]) -> Table:

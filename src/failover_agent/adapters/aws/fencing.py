@@ -265,10 +265,10 @@ class IsolateSubnet:
         return self._put(instance_id, acls, {subnet: before[subnet] for subnet in cut})
 
     def _put(
-        self, instance_id: str, acls: Mapping[str, tuple[str, str]], wish: Mapping[str, str]
+        self, instance_id: str, acls: Mapping[str, tuple[str, str]], parameters: Mapping[str, str]
     ) -> Unknown | None:
-        """Replace only the associations that differ from `wish`. Raises FenceRefused."""
-        for subnet, wanted in sorted(wish.items()):
+        """Replace only the associations that differ from `parameters`. Raises FenceRefused."""
+        for subnet, wanted in sorted(parameters.items()):
             association, acl = acls[subnet]
             if acl == wanted:
                 continue

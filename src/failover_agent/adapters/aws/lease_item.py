@@ -171,9 +171,9 @@ def _upgrade(found: Attributes) -> LeaseUpgrade:
     return LeaseUpgrade(_text(found, "attempt"), epoch, _text(found, "from_identifier"), old, new)
 
 
-def _one_of(known: tuple[str, ...], name: str, value: str) -> str:
-    if value not in known:
-        raise NotReadable(f"the lease's {name} is {value!r}, not one of {', '.join(known)}")
+def _one_of(allowed: tuple[str, ...], name: str, value: str) -> str:
+    if value not in allowed:
+        raise NotReadable(f"the lease's {name} is {value!r}, not one of {', '.join(allowed)}")
     return value
 
 

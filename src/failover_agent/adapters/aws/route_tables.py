@@ -70,14 +70,14 @@ class Ec2RouteTables:
 
     def point(self, table_id: str, vip: str, interface_id: str) -> Unknown | None:
         about = f"pointing {vip} at {interface_id} in {table_id}"
-        wish = {"RouteTableId": table_id, "NetworkInterfaceId": interface_id, **_destination(vip)}
+        parameters = {"RouteTableId": table_id, "NetworkInterfaceId": interface_id, **_destination(vip)}
         try:
-            answer = self._change(about, "ReplaceRoute", lambda: self._client().replace_route(**wish))
+            answer = self._change(about, "ReplaceRoute", lambda: self._client().replace_route(**parameters))
             return answer if isinstance(answer, Unknown) else None
         except _NoSuchRoute:
             pass
         try:
-            answer = self._change(about, "CreateRoute", lambda: self._client().create_route(**wish))
+            answer = self._change(about, "CreateRoute", lambda: self._client().create_route(**parameters))
         except _NoSuchRoute as error:
             raise RouteTableMissing.about(
                 about, value=str(error), expected="a table that accepts the route", hint=_TABLES

@@ -216,8 +216,8 @@ class App:
         method = "GET" if method == "HEAD" else method
         route = self._routes.get((method, path))
         if route is None:
-            known = any(path == p for _, p in self._routes)
-            raise Answer(405 if known else 404, {"why": f"no {method} {path}"})
+            path_exists = any(path == p for _, p in self._routes)
+            raise Answer(405 if path_exists else 404, {"why": f"no {method} {path}"})
         return route(environ)
 
     def _is_of_partner(self, environ: Mapping[str, Any]) -> bool:
@@ -231,12 +231,14 @@ class App:
             raise Answer(403, {"why": f"only a member may {method} {path}"})
         if path != requests.PATH:
             return self._tell_passwords(environ)
-        words = dict(_body(environ))
+        arguments = dict(_body(environ))
         try:
-            told = self._agent.order_from_partner(OperatorRequest(str(words.pop("order", "")), words))
+            outcome = self._agent.order_from_partner(
+                OperatorRequest(str(arguments.pop("order", "")), arguments)
+            )
         except ValueError as error:
             raise Answer(400, {"why": str(error)}) from error
-        return (200 if told.get("ok") else 409), told
+        return (200 if outcome.get("ok") else 409), outcome
 
     def _check_who(self, environ: Mapping[str, Any]) -> None:
         """Admit members' agents over TLS; over a Unix socket, root, and PostgreSQL for its WAL."""
@@ -261,7 +263,7 @@ class App:
 
     def _status(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         """Return the report. A claim to hold the lease counts only for the name in the certificate."""
-        name, holds = str(environ.get("SSL_CLIENT_S_DN_CN", "")), _asked(environ, "holds")
+        name, holds = str(environ.get("SSL_CLIENT_S_DN_CN", "")), _parameter(environ, "holds")
         if environ.get("wsgi.url_scheme") != "https" or not holds.isdecimal():
             return 200, encode(self._agent.report())
         if int(holds):
@@ -282,32 +284,32 @@ class App:
         return 200, {"granted": self._agent.grant_rejoin(name)}
 
     def _archive(self, environ: Mapping[str, Any]) -> tuple[int, object]:
-        return 200, self._agent.may_archive(_asked(environ, "file"))
+        return 200, self._agent.may_archive(_parameter(environ, "file"))
 
     def _restore(self, environ: Mapping[str, Any]) -> tuple[int, object]:
-        size = _asked(environ, "segment_bytes")
+        size = _parameter(environ, "segment_bytes")
         if not size.isdecimal() or not 1 << 20 <= int(size) <= 1 << 30:
             raise Answer(400, {"why": f"segment_bytes {size!r} is not a valid WAL segment size"})
-        return 200, self._agent.may_restore(_asked(environ, "file"), int(size))
+        return 200, self._agent.may_restore(_parameter(environ, "file"), int(size))
 
     def _seal(self, environ: Mapping[str, Any]) -> tuple[int, object]:
         return 200, {"sealed": encode(self._agent.seal(_asked_seal(environ)))}
 
     def _order(self, environ: Mapping[str, Any], kind: str = "") -> tuple[int, object]:
         """Handle an operator command, issued on this node or forwarded by another."""
-        words = dict(_body(environ))
-        order = OperatorRequest(kind or str(words.pop("order", "")), words)
+        arguments = dict(_body(environ))
+        order = OperatorRequest(kind or str(arguments.pop("order", "")), arguments)
         if order.kind != "turn" and self._may_give_turns(environ):
             raise Answer(403, {"why": f"only root and this generation's members may order {order.kind!r}"})
         try:
-            told = self._agent.order(order, from_member=environ.get("wsgi.url_scheme") == "https")
+            outcome = self._agent.order(order, from_member=environ.get("wsgi.url_scheme") == "https")
         except requests.LocalOnly as error:
             raise Answer(403, {"why": "this command must be issued on the node itself"}) from error
         except requests.Impossible as error:
             raise Answer(400, error.error.refusal(order.kind)) from error
         except ValueError as error:
             raise Answer(400, {"why": str(error)}) from error
-        return (200 if told.get("ok") else 409), told
+        return (200 if outcome.get("ok") else 409), outcome
 
     def _member(self, name: str) -> str:
         if name not in self._members:
@@ -358,7 +360,7 @@ def _certified(environ: Mapping[str, Any]) -> str:
     return str(environ.get("SSL_CLIENT_S_DN_CN", ""))
 
 
-def _asked(environ: Mapping[str, Any], key: str) -> str:
+def _parameter(environ: Mapping[str, Any], key: str) -> str:
     values = parse_qs(str(environ.get("QUERY_STRING", ""))).get(key, [""])
     return values[0]
 

@@ -141,9 +141,9 @@ class HttpPeers:
             return {name: self._current(name, now) for name in self._clients}
 
     def _current(self, name: str, now: float) -> PeerReport | Unknown:
-        heard = self._heard.get(name)
-        if heard is not None and now - heard.at <= self._ask_s + self._answer_s:
-            return heard
+        last_report = self._heard.get(name)
+        if last_report is not None and now - last_report.at <= self._ask_s + self._answer_s:
+            return last_report
         return Unknown(f"{name}: {self._why[name]}")
 
     def refusing(self) -> frozenset[str]:
@@ -213,8 +213,8 @@ class HttpPeers:
             return answer
         if answer.get("why") == "no POST /passwords":
             return {}
-        told = answer.get("passwords")
-        return told if isinstance(told, dict) else Unknown(str(answer.get("why", "no passwords")))
+        passwords = answer.get("passwords")
+        return passwords if isinstance(passwords, dict) else Unknown(str(answer.get("why", "no passwords")))
 
     def relay_write(self, name: str, item: LeaseItem, only_if: Version) -> WriteOutcome:
         answer = self._post(

@@ -1,1 +1,1 @@
-"""Linux adapters: nftables, addresses, sockets, systemd, files and the clock."""
+"""Linux adapters: nftables, addresses, systemd, state files and the clock."""

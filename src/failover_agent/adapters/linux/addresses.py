@@ -14,6 +14,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from failover_agent.adapters.linux import forwarding, rtnetlink
+from failover_agent.adapters.linux.nft_command import nft
 from failover_agent.core.network.forwarding import Forwarding
 from failover_agent.errors import VipNotBound
 from primacy.common import programs, sockets
@@ -57,7 +58,7 @@ class DummyAddresses:
         if self._interface in _links() and _is_up(self._interface):
             return self._interface
         done = self._run("link", "add", self._interface, "type", "dummy")
-        if not done.ok and any(words in done.err for words in _NO_DUMMY):
+        if not done.ok and any(phrase in done.err for phrase in _NO_DUMMY):
             self._has_no_dummy = True
             return LOOPBACK
         if not done.ok and "File exists" not in done.err:
@@ -92,12 +93,8 @@ class DummyAddresses:
         now = time.monotonic()
         if plans == self._forwarding and now < self._forwarding_at + RELOAD_S:
             return
-        try:
-            done = programs.run(
-                ("nft", "-f", "-"), stdin=forwarding.table_text(plans), timeout_s=IP_TIMEOUT_S
-            )
-        except (programs.TookTooLong, OSError) as error:
-            raise VipNotBound(f"nft could not be run: {error}", hint=_NFT_HINT) from error
+        text = forwarding.table_text(plans)
+        done = nft("-f", "-", stdin=text, error=VipNotBound, hint=_NFT_HINT, timeout_s=IP_TIMEOUT_S)
         if not done.ok:
             raise VipNotBound(f"nft refused table {forwarding.TABLE}: {done.error_line()}", hint=_NFT_HINT)
         self._forwarding, self._forwarding_at = plans, now
@@ -119,11 +116,11 @@ class DummyAddresses:
     def _list(self) -> dict[str, list[str]]:
         try:
             names = {index: name for name, index in _links().items()}
-            known = rtnetlink.addresses()
+            listed = rtnetlink.addresses()
         except OSError as error:
             raise VipNotBound(f"cannot list addresses: {error}", hint=_HINT) from error
         found: dict[str, list[str]] = {}
-        for one in known:
+        for one in listed:
             name = names.get(one.index, "")
             if one.is_global and name in (self._interface, LOOPBACK):
                 found.setdefault(one.address, []).append(name)

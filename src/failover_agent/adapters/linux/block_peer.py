@@ -95,5 +95,7 @@ class PeerBlock:
 
 def _new_chain(chain: str) -> nft.Operation:
     hook = nft.nest(4, nft.u32(1, _HOOKS[chain]), nft.u32(2, _PRIORITY))
-    said = nft.name(1, TABLE) + nft.name(3, chain) + hook + nft.u32(5, nft.ACCEPT) + nft.name(7, "filter")
-    return (nft.NEWCHAIN, netlink.CREATE, said)
+    attributes = (
+        nft.name(1, TABLE) + nft.name(3, chain) + hook + nft.u32(5, nft.ACCEPT) + nft.name(7, "filter")
+    )
+    return (nft.NEWCHAIN, netlink.CREATE, attributes)

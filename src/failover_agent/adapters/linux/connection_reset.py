@@ -6,10 +6,11 @@ import contextlib
 import socket
 
 from failover_agent.adapters.linux import syn_copies
+from failover_agent.adapters.linux.nft_command import nft
 from failover_agent.core.network.connection_reset import Connection, SynCopies
 from failover_agent.errors import ClientsNotTold
 from failover_agent.ports import Clock
-from primacy.common import programs, sockets
+from primacy.common import sockets
 
 LISTED_FOR_S = 1.0  # every member asks, and each listing scans the kernel's entire connection table
 SEND_TIMEOUT_S = 1.0
@@ -88,11 +89,8 @@ class TcpClients:
                 ) from error
 
 
-def _nft(*words: str, stdin: str = "") -> str:
-    try:
-        done = programs.run(("nft", *words), stdin=stdin, timeout_s=NFT_TIMEOUT_S)
-    except (programs.TookTooLong, OSError) as error:
-        raise ClientsNotTold(f"nft could not be run: {error}", hint=_NFT_HINT) from error
+def _nft(*args: str, stdin: str = "") -> str:
+    done = nft(*args, stdin=stdin, error=ClientsNotTold, hint=_NFT_HINT, timeout_s=NFT_TIMEOUT_S)
     if not done.ok:
         raise ClientsNotTold(f"table {syn_copies.TABLE}: {done.error_line()}", hint=_NFT_HINT)
     return done.out

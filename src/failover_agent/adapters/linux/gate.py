@@ -12,7 +12,7 @@ import ipaddress
 import re
 import threading
 from collections.abc import Callable
-from typing import Protocol
+from typing import Any, Protocol
 
 from failover_agent.adapters.linux.gate_netlink import GateKernel, GateWatch
 from failover_agent.adapters.linux.gate_table import (
@@ -23,6 +23,7 @@ from failover_agent.adapters.linux.gate_table import (
     changes_text,
     table_text,
 )
+from failover_agent.adapters.linux.nft_command import nft
 from failover_agent.errors import GateFailed
 from failover_agent.ports import Clock
 from primacy.common import programs, sockets
@@ -33,6 +34,7 @@ LATENCY_S = 0.1
 LOOK_AGAIN_AFTER_S = 30.0  # the kernel reports every change; this is the fallback
 
 _HINT_RELOAD = "Run `nft -f /etc/failover-agent/gate.nft`, and check `nft list table inet failover_gate`."
+_HINT_INSTALL = "Check that nftables is installed. If it is, this host stalled for too long."
 
 
 class Kernel(Protocol):
@@ -133,8 +135,8 @@ class NftGate:
                 return True
             if self._as_written is None:
                 self._as_written = _spelled_by_nft(table_text(self._plan))
-            listed = _nft(("nft", "-sn", "list", "table", *TABLE.split()))
-            self._whole = listed is not None and _without_opening(listed) == self._as_written
+            listed = _nft("-sn", "list", "table", *TABLE.split())
+            self._whole = listed.ok and _without_opening(listed.out) == self._as_written
             self._looked_at = now
             return self._whole
 
@@ -159,15 +161,7 @@ class NftGate:
         threading.Thread(target=listen, name="gate-watch", daemon=True).start()
 
     def _load(self, text: str) -> None:
-        try:
-            done = programs.run(
-                ("nft", "-f", "-"), stdin=text, timeout_s=NFT_TIMEOUT_S, on_start=self._ours.add
-            )
-        except (programs.TookTooLong, OSError) as error:
-            raise GateFailed(
-                f"nft could not be run: {error}",
-                hint="Check that nftables is installed. If it is, this host stalled for too long.",
-            ) from error
+        done = _nft("-f", "-", stdin=text, on_start=self._ours.add)
         if not done.ok:
             raise GateFailed(f"nft refused the gate's table: {done.error_line()}", hint=_HINT_RELOAD)
 
@@ -179,23 +173,16 @@ _ASIDE: tuple[tuple[str, ...], ...] = (
 )
 
 
-def _nft(argv: tuple[str, ...], stdin: str = "") -> str | None:
-    try:
-        done = programs.run(argv, stdin=stdin, timeout_s=NFT_TIMEOUT_S)
-    except (programs.TookTooLong, OSError) as error:
-        raise GateFailed(
-            f"nft could not be run: {error}",
-            hint="Check that nftables is installed. If it is, this host stalled for too long.",
-        ) from error
-    return done.out if done.ok else None
+def _nft(*args: str, **options: Any) -> programs.Finished:
+    return nft(*args, error=GateFailed, hint=_HINT_INSTALL, timeout_s=NFT_TIMEOUT_S, **options)
 
 
 def _spelled_by_nft(text: str) -> str:
     """Return `text` as this host's nft lists it, by loading it in a temporary network namespace."""
     for aside in _ASIDE:
-        listing = _nft((*aside, "sh", "-c", f"nft -f - && nft -sn list table {TABLE}"), stdin=text)
-        if listing is not None:
-            return _without_opening(listing)
+        listed = _nft(f"nft -f - && nft -sn list table {TABLE}", program=(*aside, "sh", "-c"), stdin=text)
+        if listed.ok:
+            return _without_opening(listed.out)
     raise GateFailed(
         "nft cannot load the gate's table in a temporary network namespace",
         hint="Use nftables 1.0.6 or later; the agent's unit must allow user and network namespaces.",

@@ -46,9 +46,9 @@ class UnitPooler:
 
     def _ask(self) -> tuple[bool, int]:
         """Return whether a pooler unit exists, and the main PID of the running one, or 0."""
-        asked = ("systemctl", "show", "--property=LoadState,MainPID", *self._units)
+        argv = ("systemctl", "show", "--property=LoadState,MainPID", *self._units)
         try:
-            lines = programs.run(asked, timeout_s=SHOW_S).out.split()
+            lines = programs.run(argv, timeout_s=SHOW_S).out.split()
         except (programs.TookTooLong, OSError):
             return True, 0
         pids = [int(line.partition("=")[2]) for line in lines if line.startswith("MainPID=")]

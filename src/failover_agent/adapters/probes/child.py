@@ -37,13 +37,13 @@ class Child:
 
     def words(self) -> str:
         """Return its standard error. Call this once, after it has exited."""
-        said: IO[bytes] | None = self._process.stderr
-        if said is None or said.closed:
+        stderr: IO[bytes] | None = self._process.stderr
+        if stderr is None or stderr.closed:
             return ""
         text = b""
         with contextlib.suppress(OSError, ValueError):
-            text = said.read(_MOST_WORDS) or b""
-        said.close()
+            text = stderr.read(_MOST_WORDS) or b""
+        stderr.close()
         return text.decode(errors="replace").strip()
 
     def kill(self) -> None:

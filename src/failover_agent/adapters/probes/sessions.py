@@ -64,13 +64,13 @@ class SessionProbe:
         self._out.remove(attempt)
         attempt.end()
 
-    def _ended(self, words: str) -> None:
-        alive = not words or _is_an_answer(words)
+    def _ended(self, error_text: str) -> None:
+        alive = not error_text or _is_an_answer(error_text)
         self._refused = not alive
         self.answered += alive
         if alive:  # the server accepts connections in order, so it has seen the earlier ones
             self._abandoned = 0
 
 
-def _is_an_answer(words: str) -> bool:
-    return any(w in words for w in _ANSWERS) and not any(w in words for w in _NOT_THERE)
+def _is_an_answer(error_text: str) -> bool:
+    return any(w in error_text for w in _ANSWERS) and not any(w in error_text for w in _NOT_THERE)

@@ -90,13 +90,13 @@ class UdpHeartbeats:
 
     def _open(self) -> socket.socket:
         family = socket.AF_INET6 if ":" in self._address[0] else socket.AF_INET
-        made = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC)
+        created = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC)
         try:
-            made.bind(self._address)
+            created.bind(self._address)
         except OSError:
-            made.close()
+            created.close()
             raise
-        return made
+        return created
 
     def _exchange(self, here: socket.socket) -> None:
         due = self._clock.now()

@@ -34,31 +34,31 @@ def heartbeat_packet(key: bytes, sent: SentHeartbeat) -> bytes:
 
 def read_heartbeat(secret: bytes, packet: bytes) -> SentHeartbeat | None:
     """Parse a heartbeat. Returns None if it is malformed or not authentic."""
-    words = _words(packet, _HEARTBEAT, 5)
-    if words is None or not _is_sealed(key_of(secret, words[1]), packet):
+    parts = _parts(packet, _HEARTBEAT, 5)
+    if parts is None or not _is_sealed(key_of(secret, parts[1]), packet):
         return None
-    _kind, by, sent_at, epoch, token = words
+    _kind, by, sent_at, epoch, token = parts
     return SentHeartbeat(by, float(sent_at), Heartbeat(int(epoch), token))
 
 
 def answer_packet(key: bytes, to: SentHeartbeat, answer: HeartbeatAnswer) -> bytes:
     """Build a reply. It echoes the heartbeat's send time, so that the sender needs no state."""
-    said = (answer.noted, *answer.sealed, f"{answer.suspects_after_s:g}")
-    return _sealed(key, _ANSWER, answer.name, f"{to.sent_at:.6f}", to.heartbeat.epoch, *said)
+    values = (answer.noted, *answer.sealed, f"{answer.suspects_after_s:g}")
+    return _sealed(key, _ANSWER, answer.name, f"{to.sent_at:.6f}", to.heartbeat.epoch, *values)
 
 
 def read_answer(keys: dict[str, bytes], packet: bytes) -> tuple[HeartbeatAnswer, int, float] | None:
     """Return the reply with its heartbeat's epoch and send time; None unless a key in `keys` signed it."""
-    words = _words(packet, _ANSWER, 8)
-    if words is None or words[1] not in keys or not _is_sealed(keys[words[1]], packet):
+    parts = _parts(packet, _ANSWER, 8)
+    if parts is None or parts[1] not in keys or not _is_sealed(keys[parts[1]], packet):
         return None
-    _kind, name, sent_at, epoch, noted, sealed_epoch, sealed_version, patience_s = words
+    _kind, name, sent_at, epoch, noted, sealed_epoch, sealed_version, patience_s = parts
     answer = HeartbeatAnswer(name, int(noted), (int(sealed_epoch), int(sealed_version)), float(patience_s))
     return answer, int(epoch), float(sent_at)
 
 
-def _sealed(key: bytes, *words: object) -> bytes:
-    text = " ".join(map(str, words)).encode()
+def _sealed(key: bytes, *parts: object) -> bytes:
+    text = " ".join(map(str, parts)).encode()
     return hmac.digest(key, text, "sha256")[:_CODE_BYTES] + text
 
 
@@ -67,7 +67,7 @@ def _is_sealed(key: bytes, packet: bytes) -> bool:
     return hmac.compare_digest(wanted, packet[:_CODE_BYTES])
 
 
-def _words(packet: bytes, kind: str, count: int) -> list[str] | None:
+def _parts(packet: bytes, kind: str, count: int) -> list[str] | None:
     """Split a packet into fields, which are not authenticated yet."""
-    words = packet[_CODE_BYTES:].decode(errors="replace").split(" ")
-    return words if len(words) == count and words[0] == kind else None
+    parts = packet[_CODE_BYTES:].decode(errors="replace").split(" ")
+    return parts if len(parts) == count and parts[0] == kind else None

@@ -11,16 +11,13 @@ from botocore.exceptions import EndpointVariantError
 from botocore.loaders import Loader
 from botocore.regions import EndpointResolver
 
-from failover_agent.adapters.aws.iam import ACTIONS
-from failover_agent.adapters.aws.service_models import (
-    DATA,
-    ENDPOINTS,
-    KIND,
-    SERVICES,
-    endpoints,
-    loader,
-    shortened,
-)
+from failover_agent.adapters.aws.service_models import ACTIONS, DATA, SERVICES, loader
+from manual import node_policy
+from manual.service_models import ENDPOINTS, KIND, endpoints, shortened
+
+
+def test_the_agent_allows_itself_the_actions_of_the_policy() -> None:
+    assert ACTIONS == node_policy.ACTIONS, "run python -m manual.service_models"
 
 
 @pytest.mark.parametrize("service", SERVICES)
@@ -29,13 +26,13 @@ def test_it_is_what_botocore_says_today(service: str) -> None:
 
     kept = json.loads((DATA / service / version / f"{KIND}.json").read_text())
 
-    assert kept == model, "run python -m failover_agent.adapters.aws.service_models"
+    assert kept == model, "run python -m manual.service_models"
 
 
 def test_the_services_are_where_botocore_says_today() -> None:
     kept = json.loads((DATA / f"{ENDPOINTS}.json").read_text())
 
-    assert kept == endpoints(), "run python -m failover_agent.adapters.aws.service_models"
+    assert kept == endpoints(), "run python -m manual.service_models"
 
 
 @pytest.mark.parametrize("service", SERVICES)

@@ -47,9 +47,9 @@ def secret_of(plan: PostgresPlan, role: str) -> Path:
     return plan.replication_secret if role == REPLICATOR else plan.rewind_secret
 
 
-def refused(role: str, upstream: str, secret: Path, words: str) -> LoginRefused:
+def refused(role: str, upstream: str, secret: Path, error_text: str) -> LoginRefused:
     """Translate a message from the server or libpq into the matching error."""
-    line = " ".join(words.split())
+    line = " ".join(error_text.split())
     if "password authentication failed" in line:
         return PasswordRefused.about(
             f"password of role {role} in {secret}",
@@ -67,5 +67,5 @@ def refused(role: str, upstream: str, secret: Path, words: str) -> LoginRefused:
     )
 
 
-def is_wrong_password(words: str) -> bool:
-    return "password authentication failed" in words
+def is_wrong_password(error_text: str) -> bool:
+    return "password authentication failed" in error_text

@@ -12,6 +12,7 @@ import time
 from failover_agent.adapters.postgres.access.sql import Ask, LocalSql
 from failover_agent.adapters.postgres.plan import MIGRATOR, REPLICATOR, REWINDER
 from failover_agent.errors import PostgresFailed
+from primacy.common.wait import poll
 
 CHANNEL, WATCH = "primacy_handover", "primacy_pool_watch"  # as in pool_watch/login.py
 TIMEOUT_S = 1.0  # for all statements, in addition to the time allowed for transactions
@@ -46,15 +47,15 @@ def pause(sql: LocalSql, limit_s: float, hold_s: float = 0.0) -> int | None:
             return None
         ask(f"NOTIFY {CHANNEL}, '{hold_s:.0f}'" if hold_s else f"NOTIFY {CHANNEL}")
         began = time.monotonic()
-        while True:
+        for _ in poll(limit_s, LOOK_EVERY_S):  # PostgreSQL sends no notification when a session ends
             every, busy = ask(_SESSIONS) or (0, 0)
             waited = time.monotonic() - began
             # A switchover is short, and does not wait for a slow watcher. A long hold is worth the wait.
             unheard = unheard & _unheard(ask) if unheard and (hold_s or waited <= HEARD_S) else set()
             left = int(busy if waited > HEARD_S else every) + len(unheard)
             if not left or waited >= limit_s:
-                return left
-            time.sleep(LOOK_EVERY_S)  # PostgreSQL sends no notification when a session ends
+                break
+        return left
 
     return sql.together("pausing poolers", steps, limit_s + TIMEOUT_S)
 
@@ -63,9 +64,9 @@ def end_clients(sql: LocalSql, limit_s: float) -> None:
     """See `ports.Postgres.end_client_sessions`."""
 
     def steps(ask: Ask) -> object:
-        until = time.monotonic() + limit_s
-        while (left := (ask(_END_CLIENTS) or (None,))[0]) and time.monotonic() < until:
-            time.sleep(LOOK_EVERY_S)
+        for _ in poll(limit_s, LOOK_EVERY_S):
+            if not (left := (ask(_END_CLIENTS) or (None,))[0]):
+                break
         return left
 
     if left := sql.together("terminating the clients' sessions", steps, limit_s + TIMEOUT_S):

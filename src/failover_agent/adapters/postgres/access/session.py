@@ -103,11 +103,11 @@ def single_user(
     more: Mapping[str, object] | None = None,
 ) -> tuple[str, ...]:
     """Return the command line of a single-user server, which has no socket and reads standard input."""
-    said = {"config_file": str(config_file)} if config_file else {}
-    said["wal_keep_size"] = "100TB"  # its checkpoints must not recycle WAL that pg_rewind has yet to read
-    said |= _SUPERUSERS | session_options.settings(more, plan.version)
-    words = (word for name, value in said.items() for word in ("-c", f"{name}={value}"))
-    return (plan.program("postgres"), "--single", "-D", str(data_dir), *words, database)
+    values = {"config_file": str(config_file)} if config_file else {}
+    values["wal_keep_size"] = "100TB"  # its checkpoints must not recycle WAL that pg_rewind has yet to read
+    values |= _SUPERUSERS | session_options.settings(more, plan.version)
+    args = (word for name, value in values.items() for word in ("-c", f"{name}={value}"))
+    return (plan.program("postgres"), "--single", "-D", str(data_dir), *args, database)
 
 
 def _quoted(value: str) -> str:

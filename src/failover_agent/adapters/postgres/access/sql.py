@@ -88,7 +88,7 @@ class LocalSql:
         self._asked_again: Polling | None = None
 
     def look(self, timeout_s: float) -> Any:  # a row of LOOK, or NotYet
-        """Return one row of LOOK. Raises GaveUp if the server hangs, psycopg.Error on an error."""
+        """Return one row of LOOK. Raises CallTimedOut if the server hangs, psycopg.Error on an error."""
         try:
             return self._bounded.call(self._look, timeout_s)
         except CallTimedOut:

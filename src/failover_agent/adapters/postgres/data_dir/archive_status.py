@@ -62,9 +62,9 @@ def _mark(place: Path, names: Iterable[str]) -> None:
             with contextlib.suppress(FileNotFoundError):  # just recycled, along with its segment
                 os.utime(name + DONE, dir_fd=fd)
                 os.rename(name + DONE, name + READY, src_dir_fd=fd, dst_dir_fd=fd)
-        os.fsync(fd)
     finally:
         os.close(fd)
+    files.sync_directory(place)
 
 
 def offer_rest(

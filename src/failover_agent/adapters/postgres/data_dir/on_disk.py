@@ -86,7 +86,7 @@ def parse_control(text: str) -> ControlFile:
             recovery_end=lsn.parse(lines["Minimum recovery ending location"].strip()),
             segment_bytes=int(lines["Bytes per WAL segment"]),
             page_bytes=int(lines["WAL block size"]),
-            required={name: int(lines[words]) for words, name in REQUIRED.items()},
+            required={name: int(lines[label]) for label, name in REQUIRED.items()},
         )
     except (KeyError, ValueError) as error:
         raise DataDirectoryRefused(

@@ -108,11 +108,13 @@ class BackupCopies:
 
     def _choose(self, primary: Primary) -> dict[str, str]:
         """Run `clone_source` to choose between backup and primary. Raises PostgresFailed."""
-        asked: dict[str, object] = {"timeline": primary.timeline, "lsn": primary.lsn}
-        asked |= {"system_identifier": primary.system_identifier}
-        asked |= {"always": self._always, "settings": self._settings_file}
+        parameters: dict[str, object] = {"timeline": primary.timeline, "lsn": primary.lsn}
+        parameters |= {"system_identifier": primary.system_identifier}
+        parameters |= {"always": self._always, "settings": self._settings_file}
         try:
-            done = programs.run(CHOOSE, timeout_s=CHOOSE_S, stdin=json.dumps(asked), user=self._plan.user)
+            done = programs.run(
+                CHOOSE, timeout_s=CHOOSE_S, stdin=json.dumps(parameters), user=self._plan.user
+            )
         except programs.TookTooLong as error:
             raise _failed(f"the repository does not answer within {CHOOSE_S:g} s") from error
         if not done.ok:

@@ -56,19 +56,19 @@ def report(plan: PostgresPlan, place: Path, control: ControlFile, fork: int, end
     """Return the summary of the WAL kept in `place`, as JSON values. `fork` is 0 if unknown."""
     if not fork:
         return {"unreadable": "the fork is not known, so the diverged WAL cannot be identified"}
-    told: dict[str, object] = {"from": lsn.show(fork), "bytes": max(0, end - fork)}
+    details: dict[str, object] = {"from": lsn.show(fork), "bytes": max(0, end - fork)}
     try:
         timeout_s = WALDUMP_TIMEOUT_S + max(0, end - fork) / WALDUMP_BYTES_PER_S
         summary = summarise(_records(plan, place, control, fork, timeout_s))
     except (programs.TookTooLong, OSError) as error:
-        return told | {"unreadable": str(error)}
+        return details | {"unreadable": str(error)}
     names = _names(plan, {database for database, _ in summary.rows}) if summary.rows else {}
     tables = [
         {"table": names.get(relation, f"{relation[0]}/{relation[1]}"), "rows": count}
         for relation, count in sorted(summary.rows.items(), key=lambda item: -item[1])
         if not names.get(relation, "").startswith("pg_catalog.") and relation[0] != 0
     ]
-    return told | {"transactions": summary.transactions, "tables": tables}
+    return details | {"transactions": summary.transactions, "tables": tables}
 
 
 def _records(
@@ -91,8 +91,8 @@ def _records(
 def _names(plan: PostgresPlan, databases: set[int]) -> dict[Relation, str]:
     """Return table names by database and relfilenode, from the stopped server's catalogs; {} on failure."""
     found: dict[Relation, str] = {}
-    known = _rows(plan, "template1", "SELECT oid::text AS a, datname::text AS b FROM pg_database")
-    for oid, name in known[:MOST_DATABASES]:
+    database_rows = _rows(plan, "template1", "SELECT oid::text AS a, datname::text AS b FROM pg_database")
+    for oid, name in database_rows[:MOST_DATABASES]:
         if int(oid) in databases:
             query = (
                 "SELECT pg_relation_filenode(c.oid)::text AS a, n.nspname || '.' || c.relname AS b"

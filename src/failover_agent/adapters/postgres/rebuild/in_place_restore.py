@@ -23,6 +23,7 @@ from failover_agent.core.replication.delayed_standby import Replayed
 from failover_agent.errors import PostgresFailed, RestoreFailed
 from failover_agent.ports import Progress
 from primacy.common import files
+from primacy.common.wait import wait_until
 
 ASK_S = 5.0
 LOOK_S = 0.5
@@ -53,23 +54,20 @@ class LocalRestore:
 
         def steps(ask: Ask) -> tuple[str, int]:
             time.sleep(APART_S)  # the time is rounded down, and must include every commit so far
-            told = ask('SELECT to_char(clock_timestamp(), \'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"\')')
+            clock = ask('SELECT to_char(clock_timestamp(), \'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"\')')
             time.sleep(APART_S)
             end = ask("SELECT pg_current_wal_insert_lsn()::text, pg_current_xact_id()")
             last = ask("SELECT pg_walfile_name(pg_current_wal_insert_lsn())")
             ask("SELECT pg_switch_wal()")
-            assert told is not None, "the query returns one row"
+            assert clock is not None, "the query returns one row"
             assert end is not None, "the query returns one row"
             assert last is not None, "the query returns one row"
-            until = time.monotonic() + timeout_s
-            while ask(_SETTLED.format(last[0])) != (True,):
-                if time.monotonic() >= until:
-                    raise PostgresFailed(
-                        f"{last[0]} did not reach the archive within {timeout_s:g} s",
-                        hint="Nothing was changed. `failoverctl backup status` shows if S3 is reachable.",
-                    )
-                time.sleep(LOOK_S)
-            return str(told[0]), lsn.parse(end[0])
+            if not wait_until(lambda: ask(_SETTLED.format(last[0])) == (True,), timeout_s, LOOK_S):
+                raise PostgresFailed(
+                    f"{last[0]} did not reach the archive within {timeout_s:g} s",
+                    hint="Nothing was changed. `failoverctl backup status` shows if S3 is reachable.",
+                )
+            return str(clock[0]), lsn.parse(end[0])
 
         return self._sql.together("the last WAL", steps, timeout_s + ASK_S)
 

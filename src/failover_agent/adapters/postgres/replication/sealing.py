@@ -55,8 +55,8 @@ class Sealing:
     def keep_cut(self, name: str) -> None:
         """Block `name` in the kernel. Idempotent. Raises PostgresFailed."""
         address = self._address(name)
-        known, self.block_peer = self.block_peer == name, name
-        if not known or not self._kernel.stands(address):  # the first block replaces any existing table
+        was_blocked, self.block_peer = self.block_peer == name, name
+        if not was_blocked or not self._kernel.stands(address):  # the first block replaces any existing table
             self._kernel.block(address)
 
     def unblock_peer(self) -> None:

@@ -190,9 +190,9 @@ class ServerObserver:
 
     def _history(self, timeline: int) -> tuple[Fork, ...]:
         """Return a timeline's history, cached once found because it never changes. Timeline 1 has none."""
-        known = self._histories.get(timeline)
-        if known or timeline <= 1:
-            return known or ()
+        cached = self._histories.get(timeline)
+        if cached or timeline <= 1:
+            return cached or ()
         history = on_disk.read_history(self._plan.wal_dir, timeline)
         if history:
             self._histories = {timeline: history}

@@ -19,13 +19,13 @@ def read_prepared(plan: PostgresPlan) -> Prepared | None:
     """Read the playbook's file; None if there is none for an upgrade from this version."""
     path = plan.state_dir / "upgrade/prepared.json"
     try:
-        said = json.loads(path.read_text())
+        stored = json.loads(path.read_text())
         prepared = Prepared(
-            int(said["from_version"]),
-            int(said["to_version"]),
-            Path(said["bin_dir"]),
-            Path(said["data_dir"]),
-            bool(said.get("hold_back")),
+            int(stored["from_version"]),
+            int(stored["to_version"]),
+            Path(stored["bin_dir"]),
+            Path(stored["data_dir"]),
+            bool(stored.get("hold_back")),
         )
     except FileNotFoundError:
         return None

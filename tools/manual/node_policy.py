@@ -1,8 +1,7 @@
 """The agent's AWS calls and the IAM permissions of a node's role: one list for both.
 
-The clients of `adapters.aws.client` make no other call, and the role's policy is generated from this list:
-
-    python -m failover_agent.adapters.aws.iam > roles/provision/templates/node-policy.json.j2
+`python -m manual` writes the role's policy from it. `python -m manual.service_models` writes the agent's copy
+of the actions, and the clients of `failover_agent.adapters.aws.client` make no other call.
 
 Each statement is as narrow as AWS can enforce (Service Authorization Reference, "Actions, resources, and
 condition keys"). A `*` in an ARN means the own account: by default, a role has no access to any other.
@@ -11,7 +10,6 @@ condition keys"). A `*` in an ARN means the own account: by default, a role has 
 from __future__ import annotations
 
 import json
-import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
@@ -203,32 +201,28 @@ STATEMENTS = (
     ),
 )
 
-ACTIONS = frozenset(action for right in STATEMENTS for action in right.actions)
+ACTIONS = frozenset(action for entry in STATEMENTS for action in entry.actions)
 
 
 def policy() -> str:
     """Return the policy as a Jinja template for Ansible."""
     *first, last = STATEMENTS  # the last one is always there, and has no comma after it
-    statements = [_statement(right) + ",\n" for right in first] + [_statement(last) + "\n"]
+    statements = [_statement(entry) + ",\n" for entry in first] + [_statement(last) + "\n"]
     parts = [
-        f"{{% if {right.when} %}}\n{text}{{% endif %}}\n" if right.when else text
-        for right, text in zip(STATEMENTS, statements, strict=True)
+        f"{{% if {entry.when} %}}\n{text}{{% endif %}}\n" if entry.when else text
+        for entry, text in zip(STATEMENTS, statements, strict=True)
     ]
     return '{\n  "Version": "2012-10-17",\n  "Statement": [\n' + "".join(parts) + "  ]\n}\n"
 
 
-def _statement(right: Statement) -> str:
+def _statement(entry: Statement) -> str:
     whole: dict[str, object] = {
-        "Sid": right.sid,
+        "Sid": entry.sid,
         "Effect": "Allow",
-        "Action": list(right.actions),
-        "Resource": right.resource,
+        "Action": list(entry.actions),
+        "Resource": entry.resource,
     }
-    if right.condition:
-        whole["Condition"] = right.condition
+    if entry.condition:
+        whole["Condition"] = entry.condition
     text = "\n".join("    " + line for line in json.dumps(whole, indent=2).splitlines())
-    return text.replace(f'"{right.resource}"', right.resource) if right.resource.endswith(_AS_JSON) else text
-
-
-if __name__ == "__main__":
-    sys.stdout.write(policy())
+    return text.replace(f'"{entry.resource}"', entry.resource) if entry.resource.endswith(_AS_JSON) else text

@@ -1,0 +1,68 @@
+"""docs/development/code-map.md, from the first paragraph of each package's docstring."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator
+from pathlib import Path
+
+from manual.table import table
+
+ROOT = Path(__file__).parents[2]
+PAGE = ROOT / "docs/development/code-map.md"
+HANDWRITTEN = "## Outside the packages\n"  # the page is kept from this heading on
+STUBS = "Released entry points"  # the docstring of packages that only keep a module path alive
+SECTIONS = {
+    "The agent": "src/failover_agent",
+    "The other programs": "src/primacy",
+    "The simulated region": "src/ec2_lab",
+    "Tools": "tools",
+}
+INTRODUCTION = """\
+# Code map
+
+Code is sorted by where it runs. Only code that decides or protects the primary belongs in the agent. The
+first line of each module says what it does, and `git grep -w L3` finds the code for
+[safety rule](safety-rules.md) L3.
+
+```mermaid
+flowchart TD
+    subgraph on_controller [The controller]
+        cli[primacy.cli] --> controller[primacy.controller] --> inventory[primacy.inventory]
+    end
+    subgraph on_nodes [Database nodes]
+        node[primacy.node] --> agent[failover_agent]
+    end
+    subgraph on_hosts [Any host]
+        hosts[primacy.hosts] --> common[primacy.common]
+    end
+    controller --> node
+    node --> hosts
+    agent --> common
+    inventory --> common
+```
+
+An arrow means "may import, with everything below it". `lint-imports` enforces this, and the layers within
+each package, from `pyproject.toml`. A release for the nodes contains `failover_agent`, `primacy.node`,
+`primacy.common`, and the modules of `primacy.hosts` that they import.
+
+`python -m manual` generates the packages' tables from their docstrings. The tables omit stubs such as
+`failover_agent.storage`, which start a program of `primacy` under the module name that installed units use.
+
+"""
+
+
+def page() -> str:
+    sections = (
+        f"## {title}\n\nIn `{top}`:\n\n{table(('package', 'contents'), _rows(ROOT / top))}\n"
+        for title, top in SECTIONS.items()
+    )
+    text = PAGE.read_text()
+    return INTRODUCTION + "".join(sections) + text[text.index(HANDWRITTEN) :]
+
+
+def _rows(top: Path) -> Iterator[tuple[str, str]]:
+    for package in sorted(path.parent for path in top.rglob("__init__.py")):
+        docstring = ast.get_docstring(ast.parse((package / "__init__.py").read_text())) or ""
+        if not docstring.startswith(STUBS):
+            yield f"`{package.relative_to(top)}`", docstring.partition("\n\n")[0]
