@@ -23,27 +23,27 @@ Plain = dict[str, Any]
 
 
 class OneAgent:
-    """Answers each path as it was told to, and keeps what it was asked."""
+    """Answers each path with its function in `answers`, and records the requests."""
 
     def __init__(self, place: Path) -> None:
         self.config = place / "agent.yml"
         self.socket = place / "control.sock"
         self.config.write_text(yaml.safe_dump({**GOOD, "run_dir": str(place)}))
         self.answers: dict[str, Callable[[Plain], Plain]] = {}
-        self.asked: list[tuple[str, Plain]] = []
+        self.requests: list[tuple[str, Plain]] = []
 
     def answer(self, path: str, body: Plain) -> tuple[int, Plain]:
         if path == PATH:
             path = f"/{body.pop('order')}"
-        self.asked.append((path, body))
+        self.requests.append((path, body))
         if path not in self.answers:
             return 404, {"why": f"no {path}"}
-        told = self.answers[path](body)
-        return (409 if told.get("ok") is False else 200), told
+        response = self.answers[path](body)
+        return (409 if response.get("ok") is False else 200), response
 
-    def hears(self, *words: str, terminal: str | None = None) -> Result:
-        """What `failoverctl WORDS` said and how it ended; `terminal`: what a person types there."""
-        arguments = ["--config", str(self.config), *words]
+    def run(self, *args: str, terminal: str | None = None) -> Result:
+        """Run `failoverctl ARGS`. `terminal` is what a person types at its prompt."""
+        arguments = ["--config", str(self.config), *args]
         if terminal is None:
             return CliRunner().invoke(ctl.main, arguments)
         keyboard, line = os.openpty()
@@ -59,11 +59,11 @@ class OneAgent:
 def one_agent(place: Path) -> Iterator[OneAgent]:
     one = OneAgent(place)
 
-    class Door(BaseHTTPRequestHandler):
+    class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             body = self.rfile.read(int(self.headers.get("Content-Length", "0")))
-            status, told = one.answer(self.path, json.loads(body or b"{}"))
-            plain = json.dumps(told).encode()
+            status, response = one.answer(self.path, json.loads(body or b"{}"))
+            plain = json.dumps(response).encode()
             self.send_response(status)
             self.send_header("Content-Length", str(len(plain)))
             self.end_headers()
@@ -73,7 +73,7 @@ def one_agent(place: Path) -> Iterator[OneAgent]:
 
         def log_message(self, format: str, *args: object) -> None: ...
 
-    with socketserver.ThreadingUnixStreamServer(str(one.socket), Door) as server:
+    with socketserver.ThreadingUnixStreamServer(str(one.socket), Handler) as server:
         server.daemon_threads = True
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield one

@@ -125,7 +125,7 @@ def _start(
         stdout=stdout,
         stderr=subprocess.PIPE,
         env=_environment(env),
-        text=True,
+        encoding="utf-8",  # as LC_ALL makes the program write, whatever our own locale
         errors="replace",
         start_new_session=True,
         cwd="/",

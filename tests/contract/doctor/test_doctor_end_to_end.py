@@ -54,7 +54,7 @@ def found_in_the_end(world: World, name: str, wanted: set[str]) -> Mapping[str, 
     raise AssertionError(f"{name} finds {sorted(found)}, not {sorted(wanted)}")
 
 
-def test_a_whole_pair_has_no_problem_and_each_fault_is_named(world: World) -> None:
+def test_a_healthy_pair_has_no_problem_and_each_fault_is_named(world: World) -> None:
     world.start("db1")
     world.start("db2")
     until(lambda: world.settled("db1", "db2") and world.route() == "db1")

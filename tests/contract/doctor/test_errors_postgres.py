@@ -81,7 +81,7 @@ def with_wrong(plan: PostgresPlan, role: str, place: Path) -> PostgresPlan:
 
 
 @pytest.mark.parametrize("role", ROLES)
-def test_a_wrong_password_is_told_from_a_right_one_and_never_shown(
+def test_a_wrong_password_is_detected_and_never_shown(
     pair: tuple[Node, Node], role: str, tmp_path: Path
 ) -> None:
     node = pair[1]
@@ -99,7 +99,7 @@ def test_a_wrong_password_is_told_from_a_right_one_and_never_shown(
     assert error.hint
 
 
-def test_a_clone_with_a_wrong_password_says_so_and_leaves_the_place_as_it_was(
+def test_a_clone_with_a_wrong_password_fails_and_leaves_the_directory_unchanged(
     empty: Node, tmp_path: Path
 ) -> None:
     parent = empty.plan.data_dir.parent
@@ -117,7 +117,7 @@ def test_a_clone_with_a_wrong_password_says_so_and_leaves_the_place_as_it_was(
     assert empty.postgres.observe() != Server(ServerState.ABSENT), "with the right one it is cloned"
 
 
-def test_a_server_that_is_away_is_no_wrong_password(pair: tuple[Node, Node]) -> None:
+def test_an_unreachable_server_is_not_reported_as_a_wrong_password(pair: tuple[Node, Node]) -> None:
     """db2 does not run: whoever asks it is refused, whatever the password."""
     with entered(pair[0].namespace), pytest.raises(LoginRefused) as refused:
         prove_login(pair[0].plan, "db2", REPLICATOR)
@@ -147,7 +147,7 @@ def test_a_half_cloned_directory_is_named_never_started_and_left_as_it_is(empty:
     assert look(empty).state is ServerState.STOPPED
 
 
-def test_a_copy_broken_off_before_it_looked_like_one_is_named_and_no_place_for_initdb(empty: Node) -> None:
+def test_a_clone_interrupted_early_is_reported_and_blocks_initdb(empty: Node) -> None:
     (empty.plan.data_dir / "base").mkdir(parents=True)
     before = files(empty.plan.data_dir)
 

@@ -31,8 +31,8 @@ class Servers:
     def __init__(self, place: Path) -> None:
         self.place = place
 
-    def run(self, program: str, *words: str) -> None:
-        subprocess.run([newest_bin_dir() / program, *words], user=USER, cwd=self.place, check=True)
+    def run(self, program: str, *args: str) -> None:
+        subprocess.run([newest_bin_dir() / program, *args], user=USER, cwd=self.place, check=True)
 
     def control(self, port: int, verb: str) -> None:
         options = f"-p {port} -k {self.place} -h '' -c fsync=off"
@@ -58,17 +58,17 @@ class Servers:
 def servers() -> Iterator[Servers]:
     with tempfile.TemporaryDirectory(prefix="pg-facts-") as place:
         shutil.chown(place, USER)
-        made = Servers(Path(place))
-        made.run("initdb", "--no-sync", "-A", "trust", str(PRIMARY))
-        made.control(PRIMARY, "start")
+        started = Servers(Path(place))
+        started.run("initdb", "--no-sync", "-A", "trust", str(PRIMARY))
+        started.control(PRIMARY, "start")
         try:
-            made.sql(PRIMARY, "CREATE ROLE watcher LOGIN IN ROLE pg_monitor")
-            made.run("pg_basebackup", "-h", place, "-p", str(PRIMARY), "-RN", "-cfast", "-D", str(STANDBY))
-            made.control(STANDBY, "start")
-            yield made
-            made.control(STANDBY, "stop")
+            started.sql(PRIMARY, "CREATE ROLE watcher LOGIN IN ROLE pg_monitor")
+            started.run("pg_basebackup", "-h", place, "-p", str(PRIMARY), "-RN", "-cfast", "-D", str(STANDBY))
+            started.control(STANDBY, "start")
+            yield started
+            started.control(STANDBY, "stop")
         finally:
-            made.control(PRIMARY, "stop")
+            started.control(PRIMARY, "stop")
 
 
 def fresh(database: Database) -> Any:
@@ -164,7 +164,7 @@ def test_wal_that_is_under_way_after_an_idle_period_is_no_lag(servers: Servers, 
         assert database.facts()["postgres"]["upstream_lag_s"] == 0
 
 
-def test_a_delayed_standby_has_a_lag_and_tells_its_delay(servers: Servers) -> None:
+def test_a_delayed_standby_reports_its_lag_and_its_delay(servers: Servers) -> None:
     database = servers.database(STANDBY)
     servers.sql(STANDBY, "ALTER SYSTEM SET recovery_min_apply_delay = '90min'", "SELECT pg_reload_conf()")
     until(lambda: fresh(database)["replay_delay_s"] == 5400)

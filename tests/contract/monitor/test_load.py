@@ -162,7 +162,7 @@ def test_sampling_resumes_after_its_session_is_terminated(recording: Recording) 
     assert len(recording.recorder.recent) == 2
 
 
-def test_failed_logins_are_read_from_the_log_with_known_names_only(
+def test_failed_logins_are_read_from_the_log_with_existing_names_only(
     recording: Recording, tmp_path: Path
 ) -> None:
     log = recording.node.plan.data_dir.parent / "log"

@@ -21,13 +21,13 @@ class Zone:
     def __init__(self, url: str) -> None:
         self.url, self._admin = url, administrator("route53", url)
         vpc = administrator("ec2", url).create_vpc(CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
-        made = self._admin.create_hosted_zone(
+        created = self._admin.create_hosted_zone(
             Name="db.internal",
             CallerReference=uuid.uuid4().hex,
             VPC={"VPCRegion": REGION, "VPCId": vpc},
             HostedZoneConfig={"PrivateZone": True},
         )
-        self.id = made["HostedZone"]["Id"].rpartition("/")[2]
+        self.id = created["HostedZone"]["Id"].rpartition("/")[2]
 
     def put(self, name: str, address: str) -> None:
         record = {"Name": name, "Type": "A", "TTL": 5, "ResourceRecords": [{"Value": address}]}

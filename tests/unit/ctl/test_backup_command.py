@@ -15,8 +15,8 @@ from primacy.node.backup import settings
 @pytest.fixture
 def backed_up(agent: OneAgent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> OneAgent:
     """A standby of a cluster with backups enabled."""
-    told = {"stanza": "c", "retention_days": 7, "config": str(tmp_path / "nothing"), "of_later": 1}
-    (tmp_path / "backup.json").write_text(json.dumps(told))
+    stored = {"stanza": "c", "retention_days": 7, "config": str(tmp_path / "nothing"), "of_later": 1}
+    (tmp_path / "backup.json").write_text(json.dumps(stored))
     monkeypatch.setattr(settings, "PATH", tmp_path / "backup.json")
     agent.answers["/backup"] = lambda _: {
         "may": False,
@@ -27,38 +27,38 @@ def backed_up(agent: OneAgent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     return agent
 
 
-def refusal(agent: OneAgent, *words: str) -> dict[str, Any]:
-    done = agent.hears("backup", *words, "--json")
+def refusal(agent: OneAgent, *args: str) -> dict[str, Any]:
+    done = agent.run("backup", *args, "--json")
     assert done.exit_code == 1, done.output
     found: dict[str, Any] = json.loads(done.stdout)
     return found
 
 
-@pytest.mark.parametrize("words", [("create", "before-upgrade"), ("delete", "before-upgrade", "--yes")])
+@pytest.mark.parametrize("args", [("create", "before-upgrade"), ("delete", "before-upgrade", "--yes")])
 def test_a_standby_names_the_primary_and_the_line_to_type_there(
-    backed_up: OneAgent, words: tuple[str, ...]
+    backed_up: OneAgent, args: tuple[str, ...]
 ) -> None:
-    found = refusal(backed_up, *words)
+    found = refusal(backed_up, *args)
 
     assert found["error"] == "BackupElsewhere"
     assert "On db2" in found["remedy"]
-    assert f"failoverctl backup {words[0]} before-upgrade" in found["remedy"]
+    assert f"failoverctl backup {args[0]} before-upgrade" in found["remedy"]
 
 
-@pytest.mark.parametrize("words", [("status",), ("list",), ("create", "x"), ("delete", "x", "--yes")])
-def test_a_cluster_without_backups_says_how_to_get_them(
-    agent: OneAgent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, words: tuple[str, ...]
+@pytest.mark.parametrize("args", [("status",), ("list",), ("create", "x"), ("delete", "x", "--yes")])
+def test_without_backups_the_hint_shows_how_to_enable_them(
+    agent: OneAgent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, args: tuple[str, ...]
 ) -> None:
     monkeypatch.setattr(settings, "PATH", tmp_path / "nothing")
 
-    found = refusal(agent, *words)
+    found = refusal(agent, *args)
 
     assert found["error"] == "BackupsOff"
     assert "primacy_backup: true" in found["remedy"]
 
 
 @pytest.mark.parametrize("name", ["Before Upgrade", "../archive", "", "a" * 64])
-def test_a_name_that_no_snapshot_can_have_is_refused_first(backed_up: OneAgent, name: str) -> None:
+def test_an_invalid_backup_name_is_refused_first(backed_up: OneAgent, name: str) -> None:
     assert refusal(backed_up, "delete", name, "--yes")["error"] == "SnapshotRefused"
 
 

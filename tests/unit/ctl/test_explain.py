@@ -59,7 +59,7 @@ def test_the_nearest_names_are_said_where_several_are_alike() -> None:
 
 
 def test_a_name_like_no_other_is_refused_with_what_to_type(agent: OneAgent) -> None:
-    done = agent.hears("explain", "xyzzy", "--json")
+    done = agent.run("explain", "xyzzy", "--json")
 
     assert (done.exit_code, json.loads(done.stdout)["error"]) == (1, "NameNotKnown")
 
@@ -69,7 +69,7 @@ def test_every_topic_is_found_by_its_own_name() -> None:
 
 
 def test_people_read_the_same_as_programs(agent: OneAgent) -> None:
-    done = agent.hears("explain", "LeaseMissing")
+    done = agent.run("explain", "LeaseMissing")
 
     assert done.exit_code == 0
     assert " ".join(LeaseMissing.remedy.split()) in " ".join(done.stdout.split())
@@ -90,14 +90,14 @@ def troubled(agent: OneAgent) -> OneAgent:
 def test_without_a_name_the_rule_the_alarms_and_the_problems_of_this_node_are_explained(
     troubled: OneAgent,
 ) -> None:
-    told = json.loads(troubled.hears("explain", "--json").stdout)
+    told = json.loads(troubled.run("explain", "--json").stdout)
 
     assert {found["name"] for found in told["explained"]} == {"serve", "disk-full", "RightMissing"}
     assert (told["rule"], [p["error"] for p in told["problems"]]) == ("serve", ["RightMissing"])
 
 
 def test_people_read_the_single_case_as_well(troubled: OneAgent) -> None:
-    done = troubled.hears("explain")
+    done = troubled.run("explain")
 
     assert done.exit_code == 0
     assert "no ec2:ReplaceRoute" in done.stdout
@@ -106,12 +106,12 @@ def test_people_read_the_single_case_as_well(troubled: OneAgent) -> None:
 def test_names_of_another_release_s_agent_do_no_harm(agent: OneAgent) -> None:
     agent.answers["/cluster"] = lambda _: {"rule": "of-the-future", "members": [], "problems": []}
 
-    assert json.loads(agent.hears("explain", "--json").stdout)["explained"] == []
+    assert json.loads(agent.run("explain", "--json").stdout)["explained"] == []
 
 
 def test_with_the_agent_down_it_says_so_and_what_to_type(agent: OneAgent) -> None:
     agent.socket.unlink()
-    done = agent.hears("explain", "--json")
+    done = agent.run("explain", "--json")
     told = json.loads(done.stdout)
 
     assert (done.exit_code, told["error"]) == (1, "NoAgent")

@@ -14,7 +14,7 @@ SET = {"k": 1, "members": ["db2"], "version": 2, "commits_hang_for": [], "in_pla
 OLD = {**SET, "members": ["db7"]}
 
 
-def ordered(agent: OneAgent, *words: str, reads_at: int, before: str = "async") -> str:
+def ordered(agent: OneAgent, *args: str, reads_at: int, before: str = "async") -> str:
     """Switch the mode through a standby that sees the new lease from its `reads_at`-th response on."""
     answers = 0
 
@@ -27,14 +27,14 @@ def ordered(agent: OneAgent, *words: str, reads_at: int, before: str = "async") 
 
     agent.answers["/cluster"] = cluster
     agent.answers["/mode"] = lambda body: {"ok": True, "changed": True, "before": before, **body}
-    done = agent.hears("config", "--mode", "quorum", *words)
+    done = agent.run("config", "--mode", "quorum", *args)
     assert done.exit_code == 0, done.output
-    assert agent.asked[0] == ("/mode", {"mode": "quorum"})
+    assert agent.requests[0] == ("/mode", {"mode": "quorum"})
     return done.stdout
 
 
 @pytest.mark.parametrize("reads_at", [1, 3])
-def test_whom_commits_wait_for_is_told_by_the_new_lease(agent: OneAgent, reads_at: int) -> None:
+def test_the_sync_set_is_shown_from_the_new_lease(agent: OneAgent, reads_at: int) -> None:
     shown = ordered(agent, reads_at=reads_at)
 
     assert "mode quorum (was async)" in shown
@@ -42,31 +42,36 @@ def test_whom_commits_wait_for_is_told_by_the_new_lease(agent: OneAgent, reads_a
 
 
 @pytest.mark.parametrize("before", ["async", "strict"])
-def test_a_node_that_has_not_read_the_switch_says_so_and_nothing_of_whom_commits_wait_for(
+def test_a_node_that_has_not_read_the_new_mode_shows_no_sync_set(
     agent: OneAgent, monkeypatch: pytest.MonkeyPatch, before: str
 ) -> None:
     monkeypatch.setattr(ctl, "READ_S", 0.0)
 
     shown = " ".join(ordered(agent, reads_at=99, before=before).split())
-    told = json.loads(ordered(agent, "--json", reads_at=99, before=before))
+    result = json.loads(ordered(agent, "--json", reads_at=99, before=before))
 
     assert f"mode quorum (was {before})" in shown
     assert f"has not read the change from DynamoDB yet, and still shows mode {before}" in shown
     assert "commits wait for no" not in shown
     assert "db7" not in shown
-    assert (told["mode"], told["changed"], told["sync"], told["read_here"]) == ("quorum", True, None, False)
+    assert (result["mode"], result["changed"], result["sync"], result["read_here"]) == (
+        "quorum",
+        True,
+        None,
+        False,
+    )
 
 
-def test_programs_read_the_set_once_the_switch_is_read(agent: OneAgent) -> None:
-    told = json.loads(ordered(agent, "--json", reads_at=2))
+def test_json_has_the_sync_set_once_the_new_mode_is_read(agent: OneAgent) -> None:
+    result = json.loads(ordered(agent, "--json", reads_at=2))
 
-    assert (told["mode"], told["sync"], told["read_here"]) == ("quorum", SET, True)
+    assert (result["mode"], result["sync"], result["read_here"]) == ("quorum", SET, True)
 
 
-def test_what_holds_is_shown_without_an_order(agent: OneAgent) -> None:
+def test_showing_the_mode_sends_no_command(agent: OneAgent) -> None:
     agent.answers["/cluster"] = lambda _: {"mode": "quorum", "sync": SET}
 
-    done = agent.hears("config")
+    done = agent.run("config")
 
     assert done.stdout.startswith("mode quorum\ncommits wait for any 1 of db2")
-    assert [path for path, _ in agent.asked] == ["/cluster"]
+    assert [path for path, _ in agent.requests] == ["/cluster"]

@@ -19,32 +19,32 @@ def pausing(agent: OneAgent) -> OneAgent:
     def order(body: dict[str, Any]) -> dict[str, Any]:
         nonlocal now
         before, now = now, (now or SINCE) if body["pause"] else ""
-        told = {"paused": bool(now), "since": now, "before": bool(before), "before_since": before}
-        return told | {"ok": True, "changed": bool(before) != bool(now), "holder": "db1"}
+        expected = {"paused": bool(now), "since": now, "before": bool(before), "before_since": before}
+        return expected | {"ok": True, "changed": bool(before) != bool(now), "holder": "db1"}
 
     agent.answers["/pause"] = order
     return agent
 
 
-def say(agent: OneAgent, *words: str) -> str:
-    done = agent.hears(*words)
+def run(agent: OneAgent, *args: str) -> str:
+    done = agent.run(*args)
     assert done.exit_code == 0, done.output
     return done.stdout.strip()
 
 
-def test_people_read_since_when_and_what_was_before(pausing: OneAgent) -> None:
-    assert say(pausing, "pause") == f"failover paused at {SINCE}"
-    assert say(pausing, "pause") == f"failover was already paused at {SINCE}"
-    assert say(pausing, "resume") == f"failover resumed; it had been paused since {SINCE}"
-    assert say(pausing, "resume") == "failover was not paused"
+def test_the_text_shows_the_start_of_the_pause_and_the_previous_state(pausing: OneAgent) -> None:
+    assert run(pausing, "pause") == f"failover paused at {SINCE}"
+    assert run(pausing, "pause") == f"failover was already paused at {SINCE}"
+    assert run(pausing, "resume") == f"failover resumed; it had been paused since {SINCE}"
+    assert run(pausing, "resume") == "failover was not paused"
 
 
-def test_programs_read_the_same(pausing: OneAgent) -> None:
-    assert json.loads(say(pausing, "pause", "--json")) == {
+def test_json_shows_the_start_of_the_pause_and_the_previous_state(pausing: OneAgent) -> None:
+    assert json.loads(run(pausing, "pause", "--json")) == {
         "paused": True,
         "since": SINCE,
         "before": False,
         "before_since": "",
         "changed": True,
     }
-    assert json.loads(say(pausing, "resume", "--json"))["changed"] is True
+    assert json.loads(run(pausing, "resume", "--json"))["changed"] is True

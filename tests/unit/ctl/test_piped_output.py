@@ -41,7 +41,7 @@ def test_status_prints_each_row_on_one_line(
         "endpoints": [{"name": "reader", "vip": "172.16.52.2", "port": 5432, "zones": zones}],
     }
 
-    lines = agent.hears("status").stdout.splitlines()
+    lines = agent.run("status").stdout.splitlines()
 
     assert lines[0] == f"cluster {'c' * 90}, mode async, epoch 1, lease held by db1"
     assert [line.split()[0] for line in lines[1:]] == ["node", "db1", "endpoint", "reader", "db2"]
@@ -50,7 +50,7 @@ def test_status_prints_each_row_on_one_line(
 
 
 def test_explain_prints_each_paragraph_on_one_line(agent: OneAgent) -> None:
-    assert f"What to do: {LeaseMissing.remedy}" in agent.hears("explain", "LeaseMissing").stdout.splitlines()
+    assert f"What to do: {LeaseMissing.remedy}" in agent.run("explain", "LeaseMissing").stdout.splitlines()
 
 
 def test_a_terminal_keeps_its_width(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -63,8 +63,8 @@ def test_a_terminal_keeps_its_width(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_check_that_passes_is_one_short_line(agent: OneAgent, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(doctor, "checks", lambda _: (PASSING,))
 
-    done = agent.hears("doctor")
-    checks = json.loads(agent.hears("doctor", "--json").stdout)["checks"]
+    done = agent.run("doctor")
+    checks = json.loads(agent.run("doctor", "--json").stdout)["checks"]
 
     assert (done.exit_code, done.stdout) == (0, "configuration  ok\ndisk           ok\n\nall checks passed\n")
     assert checks[1] == {"check": "disk", "fine": True, "found": LONG, "problems": []}
@@ -75,7 +75,7 @@ def test_a_failed_check_keeps_message_and_remedy(agent: OneAgent, monkeypatch: p
         doctor, "checks", lambda _: (PASSING, Check("lease", lambda: Finding("", (PROBLEM,))))
     )
 
-    done = agent.hears("doctor")
+    done = agent.run("doctor")
 
     assert done.exit_code == 1
     assert done.stdout.splitlines()[1:] == [

@@ -11,7 +11,7 @@ HEAVY = ("botocore", "psycopg", "cheroot")  # each takes at least a third of a s
 
 
 @pytest.mark.parametrize("module", HEAVY)
-def test_who_asks_for_the_status_loads_no_client_of_ec2_or_postgresql(module: str) -> None:
+def test_startup_imports_no_client_of_ec2_or_postgresql(module: str) -> None:
     loads = f"import sys, primacy.node.ctl.main; sys.exit({module!r} in sys.modules)"
 
     assert subprocess.run([sys.executable, "-c", loads]).returncode == 0

@@ -32,25 +32,25 @@ def standby(agent: OneAgent) -> OneAgent:
 
 
 def changes(agent: OneAgent) -> list[str]:
-    return [body["step"] for _, body in agent.asked if body.get("accept_loss") is not False]
+    return [body["step"] for _, body in agent.requests if body.get("accept_loss") is not False]
 
 
 def test_without_accept_loss_a_takeover_only_shows_the_loss(standby: OneAgent) -> None:
-    done = standby.hears("region", "takeover", "--yes", "--json")
+    done = standby.run("region", "takeover", "--yes", "--json")
 
     assert (done.exit_code, json.loads(done.stdout)["loss"], changes(standby)) == (1, LOSS, [])
 
 
-@pytest.mark.parametrize("words", [("takeover", "--accept-loss"), ("switchover",), ("detach",)])
+@pytest.mark.parametrize("args", [("takeover", "--accept-loss"), ("switchover",), ("detach",)])
 @pytest.mark.parametrize(("typed", "is_sent"), [(None, False), ("n\n", False), ("y\n", True)])
-def test_a_change_is_sent_once_and_only_after_a_yes(standby: OneAgent, words, typed, is_sent: bool) -> None:
-    done = standby.hears("region", *words, terminal=typed)
+def test_a_change_is_sent_once_and_only_after_a_yes(standby: OneAgent, args, typed, is_sent: bool) -> None:
+    done = standby.run("region", *args, terminal=typed)
 
-    assert (done.exit_code == 0, changes(standby)) == (is_sent, [words[0]] if is_sent else [])
+    assert (done.exit_code == 0, changes(standby)) == (is_sent, [args[0]] if is_sent else [])
 
 
 def test_the_loss_is_shown_before_the_question(standby: OneAgent) -> None:
-    done = standby.hears("region", "takeover", "--accept-loss", terminal="n\n")
+    done = standby.run("region", "takeover", "--accept-loss", terminal="n\n")
 
     assert all(str(LOSS[field]) in done.stderr for field in ("lsn", "partner_lsn", "bytes"))
 
@@ -59,12 +59,10 @@ def test_the_loss_is_shown_before_the_question(standby: OneAgent) -> None:
     ("answer", "advice"),
     [({"witnessed": True}, "teardown.yml"), ({"witnessed": False}, "stopped"), ({}, "never run again")],
 )
-def test_a_detach_from_a_partner_that_is_gone_says_what_is_left_to_do(
-    agent: OneAgent, answer, advice
-) -> None:
+def test_a_detach_from_a_lost_partner_prints_the_remaining_steps(agent: OneAgent, answer, advice) -> None:
     agent.answers["/region"] = lambda _: DONE | answer
 
-    assert advice in agent.hears("region", "detach", "--partner-is-gone", "--yes").stdout
+    assert advice in agent.run("region", "detach", "--partner-is-gone", "--yes").stdout
 
 
 @pytest.mark.parametrize(("ended", "warns"), [(False, True), (True, False)])
@@ -77,13 +75,13 @@ def test_status_warns_until_the_witness_has_the_end(ended: bool, warns: bool) ->
 def test_the_simulated_operator_types_every_command_and_flag() -> None:
     for name, command in region.commands.items():
         flags = {p.name for p in command.params if getattr(p, "is_flag", False)} - {"yes", "as_json"}
-        typed = [{word for word in flags if words.get(word)} for step, words in RARER if step == name]
+        typed = [{word for word in flags if args.get(word)} for step, args in RARER if step == name]
         assert set() in typed
         assert all({flag} in typed for flag in flags)
 
 
 def test_an_independent_copy_is_requested_only_by_its_flag(standby: OneAgent) -> None:
     for flags in ((), ("--independent-copy",)):
-        standby.hears("region", "detach", "--yes", *flags)
+        standby.run("region", "detach", "--yes", *flags)
 
-    assert [body["independent_copy"] for _, body in standby.asked] == [False, True]
+    assert [body["independent_copy"] for _, body in standby.requests] == [False, True]

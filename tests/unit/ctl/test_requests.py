@@ -20,7 +20,7 @@ LOST = {
     "bytes": 1 << 24,
 }
 BY = {"by": "alice", "reason": ""}
-LOOK, ORDER = {"to": "db2", "accept_loss": False}, {"to": "db2", "accept_loss": True, **BY}
+DRY_RUN, ORDER = {"to": "db2", "accept_loss": False}, {"to": "db2", "accept_loss": True, **BY}
 FIELDS = {"error", "object", "value", "expected", "remedy", "message"}
 NOT_RUNNING = FenceRefused.about("fence of db1", value="db2 waits for nobody", expected="one", hint="Look.")
 
@@ -32,14 +32,14 @@ def behind(agent: OneAgent, monkeypatch: pytest.MonkeyPatch) -> OneAgent:
 
     def failover(body: dict[str, Any]) -> dict[str, Any]:
         done = body["accept_loss"]
-        told = {
+        result = {
             "ok": True,
             "done": done,
             "target": body["to"],
             "lost": LOST,
             "waits_for": "failover is paused",
         }
-        return told | ({"epoch": 8} if done else {})
+        return result | ({"epoch": 8} if done else {})
 
     agent.answers["/failover"] = failover
     agent.answers["/unfence"] = lambda body: {"ok": True, "node": body["name"], "instance": "i-1"}
@@ -51,26 +51,26 @@ def behind(agent: OneAgent, monkeypatch: pytest.MonkeyPatch) -> OneAgent:
 
 def given(agent: OneAgent) -> list[tuple[str, dict[str, Any]]]:
     """Return the requests that would change something."""
-    return [(p, body) for p, body in agent.asked if p != "/cluster" and body != LOOK]
+    return [(p, body) for p, body in agent.requests if p != "/cluster" and body != DRY_RUN]
 
 
-def test_without_a_word_a_failover_only_says_what_would_be_lost(behind: OneAgent) -> None:
-    done = behind.hears("failover", "--to", "db2", "--yes")
+def test_without_accept_loss_a_failover_only_shows_the_loss(behind: OneAgent) -> None:
+    done = behind.run("failover", "--to", "db2", "--yes")
 
-    assert (done.exit_code, done.stdout, behind.asked) == (1, "", [("/failover", LOOK)])
+    assert (done.exit_code, done.stdout, behind.requests) == (1, "", [("/failover", DRY_RUN)])
     assert "recorded 0/5000000 on timeline 3, db2 has 0/4000000 on timeline 3: 16777216 bytes" in done.stderr
     assert "is blocked: failover is paused" in done.stderr
     assert "--accept-loss" in done.stderr
 
 
-def test_programs_read_the_loss_before_they_accept_it(behind: OneAgent) -> None:
-    done = behind.hears("failover", "--to", "db2", "--json")
+def test_json_shows_the_loss_before_it_is_accepted(behind: OneAgent) -> None:
+    done = behind.run("failover", "--to", "db2", "--json")
 
-    told = json.loads(done.stdout)
+    result = json.loads(done.stdout)
     assert (done.exit_code, given(behind)) == (1, [])
-    assert told.keys() == FIELDS | {"done", "target", "lost", "waits_for"}
-    assert (told["error"], told["done"], told["lost"]) == ("LossNotAccepted", False, LOST)
-    assert "--accept-loss" in told["remedy"]
+    assert result.keys() == FIELDS | {"done", "target", "lost", "waits_for"}
+    assert (result["error"], result["done"], result["lost"]) == ("LossNotAccepted", False, LOST)
+    assert "--accept-loss" in result["remedy"]
 
 
 ORDERS = {
@@ -79,15 +79,15 @@ ORDERS = {
     "confirm-fenced": (("confirm-fenced", "db1"), ("/confirm-fenced", {"name": "db1"}), "Are you sure"),
     "switchover": (("switchover", "--to", "db2"), ("/switchover", {"to": "db2", **BY}), "from db1 to db2?"),
 }
-every_order = pytest.mark.parametrize(("words", "order", "question"), list(ORDERS.values()), ids=list(ORDERS))
+every_order = pytest.mark.parametrize(("args", "order", "question"), list(ORDERS.values()), ids=list(ORDERS))
 Order = tuple[str, dict[str, Any]]
 
 
 @every_order
-def test_where_nobody_can_be_asked_nothing_is_ordered(
-    behind: OneAgent, words: tuple[str, ...], order: Order, question: str
+def test_without_a_terminal_no_command_is_sent(
+    behind: OneAgent, args: tuple[str, ...], order: Order, question: str
 ) -> None:
-    done = behind.hears(*words)
+    done = behind.run(*args)
 
     assert (done.exit_code, done.stdout, given(behind)) == (1, "", [])
     assert "cannot prompt without a terminal" in done.stderr
@@ -97,10 +97,10 @@ def test_where_nobody_can_be_asked_nothing_is_ordered(
 
 @every_order
 @pytest.mark.parametrize("typed", ["n\n", "\n", "\x04"], ids=["no", "nothing", "end of input"])
-def test_who_does_not_say_yes_changes_nothing(
-    behind: OneAgent, words: tuple[str, ...], order: Order, question: str, typed: str
+def test_a_declined_prompt_changes_nothing(
+    behind: OneAgent, args: tuple[str, ...], order: Order, question: str, typed: str
 ) -> None:
-    done = behind.hears(*words, terminal=typed)
+    done = behind.run(*args, terminal=typed)
 
     assert (done.exit_code, done.stdout, given(behind)) == (1, "", [])
     assert question in done.stderr
@@ -108,43 +108,43 @@ def test_who_does_not_say_yes_changes_nothing(
 
 
 @every_order
-def test_a_yes_gives_the_order_once(
-    behind: OneAgent, words: tuple[str, ...], order: Order, question: str
+def test_a_confirmed_command_is_sent_once(
+    behind: OneAgent, args: tuple[str, ...], order: Order, question: str
 ) -> None:
-    done = behind.hears(*words, terminal="y\n")
+    done = behind.run(*args, terminal="y\n")
 
     assert (done.exit_code, given(behind)) == (0, [order]), done.output
     assert question in done.stderr
 
 
 @every_order
-def test_who_said_yes_before_is_not_asked(
-    behind: OneAgent, words: tuple[str, ...], order: Order, question: str
+def test_the_yes_flag_skips_the_prompt(
+    behind: OneAgent, args: tuple[str, ...], order: Order, question: str
 ) -> None:
-    done = behind.hears(*words, "--yes")
+    done = behind.run(*args, "--yes")
 
     assert (done.exit_code, given(behind)) == (0, [order]), done.output
     assert question not in done.output
 
 
 @every_order
-def test_programs_read_what_came_of_it_in_one_document(
-    behind: OneAgent, words: tuple[str, ...], order: Order, question: str
+def test_the_result_is_one_json_document(
+    behind: OneAgent, args: tuple[str, ...], order: Order, question: str
 ) -> None:
-    done = behind.hears(*words, "--yes", "--json")
+    done = behind.run(*args, "--yes", "--json")
 
     assert done.exit_code == 0
     assert json.loads(done.stdout) == behind.answers[order[0]](order[1])
 
 
 @every_order
-def test_programs_read_a_refusal_by_its_fields_and_people_in_words(
-    behind: OneAgent, words: tuple[str, ...], order: Order, question: str
+def test_a_refusal_is_printed_as_json_fields_and_as_text(
+    behind: OneAgent, args: tuple[str, ...], order: Order, question: str
 ) -> None:
-    look = behind.answers[order[0]]
-    behind.answers[order[0]] = lambda body: look(body) if body == LOOK else NOT_RUNNING.refusal("it")
+    original = behind.answers[order[0]]
+    behind.answers[order[0]] = lambda body: original(body) if body == DRY_RUN else NOT_RUNNING.refusal("it")
 
-    people, programs = behind.hears(*words, "--yes"), behind.hears(*words, "--yes", "--json")
+    people, programs = behind.run(*args, "--yes"), behind.run(*args, "--yes", "--json")
 
     assert (people.exit_code, people.stdout, programs.exit_code) == (1, "", 1)
     assert json.loads(programs.stdout) == NOT_RUNNING.fields()
@@ -152,8 +152,8 @@ def test_programs_read_a_refusal_by_its_fields_and_people_in_words(
         assert done.stderr.endswith("db2 waits for nobody; expected one\nHINT: Look.\n")
 
 
-def test_the_loss_is_told_before_the_question(behind: OneAgent) -> None:
-    done = behind.hears("failover", "--to", "db2", "--accept-loss", terminal="y\n")
+def test_the_loss_is_shown_before_the_prompt(behind: OneAgent) -> None:
+    done = behind.run("failover", "--to", "db2", "--accept-loss", terminal="y\n")
 
     assert 0 < done.stderr.index("16777216 bytes are missing") < done.stderr.index("permanently?")
     assert done.stdout == "db2 is the primary in epoch 8; DynamoDB records the loss\n"
@@ -163,42 +163,40 @@ def test_a_switchover_names_the_slots_that_its_target_lacks_and_the_outage(behin
     members = [{"name": "db2", "lost_logical_slots": ["cdc"]}, {"name": "db3", "lost_logical_slots": ["x"]}]
     behind.answers["/cluster"] = lambda _: {"holder": "db1", "members": members}
 
-    done = behind.hears("switchover", "--to", "db2", terminal="y\n")
+    done = behind.run("switchover", "--to", "db2", terminal="y\n")
 
     assert 0 < done.stderr.index("logical slots cdc\n") + 1 < done.stderr.index("Switch over")
     assert "db3" not in done.stderr
     assert done.stdout == "db1 → db2, 0.40 s without a primary\n"
 
 
-@pytest.mark.parametrize("words", [("status",), ("config",), ("pause",), ("doctor",)])
-def test_a_configuration_that_cannot_be_read_is_told_by_its_fields(
-    agent: OneAgent, words: tuple[str, ...]
-) -> None:
+@pytest.mark.parametrize("args", [("status",), ("config",), ("pause",), ("doctor",)])
+def test_an_unreadable_configuration_is_reported_as_json(agent: OneAgent, args: tuple[str, ...]) -> None:
     agent.config.unlink()
 
-    done = agent.hears(*words, "--json")
+    done = agent.run(*args, "--json")
 
-    told = json.loads(done.stdout)
-    [problem] = told["problems"] if words == ("doctor",) else [told]
+    result = json.loads(done.stdout)
+    [problem] = result["problems"] if args == ("doctor",) else [result]
     assert done.exit_code == 1
     assert problem.keys() == FIELDS
     assert (problem["error"], problem["object"]) == ("ConfigRefused", str(agent.config))
     assert all(problem.values())
 
 
-def test_an_agent_that_is_not_there_is_told_by_its_fields(agent: OneAgent) -> None:
+def test_an_unreachable_agent_is_reported_as_json(agent: OneAgent) -> None:
     agent.socket.unlink()
 
-    done = agent.hears("status", "--json")
+    done = agent.run("status", "--json")
 
-    told = json.loads(done.stdout)
-    assert (done.exit_code, told["error"]) == (1, "NoAgent")
-    assert all(told.values())
+    result = json.loads(done.stdout)
+    assert (done.exit_code, result["error"]) == (1, "NoAgent")
+    assert all(result.values())
 
 
 @pytest.mark.parametrize("kind", ["switchover", "failover"])
 def test_the_reason_is_sent_as_one_line_without_control_characters(behind: OneAgent, kind: str) -> None:
-    behind.hears(*ORDERS[kind][0], "--yes", "--reason", 'new "kernel"\n\x1b[2J für $HOME')
+    behind.run(*ORDERS[kind][0], "--yes", "--reason", 'new "kernel"\n\x1b[2J für $HOME')
 
     assert [body["reason"] for _, body in given(behind)] == ['new "kernel" [2J für $HOME']
 
@@ -208,7 +206,7 @@ def test_the_operator_is_the_one_named_else_who_ran_sudo_else_the_user(
 ) -> None:
     monkeypatch.setenv("SUDO_USER", "bob")
     for variable in ("PRIMACY_OPERATOR", "SUDO_USER", "NOTHING"):
-        behind.hears("switchover", "--yes")
+        behind.run("switchover", "--yes")
         monkeypatch.delenv(variable, raising=False)
 
     assert [body["by"] for _, body in given(behind)] == ["alice", "bob", pwd.getpwuid(os.getuid()).pw_name]
@@ -220,6 +218,6 @@ def test_a_switchover_warns_while_no_standby_could_replace_the_new_primary(
 ) -> None:
     behind.answers["/switchover"] = lambda _: {"ok": True, "target": "db2", "replaceable": replaceable}
 
-    done = behind.hears("switchover", "--yes")
+    done = behind.run("switchover", "--yes")
 
     assert (done.exit_code, "sync set of db2" in done.stderr) == (0, not replaceable)

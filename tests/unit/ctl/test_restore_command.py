@@ -55,19 +55,19 @@ def cluster(state: str, order: dict[str, Any] | None, holder: str = "db1") -> di
 
 
 def test_a_dry_run_names_backup_wal_time_and_loss_and_orders_nothing(agent: OneAgent) -> None:
-    result = json.loads(agent.hears(*TO, "--dry-run", "--json").stdout)
+    result = json.loads(agent.run(*TO, "--dry-run", "--json").stdout)
 
     assert (result["backup"], result["wal_files"], result["thrown_away_s"]) == (BACKUP.label, 4, 400)
     assert result["takes_about_s"] > 0
-    assert [path for path, _ in agent.asked] == ["/cluster"]
+    assert [path for path, _ in agent.requests] == ["/cluster"]
 
 
 def test_without_a_yes_nothing_is_ordered(agent: OneAgent) -> None:
-    ended = agent.hears(*TO)
+    ended = agent.run(*TO)
 
     assert ended.exit_code == 1
     assert "discarded: all commits of the last 7 minutes" in ended.stderr
-    assert "/restore" not in [path for path, _ in agent.asked]
+    assert "/restore" not in [path for path, _ in agent.requests]
 
 
 def test_it_waits_until_clients_are_admitted_and_prints_the_undo_command(agent: OneAgent) -> None:
@@ -82,12 +82,12 @@ def test_it_waits_until_clients_are_admitted_and_prints_the_undo_command(agent: 
     agent.answers["/cluster"] = lambda _: next(states)
     agent.answers["/restore"] = lambda _: {"ok": True, "begun": True}
 
-    ended = agent.hears(*TO, "--yes")
+    ended = agent.run(*TO, "--yes")
 
     assert ended.exit_code == 0, ended.stderr
     assert "restore 40 %" in ended.stderr
     assert ended.stdout.endswith("failoverctl restore --to 2026-12-24T12:09:59.123Z --timeline 1\n")
-    request = next(body for path, body in agent.asked if path == "/restore")
+    request = next(body for path, body in agent.requests if path == "/restore")
     assert (request["backup"], request["until"], request["timeline"]) == (BACKUP.label, TO[2], 1)
     assert (request["last_lsn"], request["end_lsn"]) == (COMMITS[2].lsn, COMMITS[2].end_lsn)
 
@@ -109,13 +109,13 @@ def late(agent: OneAgent) -> OneAgent:
 
 
 def test_a_delayed_standby_is_used_if_the_target_is_still_ahead_of_it(late: OneAgent) -> None:
-    ahead = json.loads(late.hears(*TO, "--dry-run", "--json").stdout)
-    behind = json.loads(late.hears("restore", "--to", "2026-12-24T12:00:03Z", "--dry-run", "--json").stdout)
-    on_request = json.loads(late.hears(*TO, "--dry-run", "--json", "--from-backup").stdout)
+    ahead = json.loads(late.run(*TO, "--dry-run", "--json").stdout)
+    behind = json.loads(late.run("restore", "--to", "2026-12-24T12:00:03Z", "--dry-run", "--json").stdout)
+    on_request = json.loads(late.run(*TO, "--dry-run", "--json", "--from-backup").stdout)
 
     assert (ahead["by"], ahead["backup"], ahead["wal_bytes"]) == ("db3", None, 60_000_000)
     assert behind["backup"] == on_request["backup"] == BACKUP.label
-    assert "the delayed standby db3" in late.hears(*TO, "--dry-run").stderr
+    assert "the delayed standby db3" in late.run(*TO, "--dry-run").stderr
 
 
 def test_the_undo_command_names_the_new_primary(late: OneAgent) -> None:
@@ -131,11 +131,11 @@ def test_the_undo_command_names_the_new_primary(late: OneAgent) -> None:
     late.answers["/cluster"] = lambda _: next(states)
     late.answers["/restore"] = lambda _: {"ok": True, "begun": True}
 
-    ended = late.hears(*TO, "--yes")
+    ended = late.run(*TO, "--yes")
 
     assert ended.exit_code == 0, ended.stderr
     assert "on db3, failoverctl restore --to 2026-12-24T12:09:59.123Z --timeline 1" in ended.stdout
-    request = next(body for path, body in late.asked if path == "/restore")
+    request = next(body for path, body in late.requests if path == "/restore")
     assert (request["by"], request["timeline"]) == ("db3", 1)
     assert "backup" not in request
 
@@ -143,17 +143,17 @@ def test_the_undo_command_names_the_new_primary(late: OneAgent) -> None:
 def test_on_a_standby_it_says_what_to_type_on_the_primary(agent: OneAgent) -> None:
     agent.answers["/cluster"] = lambda _: cluster("streaming", None, holder="db2")
 
-    result = json.loads(agent.hears(*TO, "--yes", "--json").stdout)
+    result = json.loads(agent.run(*TO, "--yes", "--json").stdout)
 
     assert result["error"] == "BackupElsewhere"
     assert f"On db2, as root, type: failoverctl restore --to {TO[2]}" in result["remedy"]
 
 
 def test_a_target_that_cannot_be_restored_orders_nothing(agent):
-    result = json.loads(agent.hears("restore", "--to-name", "typo", "--yes", "--json").stdout)
+    result = json.loads(agent.run("restore", "--to-name", "typo", "--yes", "--json").stdout)
 
     assert result["error"] == "RestoreRefused"
-    assert [path for path, _ in agent.asked] == ["/cluster"]
+    assert [path for path, _ in agent.requests] == ["/cluster"]
 
 
 @pytest.mark.parametrize("is_undone", [True, False])
@@ -167,7 +167,7 @@ def test_a_failure_names_the_new_primary_or_the_undo_command(agent, monkeypatch,
     agent.answers["/cluster"] = lambda _: next(states)
     agent.answers["/restore"] = lambda _: {"ok": True, "begun": True}
 
-    result = json.loads(agent.hears(*TO, "--yes", "--json").stdout)
+    result = json.loads(agent.run(*TO, "--yes", "--json").stdout)
 
     assert (result["error"], result["value"]) == ("RestoreFailed", "it reached 0/5")
     assert ("db2" if is_undone else f"--to {ORDER['left']} --timeline 1") in result["remedy"]
@@ -186,8 +186,8 @@ def test_the_same_command_waits_for_a_restore_under_way_and_another_replaces_it(
     agent.answers["/cluster"] = lambda _: next(states)
     agent.answers["/restore"] = lambda _: {"ok": True, "begun": True}
 
-    assert agent.hears(*TO, "--yes").exit_code == 0
-    assert [path for path, _ in agent.asked].count("/restore") == orders
+    assert agent.run(*TO, "--yes").exit_code == 0
+    assert [path for path, _ in agent.requests].count("/restore") == orders
 
 
 @pytest.mark.parametrize(("location", "label"), [("/no/such/place", BACKUP.label), ("/", "typo")])
@@ -196,6 +196,6 @@ def test_a_missing_tablespace_location_or_base_backup_is_refused_beforehand(
 ):
     monkeypatch.setattr(Executor, "tablespaces", lambda _: {"16384": location})
 
-    result = json.loads(agent.hears(*TO, "--base-backup", label, "--yes", "--json").stdout)
+    result = json.loads(agent.run(*TO, "--base-backup", label, "--yes", "--json").stdout)
 
-    assert (result["error"], [path for path, _ in agent.asked]) == ("RestoreRefused", ["/cluster"])
+    assert (result["error"], [path for path, _ in agent.requests]) == ("RestoreRefused", ["/cluster"])

@@ -42,7 +42,7 @@ class Cluster:
             run_if_due(self.store, ControlClient(self.agent.socket), lambda: AT + late)  # noqa: B023  # at once
 
     def orders(self) -> list[dict[str, Any]]:
-        return [body for path, body in self.agent.asked if path == "/switchover"]
+        return [body for path, body in self.agent.requests if path == "/switchover"]
 
     def state(self, late_s: float = 0) -> str:
         return str(schedule.as_of(schedule.ITEM.read(self.store) or {}, AT + late_s)["state"])
@@ -50,13 +50,13 @@ class Cluster:
 
 @pytest.fixture
 def cluster(agent: OneAgent, monkeypatch: pytest.MonkeyPatch) -> Cluster:
-    made = Cluster(agent)
+    created = Cluster(agent)
     monkeypatch.setenv("PRIMACY_OPERATOR", "alice")
     monkeypatch.setattr(switchover, "TIMER", agent.config)
-    monkeypatch.setattr(switchover, "lease_store", lambda _: made.store)
-    done = agent.hears("switchover", "--to", "db2", "--at", f"@{AT}", "--reason", "kernel", "--yes")
+    monkeypatch.setattr(switchover, "lease_store", lambda _: created.store)
+    done = agent.run("switchover", "--to", "db2", "--at", f"@{AT}", "--reason", "kernel", "--yes")
     assert done.exit_code == 0, done.output
-    return made
+    return created
 
 
 def test_it_runs_once_at_its_time_in_the_name_of_who_scheduled_it(cluster: Cluster) -> None:
@@ -129,12 +129,12 @@ def test_a_claim_whose_confirmation_is_lost_orders_nothing_then_or_later(
     cluster.tick(60)
 
     assert (cluster.orders(), cluster.state(60), cluster.state(3600)) == ([], "started", "failed")
-    assert cluster.agent.hears("switchover", "--cancel").exit_code == 1
+    assert cluster.agent.run("switchover", "--cancel").exit_code == 1
 
 
 def test_a_cancellation_during_the_last_check_still_prevents_it(cluster: Cluster) -> None:
     def cancel_meanwhile(_: object) -> dict[str, Any]:
-        assert cluster.agent.hears("switchover", "--cancel").exit_code == 0
+        assert cluster.agent.run("switchover", "--cancel").exit_code == 0
         return POSSIBLE
 
     cluster.agent.answers["/switchover-check"] = cancel_meanwhile
@@ -146,17 +146,17 @@ def test_a_cancellation_during_the_last_check_still_prevents_it(cluster: Cluster
 
 
 def test_a_second_one_is_refused_until_the_first_is_cancelled(cluster: Cluster) -> None:
-    def says(*words: str) -> Any:
-        return json.loads(cluster.agent.hears("switchover", *words, "--yes", "--json").stdout)
+    def switch_over(*args: str) -> Any:
+        return json.loads(cluster.agent.run("switchover", *args, "--yes", "--json").stdout)
 
-    assert says("--at", "in 2 hours")["error"] == "ScheduleRefused"
-    assert [says("--cancel")["changed"] for _ in range(2)] == [True, False]
-    assert says("--at", "in 2 hours")["switchover"]["state"] == "scheduled"
+    assert switch_over("--at", "in 2 hours")["error"] == "ScheduleRefused"
+    assert [switch_over("--cancel")["changed"] for _ in range(2)] == [True, False]
+    assert switch_over("--at", "in 2 hours")["switchover"]["state"] == "scheduled"
 
 
 @pytest.mark.parametrize("at", ["2020-01-01 03:00", "5 minutes ago", "in 900 days", "soon", "25:00", ""])
 def test_a_time_that_cannot_work_is_refused_and_nothing_is_ordered(cluster: Cluster, at: str) -> None:
-    done = cluster.agent.hears("switchover", "--at", at, "--yes", "--json")
+    done = cluster.agent.run("switchover", "--at", at, "--yes", "--json")
 
     assert (done.exit_code, json.loads(done.stdout)["object"], cluster.orders()) == (1, f"--at {at!r}", [])
 
@@ -183,10 +183,12 @@ def test_times_are_read_as_people_type_them(typed: str, means: str) -> None:
 
 
 @pytest.mark.parametrize(("answer", "exit_code"), [(POSSIBLE, 0), (REFUSED, 1)])
-def test_a_dry_run_tells_by_its_exit_status(cluster: Cluster, answer: dict[str, Any], exit_code: int) -> None:
+def test_the_exit_status_of_a_dry_run_shows_its_result(
+    cluster: Cluster, answer: dict[str, Any], exit_code: int
+) -> None:
     cluster.agent.answers["/switchover-check"] = lambda _: answer
 
-    done = cluster.agent.hears("switchover", "--dry-run", "--yes", "--json")
+    done = cluster.agent.run("switchover", "--dry-run", "--yes", "--json")
 
     assert (done.exit_code, json.loads(done.stdout), cluster.orders()) == (exit_code, answer, [])
 
@@ -194,10 +196,12 @@ def test_a_dry_run_tells_by_its_exit_status(cluster: Cluster, answer: dict[str, 
 def test_a_dry_run_never_makes_an_older_agent_switch_over(cluster: Cluster) -> None:
     del cluster.agent.answers["/switchover-check"]
 
-    assert (cluster.agent.hears("switchover", "--dry-run", "--yes").exit_code, cluster.orders()) == (1, [])
+    assert (cluster.agent.run("switchover", "--dry-run", "--yes").exit_code, cluster.orders()) == (1, [])
 
 
-def test_the_monitor_keeps_the_last_note_while_dynamodb_is_silent(cluster: Cluster, tmp_path: Path) -> None:
+def test_the_monitor_keeps_the_last_item_while_dynamodb_is_unreachable(
+    cluster: Cluster, tmp_path: Path
+) -> None:
     scheduled = Scheduled(lambda: cluster.store, tmp_path / "idle")
     fresh = scheduled.answer({})
 
@@ -214,8 +218,8 @@ def test_the_monitor_lets_the_service_start_only_while_a_switchover_is_due(
 ) -> None:
     scheduled = Scheduled(lambda: cluster.store, tmp_path / "idle")
 
-    def is_idle_after(*words: str) -> bool:
-        assert cluster.agent.hears("switchover", *words, "--yes").exit_code == 0
+    def is_idle_after(*args: str) -> bool:
+        assert cluster.agent.run("switchover", *args, "--yes").exit_code == 0
         scheduled.poll()
         return (tmp_path / "idle").exists()
 

@@ -50,12 +50,12 @@ def monitor(agent: OneAgent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
 def test_status_shows_what_the_monitor_knows(agent: OneAgent, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(status, "MONITOR_S", 60)
 
-    told, text = json.loads(agent.hears("status", "--json").stdout), agent.hears("status").stdout
+    result, text = json.loads(agent.run("status", "--json").stdout), agent.run("status").stdout
 
-    assert told["members"] == [
+    assert result["members"] == [
         MEMBER | {"pending_restart": ["port"], "certificate_days_left": {"node": 100.5}, "updates": None}
     ]
-    assert (told["last_backup_at"], told["scheduled_switchover"]) == (NOW - 3 * 3600, PLANNED)
+    assert (result["last_backup_at"], result["scheduled_switchover"]) == (NOW - 3 * 3600, PLANNED)
     assert [part for part in ("3.0 MiB", "for port", "3 h ago", "100 more", "[/b]") if part not in text] == []
 
 
@@ -66,9 +66,9 @@ def test_status_works_if_the_monitor(agent: OneAgent, monitor: OneAgent, hangs: 
     if not hangs:
         monitor.socket.unlink()
 
-    told = json.loads(agent.hears("status", "--json").stdout)
+    result = json.loads(agent.run("status", "--json").stdout)
 
-    assert (told["holder"], told["last_backup_at"], told["members"][0]["pending_restart"]) == (
+    assert (result["holder"], result["last_backup_at"], result["members"][0]["pending_restart"]) == (
         "db2",
         None,
         None,
@@ -85,8 +85,8 @@ def test_a_narrow_terminal_cuts_nothing_off() -> None:
 
 def test_watch_outlasts_the_agent_and_ends_when_its_reader_leaves(agent: OneAgent) -> None:
     agent.answers["/cluster"] = lambda _: CLUSTER
-    words = ("--config", str(agent.config), "status", "--watch", "--interval", "0.1", "--json")
-    command = (sys.executable, "-m", "primacy.node.ctl.main", *words)
+    args = ("--config", str(agent.config), "status", "--watch", "--interval", "0.1", "--json")
+    command = (sys.executable, "-m", "primacy.node.ctl.main", *args)
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as watch:
         assert watch.stdout
         assert watch.stderr
@@ -130,8 +130,8 @@ def test_status_shows_the_partner_with_the_lag_that_the_holder_measured(
     facts = {"db1": {"partner_lag_s": 0.25, "upstream_lag_s": 0.5}, "db2": {"upstream_lag_s": 9}}
     monitor.answers["/database"] = lambda _: {"nodes": {name: {"postgres": f} for name, f in facts.items()}}
 
-    told, text = json.loads(agent.hears("status", "--json").stdout), agent.hears("status").stdout
+    result, text = json.loads(agent.run("status", "--json").stdout), agent.run("status").stdout
 
-    assert told["partner"]["lag_s"] == lag_s
+    assert result["partner"]["lag_s"] == lag_s
     assert [part for part in parts if part not in text] == []
     assert "generation" not in text

@@ -19,12 +19,12 @@ def followed(*answers: dict[str, Any] | None) -> dict[str, Any]:
     """Give one answer every 10 s; None is an agent that is restarting."""
     left = list(answers)
 
-    def look() -> dict[str, Any]:
+    def read() -> dict[str, Any]:
         if (answer := left.pop(0)) is None:
             raise NoAgent("no answer", hint="It is a test.")
         return answer
 
-    return follow("2", look, answers, 100, now=lambda: 10.0 * (len(answers) - len(left)))
+    return follow("2", read, answers, 100, now=lambda: 10.0 * (len(answers) - len(left)))
 
 
 def test_it_outlasts_a_stale_status_and_the_restart_of_its_agent() -> None:

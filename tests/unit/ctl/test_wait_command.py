@@ -78,10 +78,10 @@ def test_playbooks_wait_on_a_node_of_an_earlier_release(tmp_path, monkeypatch, s
     ("answers", "error"),
     [({"/cluster": lambda _: status(db2="stopped")}, "ClusterNotWhole"), ({}, "PeerRefused")],
 )
-def test_the_command_tells_an_unhealthy_cluster_from_an_agent_that_gives_no_status(agent, answers, error):
+def test_an_unhealthy_cluster_and_an_unreachable_agent_are_different_errors(agent, answers, error):
     agent.answers.update(answers)
 
-    done = agent.hears("wait", "--healthy", "--timeout", "0", "--json")
+    done = agent.run("wait", "--healthy", "--timeout", "0", "--json")
 
     assert (done.exit_code, json.loads(done.stdout)["error"]) == (1, error)
 
@@ -98,16 +98,16 @@ def test_a_hung_agent_gets_no_more_time_than_is_left(tmp_path, monkeypatch):
         never_accepts.bind(str(hung.socket))
         never_accepts.listen()
         monkeypatch.setattr(socket, "socket", Watched)
-        done = hung.hears("wait", "--timeout", "1", "--json")
+        done = hung.run("wait", "--timeout", "1", "--json")
 
     assert (done.exit_code, json.loads(done.stdout)["error"]) == (1, "NoAgent")
     assert max(granted) <= 1
 
 
-@pytest.mark.parametrize("words", [("status", "--json"), ("wait",), ("explain", "streaming"), ("--help",)])
-def test_output_that_cannot_be_written_is_an_error_without_a_traceback(agent, words):
+@pytest.mark.parametrize("args", [("status", "--json"), ("wait",), ("explain", "streaming"), ("--help",)])
+def test_output_that_cannot_be_written_is_an_error_without_a_traceback(agent, args):
     agent.answers["/cluster"] = lambda _: status()
-    command = (sys.executable, "-m", "primacy.node.ctl.main", "--config", agent.config, *words)
+    command = (sys.executable, "-m", "primacy.node.ctl.main", "--config", agent.config, *args)
 
     with Path("/dev/full").open("w") as full:
         done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True)

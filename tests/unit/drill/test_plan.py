@@ -92,9 +92,9 @@ def test_only_the_drills_that_the_cluster_might_not_survive_are_refused(
 
 
 def test_the_observer_is_neither_the_victim_nor_the_successor_and_the_fault_outlasts_the_lease() -> None:
-    made = planned("cut-off")
+    result = planned("cut-off")
 
-    assert (made.victim, made.successor, made.observer, made.hold_s) == ("db1", "db3", "db2", 60)
+    assert (result.victim, result.successor, result.observer, result.hold_s) == ("db1", "db3", "db2", 60)
     assert planned("nat").victim == "nat1"
 
 

@@ -42,7 +42,7 @@ def run(*checks: Check, deadline_s: float = 30) -> tuple[Result, ...]:
     return examine(checks, Threads(), SystemClock(), deadline_s)
 
 
-def test_results_come_in_the_order_of_the_checks_whoever_ends_first() -> None:
+def test_results_keep_the_order_of_the_checks() -> None:
     first_may_end = threading.Event()
 
     def slow() -> Finding:
@@ -60,7 +60,7 @@ def test_results_come_in_the_order_of_the_checks_whoever_ends_first() -> None:
 
 
 @pytest.mark.parametrize(("silences", "seen"), [(0, True), (ATTEMPTS - 1, True), (ATTEMPTS, False)])
-def test_a_server_is_silent_only_where_several_looks_meet_silence(silences: int, seen: bool) -> None:
+def test_a_server_is_unresponsive_only_after_several_attempts(silences: int, seen: bool) -> None:
     """One look is bounded by a second, and on a busy machine that is no proof."""
     server = Server(ServerState.STANDBY)
     answers: Iterator[Server | Unknown] = iter([*[Unknown("it does not answer")] * silences, server])
@@ -84,7 +84,7 @@ def test_a_check_that_hangs_is_named_and_hides_nothing() -> None:
     assert other.finding.errors == (CHECK_ON,)
 
 
-def test_what_a_check_raises_is_its_finding_and_a_mistake_of_ours_hides_no_other() -> None:
+def test_an_exception_in_a_check_is_its_finding_and_hides_no_other() -> None:
     def raises() -> Finding:
         raise CHECK_ON
 
@@ -98,34 +98,34 @@ def test_what_a_check_raises_is_its_finding_and_a_mistake_of_ours_hides_no_other
     assert (mistake.object, mistake.value) == ("check gate", "KeyError: 'x'")
 
 
-def test_one_thing_met_by_two_checks_is_told_once() -> None:
+def test_a_problem_found_by_two_checks_is_reported_once() -> None:
     again = SourceDestCheckOn.about("check of eni-1", value="still on", expected="off", hint="h")
     other = SourceDestCheckOn.about("check of eni-2", value="on", expected="off", hint="h")
 
-    told = problems((Result("a", Finding("", (CHECK_ON,))), Result("b", Finding("", (again, other)))))
+    distinct = problems((Result("a", Finding("", (CHECK_ON,))), Result("b", Finding("", (again, other)))))
 
-    assert told == (CHECK_ON, other)
+    assert distinct == (CHECK_ON, other)
 
 
-def test_impossible_timings_are_told_to_programs_with_exit_status_1(tmp_path: Path) -> None:
+def test_impossible_timings_are_reported_as_json_with_exit_status_1(tmp_path: Path) -> None:
     path = tmp_path / "agent.yml"
     path.write_text(yaml.safe_dump(but("timings", {"ttl_s": 3.4})))
 
     done = CliRunner().invoke(main, ["--config", str(path), "doctor", "--json"])
 
-    told = json.loads(done.stdout)
+    distinct = json.loads(done.stdout)
     assert done.exit_code == 1
-    assert told["fine"] is False
-    [problem] = told["problems"]
+    assert distinct["fine"] is False
+    [problem] = distinct["problems"]
     assert problem["error"] == "TimingsImpossible"
     assert problem["object"].startswith("ttl_s of timings of profile balanced")
     assert problem["value"] == "3.4 s"
     assert problem["expected"].startswith("at least 3.5 s = beat_s 1")
     assert problem["remedy"]
-    assert told["checks"][0]["problems"] == told["problems"]
+    assert distinct["checks"][0]["problems"] == distinct["problems"]
 
 
-def test_people_are_told_the_same_in_words(tmp_path: Path) -> None:
+def test_impossible_timings_are_reported_as_text(tmp_path: Path) -> None:
     path = tmp_path / "agent.yml"
     path.write_text(yaml.safe_dump(but("timings", {"ttl_s": 3.4})))
 
@@ -141,7 +141,7 @@ def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
     return Authority(tmp_path_factory.mktemp("ca"))
 
 
-def test_a_certificate_is_taken_whole(authority: Authority, tmp_path: Path) -> None:
+def test_a_certificate_must_match_its_ca_key_and_name(authority: Authority, tmp_path: Path) -> None:
     cert, key = authority.certificate("db1", "127.0.0.1")
     valid = inspect_host.certificate(authority.ca, cert, key, "db1")
     assert valid.not_before < time.time() < valid.not_after < time.time() + 31 * DAY_S
@@ -222,7 +222,7 @@ def test_another_agents_clock_is_learnt_from_its_answer(
     assert abs(result.clock_ahead_s - behind_s) < 30, "whole seconds, and a slow machine"
 
 
-def test_an_agent_that_is_silent_or_somebody_else_is_named(authority: Authority, port: int) -> None:
+def test_an_unreachable_or_misnamed_agent_is_reported(authority: Authority, port: int) -> None:
     found: list[AgentError] = []
     for name, at in (("db3", port), ("db2", 1)):
         with pytest.raises(PeerSilent) as silent:

@@ -70,10 +70,10 @@ class Region:
         lab.until_state(nat, "running")
         self.tag("primacy:role", "nat", nat)
         self.tag("primacy:cluster", CLUSTER, nat)
-        made = self.ec2.create_subnet(
+        created = self.ec2.create_subnet(
             VpcId=lab.vpc, CidrBlock="10.0.12.0/24", AvailabilityZone="eu-central-1b"
         )
-        lab.subnet, first = made["Subnet"]["SubnetId"], lab.subnet
+        lab.subnet, first = created["Subnet"]["SubnetId"], lab.subnet
         volume = {"DeviceName": "/dev/sdf", "Ebs": {"VolumeSize": 1, "Encrypted": True, "KmsKeyId": self.key}}
         self.other, _ = lab.run("db2", BlockDeviceMappings=[volume])
         lab.until_state(self.other, "running")
@@ -144,14 +144,14 @@ def _errors_of(run: Any) -> tuple[AgentError, ...]:
 @pytest.fixture(scope="module")
 def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Region]:
     with fresh_lab(tmp_path_factory.mktemp("rights")) as lab, pytest.MonkeyPatch.context() as patch:
-        made = Region(lab)
-        patch.setenv("AWS_ACCESS_KEY_ID", made.node.keys.access_key)
+        created = Region(lab)
+        patch.setenv("AWS_ACCESS_KEY_ID", created.node.keys.access_key)
         patch.setenv("AWS_SECRET_ACCESS_KEY", "x")
-        storage = Settings("db2", {"db2": made.volume}, "", "", 100, "eu-central-1")
+        storage = Settings("db2", {"db2": created.volume}, "", "", 100, "eu-central-1")
         patch.setattr(storage_settings, "PATH", tmp_path_factory.mktemp("etc") / "storage.json")
         storage_settings.PATH.write_text(json.dumps(asdict(storage)))
         cloud._credentials.cache_clear()
-        yield made
+        yield created
         cloud._credentials.cache_clear()
     get_backend("dynamodb").reset()  # moto's state is the process's
 

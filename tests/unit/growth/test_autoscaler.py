@@ -21,15 +21,15 @@ POLICY = Policy(max=2, sessions=10)
 
 @pytest.fixture
 def lab(tmp_path_factory):
-    with fresh_lab(tmp_path_factory.mktemp("replicas")) as made:
+    with fresh_lab(tmp_path_factory.mktemp("replicas")) as started:
         keys = {"cluster": "HASH", "item": "RANGE"}
-        made.client("dynamodb").create_table(
+        started.client("dynamodb").create_table(
             TableName="primacy",
             KeySchema=[{"AttributeName": name, "KeyType": kind} for name, kind in keys.items()],
             AttributeDefinitions=[{"AttributeName": name, "AttributeType": "S"} for name in keys],
             BillingMode="PAY_PER_REQUEST",
         )
-        yield made
+        yield started
 
 
 class Cluster:

@@ -120,7 +120,7 @@ def test_another_zone_is_tried_when_one_has_no_capacity():
     assert world.run(600).failing() == []
 
 
-def test_a_replica_that_somebody_stopped_is_replaced_and_never_started():
+def test_a_manually_stopped_replica_is_replaced_and_never_started():
     world = scaled_out(1)
     world.hosts["read1"].started_at = None
     assert len(world.run(10).running()) == 1
@@ -130,7 +130,7 @@ def test_a_replica_that_somebody_stopped_is_replaced_and_never_started():
     assert world.failing() == ["read1"]
 
 
-def test_a_replica_that_somebody_started_runs_until_the_cooldown_has_passed():
+def test_a_manually_started_replica_runs_until_the_cooldown_has_passed():
     world = World(BY_CPU)
     world.hosts["read2"].started_at = world.now
     assert world.run(900).running() == ["read2"]
@@ -170,7 +170,7 @@ def test_a_replica_that_ec2_refuses_to_stop_is_reported_and_used_again():
     assert (world.run(20).readers(), world.failing()) == (["db2", "read1"], [])
 
 
-def test_a_lost_standby_is_made_up_for():
+def test_a_replica_compensates_for_a_lost_standby():
     world = scaled_out(1)
     world.hosts["db2"].started_at = None
     assert len(world.run(240).running()) == 2

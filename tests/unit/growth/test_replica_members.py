@@ -102,12 +102,12 @@ def test_a_replica_never_takes_over_even_if_it_is_the_last_node(mode: Mode) -> N
     assert world.reads("read1")
 
 
-@pytest.mark.parametrize("asked", ["db1", "read1", "read2"])
+@pytest.mark.parametrize("node", ["db1", "read1", "read2"])
 @pytest.mark.parametrize("kind", ["switchover", "switchover-check", "failover"])
-def test_no_command_promotes_a_replica(kind: str, asked: str) -> None:
+def test_no_command_promotes_a_replica(kind: str, node: str) -> None:
     world = running()
 
-    answer = give(world.nodes[asked].agent, kind, to="read1", accept_loss=True)
+    answer = give(world.nodes[node].agent, kind, to="read1", accept_loss=True)
 
     assert (answer["ok"], answer["expected"]) == (False, "one of db1, db2, db3")
     assert world.primary() == "db1"

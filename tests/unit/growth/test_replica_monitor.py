@@ -28,15 +28,15 @@ def seen(state: str, agents: dict[str, bool | None]) -> Seen:
 
 
 @pytest.mark.parametrize(
-    ("state", "its_monitor_says", "raised"),
+    ("state", "is_agent_up", "raised"),
     [("silent", None, []), ("silent", True, ["node_down"]), ("streaming", None, ["monitor_down"])],
 )
 def test_only_a_replica_that_runs_can_be_down(
-    state: str, its_monitor_says: bool | None, raised: list[str]
+    state: str, is_agent_up: bool | None, raised: list[str]
 ) -> None:
     checks = (conditions.node_down, conditions.monitor_down)
 
-    assert [c.__name__ for c in checks if c(seen(state, {"read1": its_monitor_says}), 0)] == raised
+    assert [c.__name__ for c in checks if c(seen(state, {"read1": is_agent_up}), 0)] == raised
 
 
 def test_a_replica_that_is_off_does_not_hide_that_no_agent_runs() -> None:

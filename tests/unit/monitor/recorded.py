@@ -58,10 +58,10 @@ class RecordedWorld(World):
             recorder.store()
         return read_changes(self.store)
 
-    def order_switchover(self, to: str, **words: str) -> None:
+    def order_switchover(self, to: str, **arguments: str) -> None:
         """Do what the command does on its own thread, and let the rounds carry it out."""
         agent = self.nodes[self.primary()].agent
-        log_order(agent.context, OperatorRequest("switchover", {"to": to, **words}), self.lease().epoch)
+        log_order(agent.context, OperatorRequest("switchover", {"to": to, **arguments}), self.lease().epoch)
         place(agent, "switchover", to=to)
         agent.wake()
         self.run(5)

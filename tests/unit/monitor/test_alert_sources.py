@@ -117,10 +117,10 @@ def test_the_configuration_converts_thresholds_and_refuses_unknown_alerts(tmp_pa
 
 
 def test_backups_are_described_from_the_newest_record_and_the_archivers_progress(tmp_path: Path) -> None:
-    made = [
+    created = [
         Backup(f"b{at}", "full", at - 1, at, name_of(1, 2), name_of(1, 2), 0, 0, 9, 1) for at in (100, 200)
     ]
-    Record(tmp_path).record_catalog(Catalog(True, tuple(made), TimelineHistory(1, ())))
+    Record(tmp_path).record_catalog(Catalog(True, tuple(created), TimelineHistory(1, ())))
     record = backups.read(tmp_path)
     assert record
     records = {"db1": {**record, "at": 0, "failures": 3}, "db2": record, "db3": None}

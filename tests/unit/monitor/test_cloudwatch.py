@@ -29,23 +29,23 @@ primacy_postgres_connections 7
 
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory):
-    with fresh_lab(tmp_path_factory.mktemp("cloudwatch")) as made:
-        yield made
+    with fresh_lab(tmp_path_factory.mktemp("cloudwatch")) as started:
+        yield started
 
 
 @pytest.fixture
-def wish():
+def settings():
     return Wish("eu-central-1", f"c{uuid.uuid4().hex}", nodes=["db1", "db2"], running=["db1"], within_s=0)
 
 
-def step(lab, name, wish, **changes):
-    there = CloudWatch(replace(wish, **changes), lab.client("cloudwatch"), lab.client("logs"))
+def step(lab, name, settings, **changes):
+    there = CloudWatch(replace(settings, **changes), lab.client("cloudwatch"), lab.client("logs"))
     getattr(there, name)()
     return there.changed
 
 
-def report(lab, wish, **values):
-    sender = metrics.Sender(lab.client("cloudwatch"), wish.cluster, "db1")
+def report(lab, settings, **values):
+    sender = metrics.Sender(lab.client("cloudwatch"), settings.cluster, "db1")
     sender.add(values, time.time())
     sender.send()
 
@@ -76,9 +76,9 @@ def test_known_values_are_derived_and_unknown_ones_are_not_zero():
 @pytest.mark.parametrize(
     ("code", "kept"), [("Throttling", metrics.MOST_VALUES), ("InvalidParameterValue", 1)]
 )
-def test_the_newest_values_outlast_a_refusal_unless_they_caused_it(lab, wish, code, kept):
+def test_the_newest_values_outlast_a_refusal_unless_they_caused_it(lab, settings, code, kept):
     client, now = lab.client("cloudwatch"), time.time() - 600
-    sender = metrics.Sender(client, wish.cluster, "db1")
+    sender = metrics.Sender(client, settings.cluster, "db1")
     for _ in range(10 * metrics.MOST_VALUES):
         sender.add({"Serving": 1, "ReplayLag": float("nan"), "BackupAge": None}, now)
     allow = refuse(client, code)
@@ -94,7 +94,7 @@ def test_the_newest_values_outlast_a_refusal_unless_they_caused_it(lab, wish, co
         MetricName="Serving",
         Period=60,
         Statistics=["SampleCount"],
-        Dimensions=[{"Name": "Cluster", "Value": wish.cluster}],
+        Dimensions=[{"Name": "Cluster", "Value": settings.cluster}],
         StartTime=int(now) - 120,
         EndTime=int(now) + 120,
     )["Datapoints"]
@@ -102,16 +102,16 @@ def test_the_newest_values_outlast_a_refusal_unless_they_caused_it(lab, wish, co
 
 
 @pytest.mark.parametrize("sent", [{"Serving": 1}, {"Serving": 0, "LogDelay": 0}])
-def test_no_alarm_is_created_before_a_primary_and_every_running_nodes_logs_are_reported(lab, wish, sent):
-    report(lab, wish, **sent)
+def test_no_alarm_is_created_before_a_primary_and_every_running_nodes_logs_are_reported(lab, settings, sent):
+    report(lab, settings, **sent)
 
     with pytest.raises(NoData):
-        step(lab, "watch", wish)
-    assert step(lab, "remove", wish) == []
+        step(lab, "watch", settings)
+    assert step(lab, "remove", settings) == []
 
 
-def test_each_step_changes_what_check_mode_announced_and_nothing_the_second_time(lab, wish):
-    report(lab, wish, Serving=1, LogDelay=0)
+def test_each_step_changes_what_check_mode_announced_and_nothing_the_second_time(lab, settings):
+    report(lab, settings, Serving=1, LogDelay=0)
     topic = lab.client("sns").create_topic(Name="db")["TopicArn"]
     for name, changes, count in (
         ("prepare", {}, 6),
@@ -122,20 +122,20 @@ def test_each_step_changes_what_check_mode_announced_and_nothing_the_second_time
         ("remove", {"in_use": False}, 2),
         ("remove", {"in_use": False, "delete_logs": True}, 3),
     ):
-        announced = step(lab, name, wish, check=True, **changes)
+        announced = step(lab, name, settings, check=True, **changes)
 
         assert len(announced) == count, (name, changes)
-        assert step(lab, name, wish, **changes) == announced
-        assert step(lab, name, wish, **changes) == []
+        assert step(lab, name, settings, **changes) == announced
+        assert step(lab, name, settings, **changes) == []
 
 
-def test_only_those_who_use_cloudwatch_need_permissions_for_it(lab, wish):
+def test_only_those_who_use_cloudwatch_need_permissions_for_it(lab, settings):
     client = lab.client("cloudwatch")
     refuse(client, "AccessDenied")
 
-    CloudWatch(replace(wish, in_use=False), client, None).remove()
+    CloudWatch(replace(settings, in_use=False), client, None).remove()
     with pytest.raises(ClientError):
-        CloudWatch(wish, client, None).remove()
+        CloudWatch(settings, client, None).remove()
 
 
 @pytest.mark.parametrize(("has_partner", "shown"), [(False, ALL), (True, {*ALL, *names.OF_PAIR})])

@@ -28,8 +28,8 @@ for line in open(sys.argv[1]):
 
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory):
-    with fresh_lab(tmp_path_factory.mktemp("logs")) as made:
-        yield made
+    with fresh_lab(tmp_path_factory.mktemp("logs")) as started:
+        yield started
 
 
 class Node:

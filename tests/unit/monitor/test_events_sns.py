@@ -17,8 +17,8 @@ TEXTS = ("summary", "node", "subject", "detail", "action", "runbook", "key", "id
 
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    with fresh_lab(tmp_path_factory.mktemp("sns")) as made:
-        yield made
+    with fresh_lab(tmp_path_factory.mktemp("sns")) as started:
+        yield started
 
 
 def alert(text: str, state: str = "firing") -> dict[str, Any]:
@@ -50,7 +50,7 @@ def test_an_event_arrives_and_is_shortened_only_if_it_must_be(
     assert (event["state"], event["detail"][:100], event["detail"] == text) == (state, text[:100], is_whole)
 
 
-def test_refused_content_is_told_from_a_missing_topic_so_that_other_events_pass(lab: Lab) -> None:
+def test_rejected_content_and_a_missing_topic_are_different_errors(lab: Lab) -> None:
     sns = lab.client("sns")
     topic = sns.create_topic(Name="db")["TopicArn"]
 

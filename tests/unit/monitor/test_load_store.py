@@ -34,8 +34,8 @@ def second(at: int, statements: dict[str, int], node: str = "db1", primary: bool
 
 @pytest.fixture
 def files(tmp_path: Path) -> Iterator[HourFiles]:
-    with contextlib.closing(HourFiles(tmp_path, 1 << 30)) as made:
-        yield made
+    with contextlib.closing(HourFiles(tmp_path, 1 << 30)) as opened:
+        yield opened
 
 
 def test_a_missed_second_is_a_gap_and_an_idle_one_is_zero(files: HourFiles) -> None:
@@ -91,7 +91,7 @@ def fill(files: HourFiles, hours: int) -> list[int]:
     return files.hours()
 
 
-def test_seven_days_are_kept_whatever_the_clock_says(files: HourFiles, tmp_path: Path) -> None:
+def test_seven_days_are_kept_even_if_the_clock_jumps(files: HourFiles, tmp_path: Path) -> None:
     hours = [T + n * HOUR_S for n in range(HOURS + 2)]
     for hour in hours:
         (tmp_path / f"{hour}.sqlite").touch()
@@ -156,12 +156,12 @@ def test_a_standby_copies_the_newest_samples_first_and_then_what_it_missed(
     store.add(files, [*earlier, second(T + 1, {"on a standby": 5}, primary=False)])
     now = T + 3 * HOUR_S
     recent = [second(now, {"b": 2})]
-    routes, asked = routes_of(files, recent), []
+    routes, requests = routes_of(files, recent), []
 
     def ask(_node: str, path: str, **query: object) -> Any:
-        asked.append(path)
+        requests.append(path)
         answer = getattr(routes, path.removeprefix("/load/"))({k: str(v) for k, v in query.items()})
-        return None if len(asked) == 5 else json.loads(json.dumps(answer))  # one request fails
+        return None if len(requests) == 5 else json.loads(json.dumps(answer))  # one request fails
 
     with contextlib.closing(HourFiles(tmp_path / "standby", 1 << 30)) as copied:
         copier = Copier(copied, ask)
@@ -171,7 +171,7 @@ def test_a_standby_copies_the_newest_samples_first_and_then_what_it_missed(
             copier.copy("db1", now)
 
         assert store.of_primaries(copied, T, now + 1) == earlier + recent
-        assert asked[-2:] == ["/load/recent"] * 2
+        assert requests[-2:] == ["/load/recent"] * 2
 
 
 @pytest.mark.parametrize(

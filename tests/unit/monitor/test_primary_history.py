@@ -299,7 +299,7 @@ def test_a_reason_cannot_drive_the_terminal_or_add_a_line(tmp_path: Path) -> Non
     ("rule", "follows", "kind", "lost"),
     [("claim-to-rebuild", False, "region-change", "unknown"), ("claim", True, "failover", "nothing")],
 )
-def test_a_standby_leader_is_not_told_as_a_primary(
+def test_a_standby_leader_is_not_shown_as_a_primary(
     tmp_path: Path, rule: str, follows: bool, kind: str, lost: str
 ) -> None:
     store = MemoryLeaseStore()

@@ -14,10 +14,10 @@ UNIT = Path(__file__).parents[3] / "roles/monitor/templates/failover-monitor.ser
     ("installed", "status"), [([True, False, False, True], ROLLED_BACK), ([False, True, False, True], 0)]
 )
 def test_it_ends_when_its_program_stays_away(installed, status):
-    looks = list(installed)
+    remaining = list(installed)
     stopping, program = (
-        SimpleNamespace(wait=lambda _: not looks),
-        SimpleNamespace(exists=lambda: looks.pop(0)),
+        SimpleNamespace(wait=lambda _: not remaining),
+        SimpleNamespace(exists=lambda: remaining.pop(0)),
     )
 
     assert run_until_stopped(stopping, program) == status

@@ -61,7 +61,7 @@ def test_a_saved_snapshot_gives_the_same_decision(tmp_path: Path, seed: int) -> 
         assert again == seen
 
 
-def test_explain_says_whether_this_release_decides_the_same(
+def test_explain_shows_whether_this_release_decides_the_same(
     tmp_path: Path, claim: tuple[Snapshot, Decision]
 ) -> None:
     seen, decision = claim
@@ -69,10 +69,10 @@ def test_explain_says_whether_this_release_decides_the_same(
 
     for then, same in ((decision, True), (replace(decision, rule="not-me", actions=()), False)):
         file.write_text(files.to_text(saved(seen, then)))
-        words = ["--config", "/nonexistent", "explain", "--snapshot", str(file)]
-        answer = json.loads(CliRunner().invoke(main, [*words, "--json"]).stdout)
+        args = ["--config", "/nonexistent", "explain", "--snapshot", str(file)]
+        answer = json.loads(CliRunner().invoke(main, [*args, "--json"]).stdout)
         assert (answer["rule"], answer["actions"], answer["same"]) == ("claim", ["Claim(epoch=1)"], same)
-        assert ("not-me" in CliRunner().invoke(main, words).stdout) is not same
+        assert ("not-me" in CliRunner().invoke(main, args).stdout) is not same
 
 
 @pytest.mark.parametrize("content", [None, b"", b"{}", b"\xff\x00"])

@@ -65,7 +65,9 @@ def test_a_statement_is_neither_markup_nor_an_escape_sequence(tmp_path: Path, wi
 
 
 @pytest.mark.parametrize(("node", "is_silent"), [("db1", False), ("db2", True)])
-def test_a_silent_monitor_is_not_said_to_have_no_samples(tmp_path: Path, node: str, is_silent: bool) -> None:
+def test_an_unreachable_monitor_is_not_shown_as_having_no_samples(
+    tmp_path: Path, node: str, is_silent: bool
+) -> None:
     config, printed = SimpleNamespace(node="db1", address_of=str), io.StringIO()
     monitor: Any = SimpleNamespace(config=config, ask=lambda *_, **__: None)
     recorder: Any = SimpleNamespace(write=lambda: None)

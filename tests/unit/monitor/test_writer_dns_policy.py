@@ -19,10 +19,10 @@ NAME = "shop.db.internal"
 def test_the_record_at_the_apex_of_its_own_zone(tmp_path, name, is_allowed):
     with fresh_lab(tmp_path) as lab:
         node, vpc = Node(lab), {"VPCRegion": "eu-central-1", "VPCId": lab.vpc}
-        made = lab.client("route53").create_hosted_zone(
+        created = lab.client("route53").create_hosted_zone(
             Name=NAME, CallerReference=name, VPC=vpc, HostedZoneConfig={"PrivateZone": True}
         )
-        record = {"zone_id": made["HostedZone"]["Id"].rpartition("/")[2], "name": NAME}
+        record = {"zone_id": created["HostedZone"]["Id"].rpartition("/")[2], "name": NAME}
         node.may(*node_policy.statements("shop", "leases", named={"primacy_writer_record": record}))
         route53, events = signed(node, "route53", ROUTE53_ADDRESS, "us-east-1"), []
         settings = WriterDns(**record | {"name": name})
