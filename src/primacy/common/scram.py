@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import binascii
 import functools
 import hashlib
 import hmac
@@ -25,8 +24,8 @@ def scram_verifier(password: str, salt: bytes | None = None, iterations: int = _
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, iterations)
     stored = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()
     server = hmac.digest(salted, b"Server Key", "sha256")
-    one, two, three = (base64.b64encode(part).decode() for part in (salt, stored, server))
-    return f"SCRAM-SHA-256${iterations}:{one}${two}:{three}"
+    encoded = (base64.b64encode(part).decode() for part in (salt, stored, server))
+    return "SCRAM-SHA-256${}:{}${}:{}".format(iterations, *encoded)
 
 
 def dated_verifier(password: str, changed_at_ns: int) -> str:
@@ -47,12 +46,12 @@ def date_of(verifier: str) -> int:
 def is_of(verifier: str, password: str) -> bool:
     """True if `verifier`, as PostgreSQL stores it, is a SCRAM verifier that matches `password`."""
     try:
-        scheme, made, _keys = verifier.split("$")
-        iterations, salt = made.split(":")
+        scheme, parameters, _keys = verifier.split("$")
+        iterations, salt = parameters.split(":")
         if scheme != "SCRAM-SHA-256":
             return False
         return hmac.compare_digest(
             verifier, scram_verifier(password, base64.b64decode(salt), int(iterations))
         )
-    except (ValueError, binascii.Error):
+    except ValueError:
         return False

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import threading
 import time
 from collections.abc import Callable, Iterator
 from typing import TypeVar
@@ -36,6 +38,18 @@ def call_with_retry(
             if left <= 0 or not is_transient(error):
                 raise
     raise AssertionError("poll ends with a value of zero or less")
+
+
+@contextlib.contextmanager
+def deadline(timeout_s: float, then: Callable[[], object]) -> Iterator[None]:
+    """Call `then` from another thread if the block takes longer than `timeout_s`."""
+    timer = threading.Timer(timeout_s, then)
+    timer.daemon = True
+    timer.start()
+    try:
+        yield
+    finally:
+        timer.cancel()
 
 
 def _now() -> float:
