@@ -126,7 +126,7 @@ def test_the_clients_go_there_and_back(world: World) -> None:
     problems = {problem["error"] for name in MEMBERS for problem in world.status(name)["problems"]}
     assert problems <= {"SourceDestCheckOn"}, "moto's interfaces have it on"
     with as_postgres(), pytest.raises(Refused, match="only root"):
-        ControlClient(db2.plan.socket_dir / SOCKET.name).order("take-clients", other_is_stopped=True)
+        ControlClient(db2.plan.socket_dir / SOCKET).order("take-clients", other_is_stopped=True)
     assert as_green(world, "GET", "/status") == as_green(world, "POST", "/vote") == 403
     assert as_green(world, "POST", "/orders", order="pause", pause=True) == 403
     assert as_green(world, "POST", "/orders", order="turn", step="look") == 200

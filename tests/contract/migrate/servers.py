@@ -51,8 +51,8 @@ def until(condition, what="the condition"):
     raise AssertionError(f"{what} did not come true")
 
 
-def as_postgres(*words):
-    subprocess.run(words, user="postgres", group="postgres", cwd="/", check=True, stdout=subprocess.DEVNULL)
+def as_postgres(*args):
+    subprocess.run(args, user="postgres", group="postgres", cwd="/", check=True, stdout=subprocess.DEVNULL)
 
 
 @functools.cache
@@ -75,7 +75,7 @@ class Postgres:
         self.data = root / f"data-{self.port}"
         if upstream:
             source = f"--dbname={upstream.local()}"
-            words = (
+            args = (
                 "--no-sync",
                 "--checkpoint=fast",
                 "-RC",
@@ -83,15 +83,15 @@ class Postgres:
                 source,
                 f"--pgdata={self.data}",
             )
-            as_postgres(bin_dir(version) / "pg_basebackup", *words)
+            as_postgres(bin_dir(version) / "pg_basebackup", *args)
         else:
             as_postgres("cp", "-a", _initialized(version, root), self.data)
         with (self.data / "postgresql.conf").open("a") as file:
             file.write(f"{SETTINGS}port = {self.port}\nunix_socket_directories = '{root}'\n{settings}\n")
         self.control("start")
 
-    def control(self, *words):
-        as_postgres(bin_dir(self.version) / "pg_ctl", "-wD", self.data, "-l", self.data / "log", *words)
+    def control(self, *args):
+        as_postgres(bin_dir(self.version) / "pg_ctl", "-wD", self.data, "-l", self.data / "log", *args)
 
     def crash(self):
         self.control("stop", "--mode=immediate")
@@ -212,7 +212,7 @@ class Move:
         try:
             return self.result(self.request(verb, **more))
         except MigrationFailed as error:
-            return {"ok": False, **error.fields()}
+            return {"ok": False, **error.problem()}
 
     def succeed(self, *verbs):
         for verb in verbs:

@@ -38,7 +38,7 @@ CREATE EVENT TRIGGER tell ON ddl_command_end EXECUTE FUNCTION tell(); RESET ROLE
 ALTER DATABASE shop SET temp_tablespaces = scratch; ALTER DATABASE shop SET array_nulls = off;
 ALTER DATABASE shop SET role = app; ALTER ROLE ALL SET work_mem = '7MB';
 """
-SEEN = """
+OBSERVED = """
 SELECT (TABLE direct), (TABLE by_function), (SELECT min(at) FROM daily),
        (SELECT words::text FROM place),
        array(SELECT (price::numeric, tags[1] IS NULL)::text FROM sale ORDER BY id),
@@ -63,11 +63,11 @@ def test_settings_grants_owners_templates_and_views_arrive(move_of, root, monkey
     move.succeed("switch")
     move.target.sql("INSERT INTO sale VALUES (2, NULL, 1234, ARRAY[NULL])", user="app")
     move.succeed("back")
-    before = move.source.sql(SEEN, user="app")
+    before = move.source.sql(OBSERVED, user="app")
 
     move.succeed("switch", "finish")
 
-    assert move.target.sql(SEEN, user="app") == before
+    assert move.target.sql(OBSERVED, user="app") == before
     assert before[0][:5] == (42, 42, "2025-02-28", "'zurich':1", ["(5000,t)", "(1234,t)"])
     comment = "SELECT id, convert_to(obj_description(tableoid), 'SQL_ASCII') FROM plan"
     assert move.target.sql(comment, database="seed") == [(1, b"f\xfcr")]

@@ -76,7 +76,7 @@ def accounted_for(name: str) -> set[str]:
     if name in catalogs.COMPARED_ELSEWHERE:
         return set(catalogs.COMPARED_ELSEWHERE[name].split())
     one = catalogs.COMPARED[name]
-    compared = {re.split("[>@]", word)[0] for word in one.columns.split()} | {*one.computed, *one.printed}
+    compared = {re.split("[>@]", spec)[0] for spec in one.columns.split()} | {*one.computed, *one.printed}
     placing = {one.schema, *(one.acl or ())[:1], *(one.part_of or ())[1:]}
     return compared | placing | set(" ".join(one.left_out.values()).split())
 
@@ -116,5 +116,7 @@ def test_every_change_is_found_and_moves_the_stamp_but_daily_work_does_not(serve
             return {one.object for one in found[0]}, found[1]
 
         assert effects(NO_CHANGES) == (set(), False)
-        seen = {change: effects(change) for change in CHANGES}
-    assert {change: one for change, one in seen.items() if CHANGES[change] not in one[0] or not one[1]} == {}
+        observed = {change: effects(change) for change in CHANGES}
+    assert {
+        change: one for change, one in observed.items() if CHANGES[change] not in one[0] or not one[1]
+    } == {}

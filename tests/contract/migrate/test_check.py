@@ -83,7 +83,7 @@ def test_only_estimates_can_be_ignored(move_of):
     assert (list(move.check()["error"]), move.check(ignore=("wal_kept",))["error"]) == (["wal_kept"], {})
     with pytest.raises(MigrationFailed) as refused:
         move.check(ignore=("large_objects",))
-    assert refused.value.code == "Refused"
+    assert refused.value.name == "Refused"
     with pytest.raises(MigrationFailed) as refused:
         commands.check(move.node, Options("hunter2"))
     assert "hunter2" not in str(refused.value.fields())

@@ -160,7 +160,7 @@ def test_a_deposed_primary_cannot_complete_a_switch_that_its_successor_has_cance
     assert successor.reopen()
     with pytest.raises(MigrationFailed) as refused:
         deposed.give()
-    assert (refused.value.code, move.writable()) == ("Overtaken", ["source"])
+    assert (refused.value.name, move.writable()) == ("Overtaken", ["source"])
 
 
 @pytest.mark.parametrize("version", [15, 17])

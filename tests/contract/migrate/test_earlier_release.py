@@ -14,7 +14,7 @@ ROOT = Path(__file__).parents[3]
 BEGIN = """
 import sys, threading, time
 from pathlib import Path
-from primacy.node.migrate import commands, service, state, work
+from failover_agent.migration import commands, service, state, work
 local, programs, data, address, source = sys.argv[1:]
 node = work.Node(local, Path(programs), Path(data), Path(data), Path(data), lambda _: address, None)
 assert commands.start(node, state.Options(source, freeze_schema=True))["ok"]
@@ -36,8 +36,8 @@ def test_a_move_that_has_switched_can_go_back_and_finish(move_of, tmp_path):
     move = move_of("CREATE EXTENSION pg_trgm; CREATE VIEW ids AS SELECT l.id FROM ledger l", old=14)
     move.source.sql("COMMENT ON ROLE app IS 'the shop'; ALTER ROLE mover SUPERUSER")
     node = move.node
-    given = (node.local, node.bin_dir, node.data_dir, node.address(None), move.options().source)
-    subprocess.run((sys.executable, "-c", BEGIN, *given), cwd=tmp_path, check=True, timeout=300)
+    args = (node.local, node.bin_dir, node.data_dir, node.address(None), move.options().source)
+    subprocess.run((sys.executable, "-c", BEGIN, *args), cwd=tmp_path, check=True, timeout=300)
 
     move.serve()
 

@@ -54,7 +54,7 @@ def test_clients_move_there_and_back_and_lose_nothing(move: Move) -> None:
 def test_the_password_is_in_no_log_and_no_status(move: Move) -> None:
     logs = [move.cluster.lab.execute(node, "journalctl", "-o", "cat") for node in move.cluster.nodes()]
 
-    assert any("primacy.node.migrate start" in log for log in logs), "sudo logs the command"
+    assert any("failover_agent.migration start" in log for log in logs), "sudo logs the command"
     assert not any(move.password in text for text in (*logs, str(move.migrate("status"))))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import functools
 import os
 import pwd
 import signal
@@ -16,9 +17,8 @@ from psycopg.conninfo import make_conninfo
 from failover_agent import config, json_values
 from failover_agent.adapters.postgres.plan import SUPERUSER
 from failover_agent.errors import AgentError
-from primacy.node.migrate import commands
+from primacy.node.migrate import commands, generations
 from primacy.node.migrate.errors import MigrationFailed
-from primacy.node.migrate.gate import Gate
 from primacy.node.migrate.service import Service
 from primacy.node.migrate.state import Options
 from primacy.node.migrate.work import Node
@@ -27,8 +27,7 @@ RUN_DIR = Path("/run/failover-migration")
 ENABLED = Path("/etc/systemd/system/multi-user.target.wants/failover-migration.service")  # until its end
 
 
-def node_of(path: Path) -> Node:
-    settings = config.load(path)
+def node_of(settings: config.Config) -> Node:
     postgres = settings.postgres
 
     def address(options: Options) -> str:
@@ -36,18 +35,13 @@ def node_of(path: Path) -> Node:
         port = postgres.replication_port if options.generation else postgres.port
         return make_conninfo(host=",".join(members), port=port, sslmode="require")
 
-    def gates() -> tuple[Gate, Gate]:
-        from primacy.node.migrate import generations
-
-        return generations.gates(settings)
-
     local = make_conninfo(host=str(postgres.socket_dir), port=postgres.port, user=SUPERUSER)
+    gates = functools.partial(generations.gates, settings)
     return Node(local, postgres.bin_dir, postgres.data_dir, postgres.socket_dir, RUN_DIR, address, gates)
 
 
-def refuse_pair(path: Path) -> None:
+def refuse_pair(settings: config.Config) -> None:
     """Raise MigrationFailed in a pair: logical replication would not survive a change of region."""
-    settings = config.load(path)
     if settings.partner:
         message = f"{settings.cluster} has the partner {settings.partner.cluster}, and a pair cannot migrate"
         hint = (
@@ -82,33 +76,34 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _answer(node: Node, asked: argparse.Namespace) -> commands.Json:
-    if asked.command in ("check", "start"):
+def _answer(node: Node, args: argparse.Namespace) -> commands.Json:
+    if args.command in ("check", "start"):
         options = json_values.decode_text(Options, sys.stdin.read())
-        return commands.check(node, options) if asked.command == "check" else commands.start(node, options)
-    if asked.command == "request":
-        return commands.request(node, asked.verb, asked.timeout_s, asked.source_is_gone, asked.waive)
-    return commands.status(node) if asked.command == "status" else commands.follow(node, asked.id)
+        return commands.check(node, options) if args.command == "check" else commands.start(node, options)
+    if args.command == "request":
+        return commands.request(node, args.verb, args.timeout_s, args.source_is_gone, args.waive)
+    return commands.status(node) if args.command == "status" else commands.follow(node, args.id)
 
 
 def main() -> None:
-    asked = _parser().parse_args()
+    args = _parser().parse_args()
     try:
-        node = node_of(asked.config)
-        if asked.command in ("check", "start") or (asked.command == "status" and not ENABLED.is_symlink()):
-            refuse_pair(asked.config)
+        node = node_of(settings := config.load(args.config))
+        if args.command in ("check", "start") or (args.command == "status" and not ENABLED.is_symlink()):
+            refuse_pair(settings)
         if os.geteuid() == 0:
             _become_postgres()
-        if asked.command == "run":
+        if args.command == "run":
             signal.signal(signal.SIGINT, signal.SIG_DFL)  # any step may be cut short
             Service(node).run(threading.Event())
             return
-        answer: commands.Json = {"ok": True} | _answer(node, asked)
+        answer: commands.Json = {"ok": True} | _answer(node, args)
     except MigrationFailed as error:
-        answer = {"ok": False, **error.fields()}
+        answer = {"ok": False, **error.problem()}
     except (AgentError, json_values.NotUnderstood) as error:
         hint = "Run playbooks/site.yml, so that the nodes have this command's release."
-        answer = {"ok": False, "code": type(error).__name__, "message": str(error.args[0]), "hint": hint}
+        name = error.name if isinstance(error, AgentError) else "NotUnderstood"
+        answer = {"ok": False, "code": name, "message": str(error.args[0]), "hint": hint}
     print(dumps(answer))
     sys.exit(0 if answer["ok"] else 1)
 

@@ -30,6 +30,7 @@ _TABLES = f"""
            array(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0
                     AND NOT attisdropped AND attgenerated = 's' ORDER BY attname COLLATE "C")
       FROM {RELATIONS} AND c.relkind = 'r' ORDER BY 2, 3"""
+HAS_LARGE_OBJECTS = "SELECT EXISTS (SELECT FROM pg_largeobject_metadata)"
 _HASH = 'hashtextextended(ROW({})::text COLLATE "C", 0)'
 _HAS_OBJECTS = f"""
     SELECT EXISTS (SELECT FROM {RELATIONS} AND x.oid IS NULL AND c.reltype NOT IN (

@@ -42,24 +42,17 @@ def check(node: Node, options: Options) -> tuple[list[str], list[Finding]]:
         hint = "Leave --database out: the virtual IPs move for all of them."
         raise MigrationFailed("Refused", "a new generation takes over all databases", hint)
     source, target = node.source(options), node.target() if options.source else None
-    try:
+    with contextlib.closing(source), contextlib.closing(target or source):
         names = list(dict.fromkeys(options.databases)) or catalog.databases(source)
         found = list(_findings(node, options, source, target, names))
-    finally:
-        for server in (source, target or source):
-            server.close()
     if all(one.severity == "warning" or one.check in options.ignore for one in found):
         found += _rehearsed(node, options, names)  # or it would repeat those errors
     return names, [replace(one, severity="warning") if one.check in options.ignore else one for one in found]
 
 
-def _dry_work(node: Node, options: Options, names: list[str]) -> rehearsal.DryWork:
-    state = Migration(options, [Database(one, "") for one in names], 0.0)
-    return rehearsal.DryWork(node, node.target(), state)
-
-
 def _rehearsed(node: Node, options: Options, names: list[str]) -> Iterator[Finding]:
-    with contextlib.closing(_dry_work(node, options, names)) as work:
+    state = Migration(options, [Database(one, "") for one in names], 0.0)
+    with contextlib.closing(rehearsal.DryWork(node, node.target(), state)) as work:
         work.state.roles = role_copy.survey(work)
         yield from role_copy.findings(work)
         yield from rehearsal.findings(work, work.target)
@@ -132,11 +125,11 @@ def _left_behind(source: Server, names: list[str], options: Options) -> Iterator
 
 def _has_objects(source: Server, database: str) -> bool:
     try:
-        return catalog.has_objects(source.session(database, "look"))
+        return catalog.has_objects(source.session(database, "probe"))
     except MigrationFailed:  # pg_hba.conf, as above
         return False
     finally:
-        source.close_session(database, "look")  # or CREATE DATABASE could not copy it
+        source.close_session(database, "probe")  # or CREATE DATABASE could not copy it
 
 
 def _setting(session: Session, setting: str) -> int:
@@ -171,9 +164,8 @@ def _publishing(server: Server, names: list[str]) -> Iterator[Finding]:
         ("max_replication_slots", "pg_replication_slots"),
         ("max_wal_senders", "pg_stat_replication"),
     ):
-        yield from _needs(
-            session, setting, session.value(f"SELECT count(*) FROM {view}") + 2 * len(names) + 1
-        )
+        used = session.value(f"SELECT count(*) FROM {view}")
+        yield from _needs(session, setting, used + 2 * len(names) + 1)
     if side == "target":
         if (kept_mib := _setting(session, "max_slot_wal_keep_size")) >= 0:
             hint = (
@@ -265,7 +257,7 @@ def _logins(source: Session, target: Session, names: list[str]) -> Iterator[Find
     present = target.column("SELECT rolname FROM pg_authid WHERE rolcanlogin")
     facts, superusers = roles.read(source), target.column("SELECT rolname FROM pg_roles WHERE rolsuper")
     for role in sorted(roles.names(facts) - {me}):
-        has = {facts.get(roles.Fact(role, "attribute", word)) for word in ("SUPERUSER", "LOGIN")}
+        has = {facts.get(roles.Fact(role, "attribute", attribute)) for attribute in ("SUPERUSER", "LOGIN")}
         if "SUPERUSER" in has and role not in superusers:
             hint = "If it needs that, create it as a superuser on the cluster, or run ALTER ROLE there later."
             yield warning("roles", f"role {role}", "arrives without SUPERUSER", hint)
@@ -301,18 +293,18 @@ def _room(node: Node, source: Server, target: Server, names: list[str]) -> Itera
         yield refusal("disk", "the data volume", f"has {free // MIB} MB free", hint)
     for database in names:
         what = f'database "{database}"'
-        wanted, encoding = source.session().rows(_LOCALE, database)[0]
+        original, encoding = source.session().rows(_LOCALE, database)[0]
         if encoding not in ("UTF8", "SQL_ASCII") and not database.isascii():
             value = f"has the encoding {encoding}, in which pg_dump would garble its name"
             yield refusal("locale", what, value, "Rename it to ASCII characters until it has moved.")
-        for locale in sorted({wanted["datcollate"], wanted["datctype"]}):
+        for locale in sorted({original["datcollate"], original["datctype"]}):
             try:
                 target.session().run("SELECT set_config('lc_time', $1, true)", locale)
             except MigrationFailed:
                 hint = "Declare the database with this locale in postgresql_databases, and run site.yml."
                 yield refusal("locale", what, f"has the locale {locale}, which the nodes lack", hint)
         has, own_encoding = target.session().rows(_LOCALE, "postgres")[0]
-        if database == "postgres" and (wanted["datcollate"], encoding) != (has["datcollate"], own_encoding):
-            value = f"has {wanted['datcollate']} and {encoding}, the cluster's own {has['datcollate']}"
+        if database == "postgres" and (original["datcollate"], encoding) != (has["datcollate"], own_encoding):
+            value = f"has {original['datcollate']} and {encoding}, the cluster's own {has['datcollate']}"
             hint = "Rename it on the source, or build the cluster with the same locale and encoding."
             yield refusal("locale", what, value, hint)

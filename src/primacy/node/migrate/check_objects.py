@@ -316,7 +316,7 @@ def jobs(home: Session, databases: list[str]) -> Iterator[Finding]:
         try:
             found = home.column(query, databases)
         except MigrationFailed as error:
-            if error.code != "InsufficientPrivilege":
+            if error.name != "InsufficientPrivilege":
                 raise
             found = ["any job"]
         hint = "After the switch, schedule it on the cluster, and unschedule it on the source."
@@ -341,11 +341,11 @@ def identity(session: Session, table: catalog.Table, newest: int) -> Iterator[Fi
             distinct = f"SELECT DISTINCT {table.column_list or 1} FROM ONLY {table.quoted}"
             session.run(f"PREPARE trial AS {distinct}; DEALLOCATE trial")  # planning could run functions
         except MigrationFailed as error:
-            if error.code == "UndefinedFunction":
+            if error.name == "UndefinedFunction":
                 yield refusal(
                     "keys", what, "has no key, and a column that cannot be compared, such as json", hint
                 )
-            elif error.code != "InsufficientPrivilege":  # reported above
+            elif error.name != "InsufficientPrivilege":  # reported above
                 raise
         else:
             value = "has no key, so it gets REPLICA IDENTITY FULL until the end, and updates replicate slowly"

@@ -15,10 +15,9 @@ import secrets
 from primacy.common.wait import poll
 from primacy.node.migrate import roles
 from primacy.node.migrate.errors import MigrationFailed
-from primacy.node.migrate.gate import Gate
 from primacy.node.migrate.replication import NAME
 from primacy.node.migrate.server import POLL_S, Session, Side, name
-from primacy.node.migrate.work import Work, other
+from primacy.node.migrate.work import Gate, Work, other
 
 _TURN = f"{NAME}.turn"
 CREATE_TURN = f"CREATE TABLE {_TURN} AS SELECT 'source' AS clients_on, '' AS attempt, 0 AS turns;"
@@ -111,12 +110,12 @@ class ConnectGate:
 
     def open(self) -> None:
         session = self._session
-        known = {"", *session.column("SELECT rolname FROM pg_roles")}
+        existing = {"", *session.column("SELECT rolname FROM pg_roles")}
         with session.transaction():
             session.run("SET LOCAL synchronous_commit = on")
             for database in self._work.state.databases:
                 on = f"CONNECT ON DATABASE {name(database.name)}"
-                for grantee in database.grantees.keys() & known:
+                for grantee in database.grantees.keys() & existing:
                     option = "WITH GRANT OPTION" if database.grantees[grantee] else ""
                     session.run(f"GRANT {on} TO {name(grantee) if grantee else 'PUBLIC'} {option}")
                 if session.user not in database.grantees:

@@ -27,13 +27,10 @@ NOT_RUNNING = "waiting for the service; if this lasts, read `journalctl -u failo
 
 @contextlib.contextmanager
 def _primary(node: Node) -> Iterator[Server]:
-    target = node.target()
-    try:
+    with contextlib.closing(node.target()) as target:
         if not Store(target).is_primary():
             raise MigrationFailed("NotPrimary", "this node is not the primary", "Run the command again.")
         yield target
-    finally:
-        target.close()
 
 
 def check(node: Node, options: Options) -> Json:
@@ -42,7 +39,7 @@ def check(node: Node, options: Options) -> Json:
     answer: Json = {"ok": True, "databases": names, "findings": [finding.fields() for finding in findings]}
     if errors := sum(finding.severity == "error" for finding in findings):
         message = f"the check found {errors} error{'s' if errors > 1 else ''}"
-        answer |= {"ok": False, **MigrationFailed("CheckFailed", message, "Follow their hints.").fields()}
+        answer |= {"ok": False, **MigrationFailed("CheckFailed", message, "Follow their hints.").problem()}
     return answer
 
 
@@ -66,7 +63,7 @@ def _again(node: Node, target: Server, running: Migration, options: Options) -> 
     if options.source and options != running.options:
         hint = "Run `primacy migrate start` without options to go on with it, or `abort` it first."
         raise MigrationFailed("Busy", "a migration with other options is under way", hint)
-    request_id = Store(target).ask({"verb": "again"})
+    request_id = Store(target).submit({"verb": "again"})
     for _ in poll(AGAIN_S):
         if (answer := follow(node, request_id))["done"]:
             return {"findings": [], **answer["result"]}
@@ -78,8 +75,7 @@ def status(node: Node) -> Json:
     with _primary(node) as target:
         if (state := Store(target).load()) is None:
             return {"phase": "none"}
-        work = Work(node, target, state)
-        with contextlib.closing(work):
+        with contextlib.closing(Work(node, target, state)) as work:
             return progress.status(work)
 
 
@@ -91,7 +87,7 @@ def request(
     with _primary(node) as target:
         if Store(target).load() is None:
             raise MigrationFailed("NoMigration", "no migration is under way", "Run `primacy migrate start`.")
-        return {"id": Store(target).ask({"verb": verb, **how})}
+        return {"id": Store(target).submit({"verb": verb, **how})}
 
 
 def follow(node: Node, request_id: str) -> Json:
@@ -111,7 +107,7 @@ def follow(node: Node, request_id: str) -> Json:
     if not result or result["id"] != request_id:
         hint = "See `primacy migrate status`, and run the command again if necessary."
         lost = MigrationFailed("RequestLost", "a failover or another command has ended the request", hint)
-        result = {"ok": False, **lost.fields()}
+        result = {"ok": False, **lost.problem()}
     return {"done": True, "step": "", "result": result}
 
 

@@ -91,17 +91,15 @@ def definitions(work: Work, accept: bool = False) -> Iterator[Difference]:
     yield from role_copy.differences(work)
     options = work.state.options
     for name in () if options.databases else catalog.databases(work.publisher):
-        is_left_behind = name not in work.state.names and (
-            work.publisher is work.source or options.generation
-        )
-        if is_left_behind and catalog.has_objects(work.publisher.session(name)):
+        must_move = name not in work.state.names and (work.publisher is work.source or options.generation)
+        if must_move and catalog.has_objects(work.publisher.session(name)):
             yield Difference(name, "the database", "was not there when the migration began", "database")
     for database in work.state.databases:
         publisher = work.publisher.session(database.name)
         require_slot(work, database)
         yield from databases.differences(work, database.name)
         yield from _objects(work, database, accept)
-        if publisher.value("SELECT EXISTS (SELECT FROM pg_largeobject_metadata)"):
+        if publisher.value(catalog.HAS_LARGE_OBJECTS):
             yield Difference(database.name, "large objects", "are not replicated", "manual")
         published = replication.published(publisher)
         states = Subscription(work.subscriber.session(database.name)).tables()
@@ -237,11 +235,9 @@ def _mark_with_snapshot(publisher: Session, reader: Session, table: catalog.Tabl
                 replication.mark(publisher, token)
             return True
         except MigrationFailed as error:
-            if error.code not in ("LockNotAvailable", "DeadlockDetected"):
+            if error.name not in ("LockNotAvailable", "DeadlockDetected"):
                 raise
-        is_last_chance = (
-            3 < left_s < 5
-        )  # a longer wait blocks the table's writers, so it is tried once or twice
+        is_last_chance = 3 < left_s < 5  # a longer wait blocks the table's writers, so it is tried rarely
         wait_ms = publisher.value(_LOCK_WAIT_MS, table.oid) if is_last_chance else LOCK_WAIT_MS
     reader.run("SELECT 1")
     replication.mark(publisher, token)

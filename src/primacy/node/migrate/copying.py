@@ -120,7 +120,7 @@ def _subscribe(work: Work, database: Database) -> None:
     """Begin a database's copy from nothing, whatever an earlier attempt has left."""
     options = work.state.options
     work.source.end_leftovers([database.name])
-    _make_way(work, database)
+    _clear_target(work, database)
     source = work.source.session(database.name)
     Subscription(source).drop()
     replication.drop_slots(source, database.slot)
@@ -150,7 +150,7 @@ def _subscribe(work: Work, database: Database) -> None:
     work.save("copying tables")
 
 
-def _make_way(work: Work, database: Database) -> None:
+def _clear_target(work: Work, database: Database) -> None:
     """Stop an earlier copy from replicating, or set the cluster's own empty database aside."""
     if (database.is_copy or not database.is_set_aside) and catalog.exists(work.target, database.name):
         target = work.target.session(database.name)
@@ -250,8 +250,7 @@ def _prepare_reverse(work: Work) -> None:
     work.save("preparing the reverse replication")
     target, state = work.target.session(), work.state
     verb = "ALTER" if target.value("SELECT to_regrole($1)", NAME) else "CREATE"
-    verifier = scram_verifier(state.password, os.urandom(16))
-    target.run(f"{verb} ROLE {NAME} LOGIN REPLICATION PASSWORD {literal(verifier)}")
+    target.run(f"{verb} ROLE {NAME} LOGIN REPLICATION PASSWORD {literal(scram_verifier(state.password))}")
     for database in state.databases:
         source = work.source.session(database.name)
         target.run(f"GRANT CONNECT ON DATABASE {name(database.name)} TO {NAME}")
@@ -274,7 +273,7 @@ def _prepare_reverse(work: Work) -> None:
         try:
             Subscription(source).create(address, database.slot, copy_data=False)
         except MigrationFailed as error:
-            if error.code == "ConnectionFailure":
+            if error.name == "ConnectionFailure":
                 error.hint = (
                     "To replicate back, the source connects to the nodes' own addresses. Add its address to"
                     " primacy_client_cidrs, and run site.yml. The migration then continues."

@@ -30,7 +30,7 @@ def why_kept(work: Work, database: Database, compares: bool, end: float) -> str:
     try:
         return _own_content(work, database, end) if compares else ""
     except MigrationFailed as error:
-        cause = "in time" if error.code == "QueryCanceled" else f"({error.message})"
+        cause = "in time" if error.name == "QueryCanceled" else f"({error.message})"
         return f"it could not be compared with the source {cause}"
     finally:
         work.close()
@@ -40,7 +40,7 @@ def _own_content(work: Work, database: Database, end: float) -> str:
     source, target = (server.session(database.name) for server in (work.source, work.target))
     clients.end_sessions(work.target.session(), [database.name], False, WAIT_S)  # those of superusers
     _limit(source, target, end)
-    if target.value("SELECT EXISTS (SELECT FROM pg_largeobject_metadata)"):
+    if target.value(catalog.HAS_LARGE_OBJECTS):
         return "it has large objects"
     for one in differences.between(source, target) if database.stage != "new" else ():
         is_accepted = (database.accepted or {}).get(one.key) == one.digest
@@ -75,7 +75,7 @@ def _has_own_rows(source: Session, target: Session, table: catalog.Table, end: f
 def _unmatched(source: Session, target: Session, table: catalog.Table, end: float) -> set[int]:
     """Return the hashes of the copy's rows that the source, a moment later, does not have."""
     _limit(source, target, end)
-    with target.errors(), target.connection.transaction(force_rollback=True):
+    with target.transaction(rolls_back=True):
         target.run("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; CREATE TEMP TABLE hashes (one bigint)")
         unreplicated.relay(source, target, table, table.condition, table.row_hash, "pg_temp.hashes")
         with owners_code.readable(target, table, table.condition) as rows:

@@ -39,7 +39,7 @@ def require_equal(work: Work) -> list[str]:
     try:
         last = comparison.compare(work, False)
     except MigrationFailed as error:
-        if error.code == "ReverseSlotLost":
+        if error.name == "ReverseSlotLost":
             return [NOT_COMPARED]
         error.hint += " To finish without a comparison, add --no-verify."
         raise

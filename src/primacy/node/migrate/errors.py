@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
+from primacy.common.errors import Failure
 
-class MigrationFailed(Exception):
-    """A step failed or was refused. `code` names the kind of failure for programs."""
 
-    def __init__(self, code: str, message: str, hint: str) -> None:
-        super().__init__(message)
-        self.code, self.message, self.hint = code, message, hint
+class MigrationFailed(Failure):
+    """A step failed or was refused. An error of PostgreSQL has the name of its class in psycopg."""
 
-    def fields(self) -> dict[str, str]:
-        return {"code": self.code, "message": self.message, "hint": self.hint}
+    def problem(self) -> dict[str, str]:
+        """Return the fields in which every release stores and sends it."""
+        return {"code": self.name, "message": self.message, "hint": self.hint}

@@ -74,13 +74,12 @@ def search_mappings(source: Session, target: Session) -> None:
     there, here = ({row[:2]: row[2] for row in session.rows(_MAPPINGS)} for session in (source, target))
     common = {configuration for configuration, _ in there} & {configuration for configuration, _ in here}
     for configuration, token in sorted(there.keys() | here.keys()):
-        if configuration in common and (wanted := there.get((configuration, token))) != here.get(
-            (configuration, token)
-        ):
+        dictionaries = there.get((configuration, token))
+        if configuration in common and dictionaries != here.get((configuration, token)):
             alter = f"ALTER TEXT SEARCH CONFIGURATION {configuration}"
             target.run(f"{alter} DROP MAPPING IF EXISTS FOR {name(token)}")
-            if wanted:
-                target.run(f"{alter} ADD MAPPING FOR {name(token)} WITH {', '.join(wanted)}")
+            if dictionaries:
+                target.run(f"{alter} ADD MAPPING FOR {name(token)} WITH {', '.join(dictionaries)}")
 
 
 def public_schema(source: Session, target: Session) -> None:

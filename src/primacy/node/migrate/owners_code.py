@@ -121,14 +121,14 @@ def _as_owner(session: Session, table: Table, returns: str, query: str) -> str |
 def readable(session: Session, table: Table, clause: str) -> Iterator[str]:
     """Yield what to select from, for the table's rows that a clause selects."""
     rows = f"ONLY {table.quoted} {clause}"
-    with session.errors(), session.connection.transaction(force_rollback=True):
+    with session.transaction(rolls_back=True):
         yield _as_owner(session, table, f"SETOF {table.quoted}", f"SELECT * FROM {rows}") or rows
 
 
 def checksum(session: Session, table: Table, condition: str = "") -> tuple[int, ...]:
     """Return the result of `Table.checksum`."""
     query = f"{table.checksum} {condition}"
-    with session.errors(), session.connection.transaction(force_rollback=True):
+    with session.transaction(rolls_back=True):
         call = _as_owner(session, table, "TABLE (a bigint, b numeric, c numeric)", query)
         return tuple(session.rows(f"SELECT * FROM {call}" if call else query)[0])
 

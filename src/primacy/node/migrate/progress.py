@@ -24,7 +24,7 @@ def status(work: Work) -> dict[str, Any]:
         databases = [_database(work, database) for database in state.databases if state.phase != "ending"]
         stale = comparison.why_stale(work) if last else ""
     except MigrationFailed as error:
-        problem, stale = problem or error.fields(), "a side does not answer"
+        problem, stale = problem or error.problem(), "a side does not answer"
     tables = [table for database in databases for table in database["tables"]]
     total, copied = (sum(table[key] for table in tables) for key in ("bytes", "copied_bytes"))
     rate = round(copied / max(time.time() - state.copy_began_at, 1)) if state.phase == "copying" else None

@@ -86,7 +86,7 @@ def findings(work: Work, like: Server) -> Iterator[Finding]:
                 if database.name != "postgres":
                     databases.drop(dry.target, database.name)
     except MigrationFailed as error:
-        if error.code == "RehearsalFailed":
+        if error.name == "RehearsalFailed":
             raise
         hint = "Change or remove that on the source, or install what it needs on the nodes."
         yield refusal("rehearsal", place, f"cannot be copied: {error.message}", hint)
@@ -99,8 +99,8 @@ def _database(work: Work, database: Database) -> Iterator[Finding]:
     try:
         unequal = schema.copy(work, database, lambda: None)
     except schema.SchemaFailed as error:
-        for said in error.errors[:SHOWN]:
-            yield refusal("schema", f"the schema {place}", f"cannot be restored: {said}", error.hint)
+        for message in error.errors[:SHOWN]:
+            yield refusal("schema", f"the schema {place}", f"cannot be restored: {message}", error.hint)
         return
     for first, value in differences.summaries(one for one in unequal if one.kind != "expected"):
         check, report = ("built_in", warning) if first.kind == "uncertain" else (first.kind, refusal)
@@ -117,8 +117,8 @@ def _database(work: Work, database: Database) -> Iterator[Finding]:
         try:
             views.refresh(work.target, database.name, [view], STATEMENT_S)
         except MigrationFailed as error:
-            if _class_of(error) not in _OF_DATA and error.code != "ObjectNotInPrerequisiteState":
-                yield refusal("refresh", f"materialized view {view.quoted} {place}", _said(error), _QUALIFY)
+            if _class_of(error) not in _OF_DATA and error.name != "ObjectNotInPrerequisiteState":
+                yield refusal("refresh", f"materialized view {view.quoted} {place}", _why(error), _QUALIFY)
     yield from _logins(work.target, database.name)
     if not source.is_replica:
         yield from _event_triggers(source, target, work.state.options.reverse)
@@ -128,12 +128,12 @@ def _class_of(error: MigrationFailed) -> str:
     return (getattr(error.__cause__, "sqlstate", "") or "")[:2]
 
 
-def _said(error: MigrationFailed) -> str:
+def _why(error: MigrationFailed) -> str:
     cause = error.__cause__
     context = cause.diag.context if isinstance(cause, psycopg.Error) else ""
     function = re.search(r"function \S+", context or "")
-    said = error.message.rpartition("on the target: ")[2]
-    return f"fails on the target{f' in {function[0]}' if function else ''}: {said}"
+    message = error.message.rpartition("on the target: ")[2]
+    return f"fails on the target{f' in {function[0]}' if function else ''}: {message}"
 
 
 def _rows(source: Session, target: Session) -> Iterator[Finding]:
@@ -146,7 +146,7 @@ def _rows(source: Session, target: Session) -> Iterator[Finding]:
                     unreplicated.copy_rows(source, target, table, f"LIMIT {SAMPLE_ROWS}")
             except MigrationFailed as error:
                 if _class_of(error) in _LACKING:
-                    yield refusal("rows", f'a row of {table} in "{source.database}"', _said(error), _QUALIFY)
+                    yield refusal("rows", f'a row of {table} in "{source.database}"', _why(error), _QUALIFY)
 
 
 def _logins(target: Server, database: str) -> Iterator[Finding]:
@@ -160,9 +160,9 @@ def _logins(target: Server, database: str) -> Iterator[Finding]:
             Session(target, database, user=role, options="").connection.close()
         except MigrationFailed as error:
             if "too many connections" not in error.message:
-                said = error.message.rpartition("FATAL: ")[2]
+                message = error.message.rpartition("FATAL: ")[2]
                 hint = "Reset that setting on the source, or install what it needs on the nodes."
-                yield refusal("logins", f'role {role} in "{database}"', f"could not log in: {said}", hint)
+                yield refusal("logins", f'role {role} in "{database}"', f"could not log in: {message}", hint)
 
 
 def _event_triggers(source: Session, target: Session, reverse: bool) -> Iterator[Finding]:
@@ -178,8 +178,8 @@ def _event_triggers(source: Session, target: Session, reverse: bool) -> Iterator
                 replication.uninstall(target)
         except MigrationFailed as error:
             # Here it has its owner's privileges instead of our role's, and only a sample of the rows.
-            if error.code != "InsufficientPrivilege" and _class_of(error) in (*_LACKING, "P0"):
-                value = f"would keep the migration from creating its publication: it {_said(error)}"
+            if error.name != "InsufficientPrivilege" and _class_of(error) in (*_LACKING, "P0"):
+                value = f"would keep the migration from creating its publication: it {_why(error)}"
                 yield refusal("triggers", what, value, f"{_QUALIFY} Or disable it until `finish`. {helps}")
                 continue
         if reverse and (effect := _effect_while_subscribing(target, trigger, refreshes)):
@@ -190,7 +190,7 @@ def _event_triggers(source: Session, target: Session, reverse: bool) -> Iterator
 @contextlib.contextmanager
 def _firing(target: Session, trigger: str, preparation: str = "") -> Iterator[None]:
     """A transaction that is rolled back, in which the event trigger fires with the rights of its owner."""
-    with target.errors(), target.connection.transaction(force_rollback=True):
+    with target.transaction(rolls_back=True):
         target.run(f"""{preparation};
             UPDATE pg_proc SET prosecdef = true WHERE oid IN (SELECT evtfoid FROM pg_event_trigger);
             ALTER EVENT TRIGGER {name(trigger)} ENABLE ALWAYS""")
@@ -210,4 +210,4 @@ def _effect_while_subscribing(target: Session, trigger: str, refreshes: bool) ->
             target.run(f"ALTER SUBSCRIPTION primacy_trial DISABLE; {refresh}")
             return "would write to the source" if target.value(written) != before else ""
     except MigrationFailed as error:
-        return f"would fail on the source ({_said(error)})"
+        return f"would fail on the source ({_why(error)})"

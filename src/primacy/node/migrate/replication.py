@@ -174,7 +174,7 @@ def drop_slots(publisher: Session, slot_name: str) -> None:
         try:
             return publisher.run(f"SELECT pg_drop_replication_slot(slot_name) {ours}")
         except MigrationFailed as error:
-            if error.code not in ("ObjectInUse", "UndefinedObject"):
+            if error.name not in ("ObjectInUse", "UndefinedObject"):
                 raise
     hint = "End the session that pg_replication_slots.active_pid names, and run this again."
     raise MigrationFailed("SlotInUse", f"{publisher}: the slot {slot_name} stays in use", hint)

@@ -160,7 +160,7 @@ def _drop(work: Work, dropped: list[str]) -> list[str]:
         try:
             target.run(f"DROP ROLE IF EXISTS {name(role)}")
         except MigrationFailed as error:
-            if error.code != "DependentObjectsStillExist":
+            if error.name != "DependentObjectsStillExist":
                 raise
             left.append(role)
     return left
@@ -182,7 +182,7 @@ def restore(work: Work) -> list[str]:
     return _drop(work, sorted(new))
 
 
-def note_own_roles(work: Work) -> None:
+def record_own_roles(work: Work) -> None:
     """Before the clients move to the target, record the roles that only the cluster has by now."""
     record = _record(work)
     there, here = (roles.names(roles.read(server.session())) for server in (work.source, work.target))

@@ -61,8 +61,8 @@ class Fact(NamedTuple):
 
     def __str__(self) -> str:
         place = f" in database {self.database}" if self.database else ""
-        words = {"membership": "its membership of ", "label": "its security label for "}
-        return f"{words.get(self.kind, '')}{self.name or f'its {self.kind}'}{place}"
+        prefixes = {"membership": "its membership of ", "label": "its security label for "}
+        return f"{prefixes.get(self.kind, '')}{self.name or f'its {self.kind}'}{place}"
 
 
 Facts = dict[Fact, str]
@@ -76,8 +76,8 @@ def read(session: Session, databases: Collection[str] = ()) -> Facts:
         found[Fact(role, "role")] = ""
         if re.match(OF_RDS, role):  # it arrives as a mere group
             continue
-        for word, has in zip(_ATTRIBUTES, flags, strict=True):
-            found[Fact(role, "attribute", word)] = word if has else f"NO{word}"
+        for keyword, has in zip(_ATTRIBUTES, flags, strict=True):
+            found[Fact(role, "attribute", keyword)] = keyword if has else f"NO{keyword}"
         found[Fact(role, "attribute", "CONNECTION LIMIT")] = f"CONNECTION LIMIT {limit}"
         found[Fact(role, "attribute", "VALID UNTIL")] = f"VALID UNTIL {literal(until)}"
         if (password or "").startswith("SCRAM-SHA-256$"):  # the cluster does not accept MD5
@@ -148,6 +148,6 @@ def elements(value: str) -> list[str]:
 
 def unknown_settings(source: Session, target: Session, databases: list[str]) -> list[Fact]:
     """Return the settings that the target's version does not have."""
-    known = "SELECT current_setting($1, true) IS NOT NULL"
+    exists = "SELECT current_setting($1, true) IS NOT NULL"
     settings = (fact for fact in read(source, databases) if fact.kind == "setting" and "." not in fact.name)
-    return [fact for fact in settings if not target.value(known, fact.name)]
+    return [fact for fact in settings if not target.value(exists, fact.name)]

@@ -17,6 +17,7 @@ from primacy.node.migrate.server import Server, Session, name
 from primacy.node.migrate.state import Database
 from primacy.node.migrate.work import Work
 
+PROGRAM_S = 6 * 3600.0
 _OF_DATABASE = re.compile(rb"\d+; \d+ \d+ (DATABASE|[A-Z ]+ - DATABASE) ")
 # A newer version of an extension may lack a function on which the source has grants. An event trigger or a
 # foreign-data wrapper needs a superuser as its owner, and so stays with the cluster's. The event triggers of
@@ -68,12 +69,13 @@ def copy(work: Work, database: Database, close: Callable[[], None]) -> list[diff
         with tempfile.NamedTemporaryFile() as listed:
             listed.writelines(filter(_OF_DATABASE.match, entries))
             listed.flush()
-            words = ["--no-tablespaces", "--create", f"--use-list={listed.name}"]
-            _run(work, "pg_restore", words, work.target, "postgres", archive)
+            args = ["--no-tablespaces", "--create", f"--use-list={listed.name}"]
+            _run(work, "pg_restore", args, work.target, "postgres", archive)
         database.oid = catalog.oid_of(work.target, database.name)
         work.save(work.state.step)
     close()
-    script = _script(work, archive, *how).replace(_EMPTY_PATH, catalog.operator_path(source).encode(), 1)
+    script = _run(work, "pg_restore", ["--no-tablespaces", "--file=-", *how], stdin=archive).stdout
+    script = without_internal_options(script).replace(_EMPTY_PATH, catalog.operator_path(source).encode(), 1)
     script = omitted.with_column_order(source, script)
     _restore(work, database.name, owners_code.BEFORE_RESTORE + script + owners_code.AFTER_RESTORE)
     target = work.target.session(database.name)
@@ -95,24 +97,19 @@ def copy(work: Work, database: Database, close: Callable[[], None]) -> list[diff
 
 
 def _restore(work: Work, database: str, script: bytes) -> None:
-    words = ["--no-psqlrc", "--quiet", "--echo-errors", "--set=VERBOSITY=terse", "--file=-"]
-    said = _run(work, "psql", words, work.target, database, script).stderr
-    messages = re.split(rb"(?m)^(?:psql:\S* )?(?=(?:ERROR|error|FATAL|WARNING|NOTICE): )", said)
+    args = ["--no-psqlrc", "--quiet", "--echo-errors", "--set=VERBOSITY=terse", "--file=-"]
+    stderr = _run(work, "psql", args, work.target, database, script).stderr
+    messages = re.split(rb"(?m)^(?:psql:\S* )?(?=(?:ERROR|error|FATAL|WARNING|NOTICE): )", stderr)
     errors = [one for one in messages if re.match(rb"ERROR|error|FATAL", one) and not _HARMLESS.match(one)]
     if errors:
         raise SchemaFailed(*(re.sub(rb"psql:\S* STATEMENT:", b"in:", one) for one in errors))
 
 
 def _dump(work: Work, source: Session) -> bytes:
-    words = ["--format=custom", "--schema-only", "--no-subscriptions", "--quote-all-identifiers"]
-    words += [f"--exclude-schema={schema}" for schema in catalog.OWN_SCHEMAS]
-    words += ["--encoding=SQL_ASCII"] if source.encoding == "SQL_ASCII" else []  # its bytes may be anything
-    return _run(work, "pg_dump", words, work.source, source.database).stdout
-
-
-def _script(work: Work, archive: bytes, *how: str) -> bytes:
-    done = _run(work, "pg_restore", ["--no-tablespaces", "--file=-", *how], stdin=archive)
-    return without_internal_options(done.stdout)
+    args = ["--format=custom", "--schema-only", "--no-subscriptions", "--quote-all-identifiers"]
+    args += [f"--exclude-schema={schema}" for schema in catalog.OWN_SCHEMAS]
+    args += ["--encoding=SQL_ASCII"] if source.encoding == "SQL_ASCII" else []  # its bytes may be anything
+    return _run(work, "pg_dump", args, work.source, source.database).stdout
 
 
 def without_internal_options(script: bytes) -> bytes:
@@ -134,21 +131,24 @@ def without_internal_options(script: bytes) -> bytes:
 def _run(
     work: Work,
     program: str,
-    words: list[str],
+    args: list[str],
     server: Server | None = None,
     database: str = "",
     stdin: bytes = b"",
 ) -> subprocess.CompletedProcess[bytes]:
+    """Run a program of PostgreSQL. Unlike `programs.run`, it passes bytes: a dump has any encoding."""
     environment = dict(os.environ, LC_ALL="C")
     if server is not None:
         address = conninfo_to_dict(server.conninfo(database))
         environment["PGPASSWORD"] = str(address.pop("password", ""))  # any user can read a command line
         if program == "psql":  # `_restore` reads the server's messages
             address["options"] = f"{address['options']} -c lc_messages=C"
-        words = [*words, "--no-password", f"--dbname={make_conninfo('', **address)}"]
-    done = subprocess.run(
-        [work.node.bin_dir / program, *words], input=stdin, capture_output=True, env=environment
-    )
+        args = [*args, "--no-password", f"--dbname={make_conninfo('', **address)}"]
+    argv = [work.node.bin_dir / program, *args]
+    try:
+        done = subprocess.run(argv, input=stdin, capture_output=True, env=environment, timeout=PROGRAM_S)
+    except subprocess.TimeoutExpired:
+        raise SchemaFailed(f"{program} took longer than {PROGRAM_S:g} s; look for a lock".encode()) from None
     if done.returncode:
         raise SchemaFailed(done.stderr)
     return done

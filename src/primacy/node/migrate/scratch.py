@@ -16,9 +16,10 @@ from psycopg.conninfo import make_conninfo
 
 from failover_agent.adapters.postgres.plan import SUPERUSER
 from failover_agent.adapters.postgres.upgrade.tools import PORT
+from primacy.common.wait import deadline
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.server import MEANING, Server
-from primacy.node.upgrade.scratch import ASIDE, DidNotStart, serving, spawn
+from primacy.node.upgrade.scratch import LOG, START_S, DidNotStart, serving, spawn
 
 PREFIX = "primacy-migration-check-"
 RESERVE_BYTES = 256 * 2**20  # for an empty server and its WAL, and for the node itself
@@ -42,25 +43,26 @@ def server(bin_dir: Path, like: Server) -> Iterator[str]:
     with like.plain_session("postgres") as plain:
         inherited = {key: plain.inherited[key][0] for key in MEANING} | dict(plain.rows(_INHERITED))
     with _directory() as root:
-        data, log = root / "data", root / "log"
+        data, log = root / "data", root / LOG
         locale = (f"--lc-collate={collate}", f"--lc-ctype={ctype}", f"--encoding={encoding}")
         initdb = (bin_dir / "initdb", "--no-sync", "--auth=trust", f"-U{SUPERUSER}", *locale, data)
-        if spawn(SUPERUSER, log, *initdb).wait():
-            raise _failed(log.read_text(errors="replace").splitlines()[-3:])
-        own = {**inherited, **ASIDE, **_OWN, "unix_socket_directories": str(root), "port": str(PORT)}
-        with (data / "postgresql.conf").open("a") as file:
-            for key, value in own.items():
+        process = spawn(SUPERUSER, log, *initdb)
+        with deadline(START_S, process.kill):
+            if process.wait():
+                raise _failed(log.read_text(errors="replace").splitlines()[-3:])
+        with (data / "postgresql.conf").open("a") as file:  # any user can read a command line
+            for key, value in inherited.items():
                 print(key, "= '{}'".format(value.replace("\\", "\\\\").replace("'", "''")), file=file)
         try:
-            with serving(SUPERUSER, log, data, bin_dir / "postgres"):
+            with serving(SUPERUSER, root, bin_dir / "postgres", _OWN):
                 yield make_conninfo(host=str(root), port=PORT, user=SUPERUSER)
         except DidNotStart as error:
             raise _failed([error.args[0]]) from error
 
 
-def _failed(said: list[str]) -> MigrationFailed:
+def _failed(lines: list[str]) -> MigrationFailed:
     hint = "It has the cluster's locale and preloaded libraries. Remove the cause, and run this again."
-    return MigrationFailed("RehearsalFailed", f"a scratch server does not start: {'; '.join(said)}", hint)
+    return MigrationFailed("RehearsalFailed", f"a scratch server does not start: {'; '.join(lines)}", hint)
 
 
 def require_room(needed_bytes: int) -> None:
@@ -74,8 +76,8 @@ def require_room(needed_bytes: int) -> None:
 
 
 def _parent() -> Path:
-    given = os.environ.get("TMPDIR", "")
-    return Path(given if os.access(given, os.W_OK) else "/var/tmp")  # noqa: S108 (/tmp may be in memory)
+    directory = os.environ.get("TMPDIR", "")
+    return Path(directory if os.access(directory, os.W_OK) else "/var/tmp")  # noqa: S108 (/tmp may be in memory)
 
 
 @contextlib.contextmanager

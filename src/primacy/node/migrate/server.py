@@ -12,7 +12,7 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from failover_agent.adapters.postgres.access import session
 from primacy.common import session_options
-from primacy.common.wait import poll
+from primacy.common.wait import call_with_retry, poll
 from primacy.node.migrate.errors import MigrationFailed
 
 Side = Literal["source", "target"]
@@ -56,7 +56,6 @@ _TCP: dict[str, Any] = {
     "keepalives_count": 3,
 }
 # The users' triggers and event triggers must not fire for what the migration does.
-_REPLICA = {"session_replication_role": "replica"}
 _MAY_BE_REPLICA = """
     SELECT bool_or(rolname IN ('rds_superuser', 'supabase_privileged_role') AND pg_has_role(oid, 'USAGE'))
       FROM pg_roles"""
@@ -129,8 +128,8 @@ class Session:
         try:
             yield
         except psycopg.Error as error:
-            said = f"{error.diag.message_primary or error} {error.diag.message_detail or ''}"
-            message = f"{self}: {' '.join(said.split())}"
+            text = f"{error.diag.message_primary or error} {error.diag.message_detail or ''}"
+            message = f"{self}: {' '.join(text.split())}"
             raise MigrationFailed(type(error).__name__, message, _HINTS[self.side]) from error
 
     def run(self, statement: str, *values: object) -> None:
@@ -149,8 +148,8 @@ class Session:
         return next(iter(self.column(query, *values)), None)
 
     @contextlib.contextmanager
-    def transaction(self) -> Iterator[None]:
-        with self.errors(), self.connection.transaction():
+    def transaction(self, *, rolls_back: bool = False) -> Iterator[None]:
+        with self.errors(), self.connection.transaction(force_rollback=rolls_back):
             yield
 
     @contextlib.contextmanager
@@ -163,13 +162,12 @@ class Session:
 
     def run_gently(self, statement: str, wait_ms: int = LOCK_WAIT_MS) -> None:
         """Run a statement whose lock blocks clients, without letting them queue behind it for long."""
-        for left_s in poll(LOCK_TRIES_S, 0.5):
-            try:
-                return self.run(f"SET LOCAL lock_timeout = {wait_ms}; {statement}")
-            except MigrationFailed as error:
-                if error.code != "LockNotAvailable" or left_s <= 0:
-                    raise
-        return None
+        call_with_retry(
+            lambda: self.run(f"SET LOCAL lock_timeout = {wait_ms}; {statement}"),
+            lambda error: isinstance(error, MigrationFailed) and error.name == "LockNotAvailable",
+            LOCK_TRIES_S,
+            every_s=0.5,
+        )
 
 
 class Server:
@@ -181,12 +179,12 @@ class Server:
         self._sessions: dict[tuple[str, str], Session] = {}
 
     def conninfo(self, database: str, version: int = OLDEST, more: Mapping[str, object] | None = None) -> str:
-        given = conninfo_to_dict(self._address)
-        own = {**_SETTINGS, **(_REPLICA if self.side == "target" else {}), **(more or {})}
-        options = f"{given.get('options', '')} {session.unprivileged(version, own)}".strip()
-        several = {"target_session_attrs": "read-write"} if "," in str(given.get("host")) else {}
+        fields = conninfo_to_dict(self._address)
+        own = {**_SETTINGS, **(session_options.NO_TRIGGERS if self.side == "target" else {}), **(more or {})}
+        options = f"{fields.get('options', '')} {session.unprivileged(version, own)}".strip()
+        several = {"target_session_attrs": "read-write"} if "," in str(fields.get("host")) else {}
         fixed = {"dbname": database, "application_name": APPLICATION, "options": options}
-        return make_conninfo(**_TCP | several | given | fixed)
+        return make_conninfo(**_TCP | several | fields | fixed)
 
     def session(self, database: str = "", purpose: str = "") -> Session:
         key = (database or self.home, purpose)

@@ -9,6 +9,8 @@ import time
 from dataclasses import asdict
 from typing import Any
 
+from primacy.common import logfmt
+from primacy.common.files import write_durably
 from primacy.node.migrate import clients, comparison, copying, ending, progress, replication, switch
 from primacy.node.migrate.errors import MigrationFailed
 from primacy.node.migrate.replication import Subscription
@@ -65,7 +67,7 @@ class Service:
         try:
             result = {"ok": True, "id": request["id"]} | self._serve(work, request)
         except MigrationFailed as error:
-            result = {"ok": False, "id": request["id"]} | error.fields()
+            result = {"ok": False, "id": request["id"]} | error.problem()
         _log("result", **{key: value for key, value in result.items() if key != "differences"})
         work.close()  # ends whatever a failed step still holds
         self._due_at, self._retry_s = 0.0, RETRY_S
@@ -91,7 +93,7 @@ class Service:
             self._retry_s = RETRY_S
             self._due_at = time.monotonic() + RETRY_S if problem else 0.0
         except MigrationFailed as error:
-            problem = error.fields()
+            problem = error.problem()
             work.close()
             self._due_at = time.monotonic() + self._retry_s
             if any(database.stage == "new" for database in state.databases):  # each try dumps the schema
@@ -135,8 +137,8 @@ class Service:
         """True if faults have kept coming for FAILING_S. PostgreSQL retries every few seconds."""
         subscription, now = Subscription(work.subscriber.session(database.name)), time.monotonic()
         errors = subscription.errors()
-        seen, first_at, last_at = self._faults.get(database.name, (errors, 0.0, 0.0))
-        if errors > seen or (lag_s and not subscription.worker()):
+        counted, first_at, last_at = self._faults.get(database.name, (errors, 0.0, 0.0))
+        if errors > counted or (lag_s and not subscription.worker()):
             first_at, last_at = first_at if now - last_at < FAILING_S else now, now
         self._faults[database.name] = (errors, first_at, last_at)
         return last_at - first_at >= FAILING_S > now - last_at
@@ -163,7 +165,7 @@ class Service:
             if not found:
                 return {"differences": []}
             error = MigrationFailed("Differs", "the two sides differ", switch.hint_for_differences(work))
-            return {"ok": False, "differences": [asdict(one) for one in found]} | error.fields()
+            return {"ok": False, "differences": [asdict(one) for one in found]} | error.problem()
         return self._switch(work, "target" if verb == "switch" else "source", request["timeout_s"])
 
     def _switch(self, work: Work, to: str, timeout_s: float) -> Json:
@@ -189,16 +191,14 @@ class Service:
         while not stop.wait(WATCH_S):
             if work := self._work:
                 empty = dict.fromkeys(("lag_bytes", "lag_s", "safe_wal_bytes"))
-                told = {"at": time.time(), "phase": work.state.phase, "problem": work.state.problem}
-                self._write(STATUS_FILE, empty | self._figures | told)
+                summary = {"at": time.time(), "phase": work.state.phase, "problem": work.state.problem}
+                self._write(STATUS_FILE, empty | self._figures | summary)
             else:
                 (self._node.run_dir / STATUS_FILE).unlink(missing_ok=True)
 
     def _write(self, file: str, content: Json) -> None:
         with contextlib.suppress(OSError):  # the monitor reports a file that has grown old
-            new = self._node.run_dir / f".{file}"
-            new.write_text(json.dumps(content))
-            new.replace(self._node.run_dir / file)
+            write_durably(self._node.run_dir / file, json.dumps(content), mode=0o644)
 
 
 def _failing(work: Work, database: Database) -> dict[str, str]:
@@ -230,5 +230,4 @@ def _require_ending(work: Work, verb: str, source_is_gone: bool) -> None:
 
 
 def _log(event: str, **fields: object) -> None:
-    pairs = (f"{name}={json.dumps(value, ensure_ascii=False)}" for name, value in fields.items())
-    print(f"event={event}", *pairs, flush=True)
+    print(logfmt.line(event, fields), flush=True)

@@ -48,7 +48,7 @@ def _effect(session: Session, setting: str, value: str) -> str | None:
             if setting in _EFFECTS:
                 return str(session.value(f"SELECT {_EFFECTS[setting]}"))
     except MigrationFailed as error:
-        if error.code not in ("InvalidParameterValue", "UntranslatableCharacter", "CharacterNotInRepertoire"):
+        if error.name not in ("InvalidParameterValue", "UntranslatableCharacter", "CharacterNotInRepertoire"):
             raise
         return None
     if setting == "search_path":
@@ -63,8 +63,8 @@ def _unequal(work: Work, database: str) -> Iterator[tuple[str, str, str, bool]]:
     for setting in sorted(there.keys() & here.keys()):
         if there[setting] == here[setting]:
             continue
-        if (wanted := _effect(old, setting, there[setting])) != _effect(new, setting, here[setting]):
-            works = _effect(new, setting, there[setting]) is not None and wanted is not None
+        if (effect := _effect(old, setting, there[setting])) != _effect(new, setting, here[setting]):
+            works = _effect(new, setting, there[setting]) is not None and effect is not None
             yield setting, there[setting], here[setting], works
 
 
@@ -102,8 +102,8 @@ def for_sender(publisher: Server, subscriber: Server, database: str) -> dict[str
     """Return the settings with which the publisher writes values as the subscriber's workers read them."""
     with subscriber.plain_session(database) as session:
         locale = session.inherited["lc_monetary"][0]
-    is_known = _effect(publisher.session(database), "lc_monetary", locale) is not None
-    return {"lc_monetary": locale if is_known else "C"}
+    is_available = _effect(publisher.session(database), "lc_monetary", locale) is not None
+    return {"lc_monetary": locale if is_available else "C"}
 
 
 def disturbing(session: Session, owner: str) -> list[str]:

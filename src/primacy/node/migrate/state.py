@@ -116,7 +116,7 @@ class Store:
             exists = self._session.value("SELECT to_regclass($1)", _TABLE)  # an error would be logged
             return exists and self._session.rows(f"SELECT {columns} FROM {_TABLE}")[0]
         except MigrationFailed as error:  # it has just been dropped
-            if error.code != "UndefinedTable":
+            if error.name != "UndefinedTable":
                 raise
             return None
 
@@ -140,7 +140,7 @@ class Store:
     def drop(self) -> None:
         self._session.run(f"SET LOCAL synchronous_commit = on; DROP SCHEMA {SCHEMA} CASCADE")
 
-    def ask(self, request: dict[str, Any]) -> str:
+    def submit(self, request: dict[str, Any]) -> str:
         """Store a request and return its ID, or the ID of the same request if that is still open."""
         request = request | {"id": secrets.token_hex(6)}
         with self._session.transaction():

@@ -65,7 +65,7 @@ def switch(work: Work, timeout_s: float) -> float:
     began = time.monotonic()
     gates[state.clients_on].close()
     crash_point("clients-stopped")
-    _bring_over(work, left, lambda: stamp() != compared, began + timeout_s)
+    _complete_copy(work, left, lambda: stamp() != compared, began + timeout_s)
     crash_point("ready-before-give")
     gates[state.clients_on].give()
     crash_point("given-before-open")
@@ -166,11 +166,11 @@ def _prepare(work: Work) -> dict[str, _Left]:
         comparison.catch_up(work, database, SMALL_LAG_S)
         database.grantees = clients.grantees(work.publisher.session(), database.name)
     if work.subscriber is work.target:
-        role_copy.note_own_roles(work)
+        role_copy.record_own_roles(work)
     return left
 
 
-def _bring_over(work: Work, left: dict[str, _Left], has_changed: Callable[[], bool], end: float) -> None:
+def _complete_copy(work: Work, left: dict[str, _Left], has_changed: Callable[[], bool], end: float) -> None:
     """Make the new side equal to the stopped one, and durable."""
     state = work.state
     assert state.comparison is not None

@@ -54,9 +54,9 @@ class Rest:
     def copy_tables(self) -> None:
         """Copy each after those that it references. An extension's may be read-only for this role."""
         old, new = self._old, self._new
-        wanted = [one for one in self._tables if not one.condition or _sum(old, one) != _sum(new, one)]
-        _copy_tables(old, new, wanted)
-        if any(str(table) == "cron.job" for table in wanted):
+        changed = [one for one in self._tables if not one.condition or _sum(old, one) != _sum(new, one)]
+        _copy_tables(old, new, changed)
+        if any(str(table) == "cron.job" for table in changed):
             _update_jobs(new, "false")
 
 

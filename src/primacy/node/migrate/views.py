@@ -49,17 +49,17 @@ def populated(session: Session) -> list[View]:
         edges[reader].add(read)
     recorded = {oid: len(_reachable(edges, oid)) for oid in views}  # decides where mere words form a circle
     objects, by_name = session.rows(_NAMED), defaultdict(set)
-    for number, word, _ in objects:
-        by_name[_words(word.encode(errors="replace"))[0]].add(number)
+    for number, identifier, _ in objects:
+        by_name[_identifiers(identifier.encode(errors="replace"))[0]].add(number)
     for number, _, body in objects:  # PostgreSQL does not record what the text of a function names
-        edges[number].update(*(by_name.get(word, ()) for word in set(_words(body))))
+        edges[number].update(*(by_name.get(identifier, ()) for identifier in set(_identifiers(body))))
     late = {table.oid for table in catalog.tables(session) if not table.is_replicated}
     reads = {oid: _reachable(edges, oid) for oid in views}
     ordered = sorted(views, key=lambda oid: (len(reads[oid]), recorded[oid]))
     return [View(views[oid], bool(reads[oid] & late)) for oid in ordered]
 
 
-def _words(text: bytes) -> list[bytes]:
+def _identifiers(text: bytes) -> list[bytes]:
     return re.findall(rb"\w+", text.lower()) or [b"?"]
 
 

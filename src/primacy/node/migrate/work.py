@@ -6,6 +6,7 @@ import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Protocol
 
 import psycopg
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
@@ -13,9 +14,27 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from primacy.common.files import write_if_other
 from primacy.node.migrate import catalog
 from primacy.node.migrate.errors import MigrationFailed
-from primacy.node.migrate.gate import Gate
 from primacy.node.migrate.server import Server, Side
 from primacy.node.migrate.state import Migration, Options, Store
+
+
+class Gate(Protocol):
+    """Stops and admits one side's clients. A switch calls `close` and `give`, then the other's `open`.
+
+    Every method raises MigrationFailed, and can be repeated by another process after a crash.
+    """
+
+    def close(self) -> None:
+        """Stop this side's clients, until `reopen` or `give`."""
+
+    def reopen(self) -> bool:
+        """Undo `close`. False if `give` has taken effect; after True, no earlier `give` can."""
+
+    def give(self) -> None:
+        """Give the clients up. Fails unless they have been stopped without a break since `close`."""
+
+    def open(self) -> None:
+        """Admit the clients that the other side has given up."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +55,7 @@ class Node:
     def source(self, options: Options) -> Server:
         """Return the source. Its certificate authority goes to a file, which subscriptions read too."""
         try:
-            given = conninfo_to_dict(options.source or self.local)
+            fields = conninfo_to_dict(options.source or self.local)
         except psycopg.Error:  # its message may quote the password
             hint = "Write it as postgresql://USER@HOST:PORT/DATABASE, or as host=HOST user=USER."
             raise MigrationFailed("BadSource", "the source is not a connection string", hint) from None
@@ -44,8 +63,8 @@ class Node:
             digest = hashlib.sha256(options.source_ca.encode()).hexdigest()[:12]
             path = self.socket_dir / f".migration-{digest}.crt"
             write_if_other(path, options.source_ca)
-            given["sslrootcert"] = str(path)
-        return Server("source", make_conninfo("", **given))
+            fields["sslrootcert"] = str(path)
+        return Server("source", make_conninfo("", **fields))
 
 
 def other(side: Side) -> Side:

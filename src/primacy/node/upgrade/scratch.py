@@ -1,4 +1,4 @@
-"""A scratch server of the new version, which only this process can reach and which ends with it."""
+"""The scratch server of an upgrade or a migration. Only this process can reach it, and it ends with it."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ from primacy.node.upgrade import databases
 from primacy.node.upgrade.findings import one_line
 from primacy.node.upgrade.target import Target
 
+LOG = "server.log"
 START_S = 300.0
 PROGRAM_S = 6 * 3600.0
-EVENT_TRIGGERS_SINCE = databases.EVENT_TRIGGERS_SINCE
 # Whatever its files say, the server stays small, and away from the real one's files, archive and publishers.
 ASIDE = {
     "listen_addresses": "",
@@ -53,9 +53,11 @@ class DidNotStart(PostgresFailed):
 
 
 class Scratch:
+    """A server of the new version, for the checks before an upgrade."""
+
     def __init__(self, old: PostgresPlan, target: Target) -> None:
         self.root = old.data_dir.parent / "upgrade-check"  # on the data volume, for pg_upgrade's test link
-        self.log = self.root / "server.log"
+        self.log = self.root / LOG
         self.plan = replace(
             old,
             version=target.to_version,
@@ -88,28 +90,30 @@ class Scratch:
         triggers = databases.without_event_triggers(self.plan.version)
         return {"hba_file": hba, "ssl": "off", "autovacuum": "off", "max_slot_wal_keep_size": -1, **triggers}
 
-    def run(self, program: str, *words: object, env: Mapping[str, str] | None = None) -> programs.Finished:
+    def run(self, program: str, *args: object, env: Mapping[str, str] | None = None) -> programs.Finished:
         """Run one of the new version's programs in the scratch directory. Raises PostgresFailed."""
-        argv = (*EXPENDABLE, "env", f"--chdir={self.root}", self.plan.program(program), *map(str, words))
+        argv = (*EXPENDABLE, "env", f"--chdir={self.root}", self.plan.program(program), *map(str, args))
         try:
             return programs.run(argv, timeout_s=PROGRAM_S, user=self.plan.user, env=env)
         except programs.TookTooLong as error:
             raise PostgresFailed(f"{program} did not end in time", hint="Look for a lock.") from error
 
     def options(self, settings: Mapping[str, object]) -> list[str]:
-        own = {"data_directory": self.plan.data_dir, "unix_socket_directories": self.root}
-        every = {**ASIDE, **own, "port": self.plan.port, **settings}
-        return [word for name, value in every.items() for word in ("-c", f"{name}={value}")]
+        return _options(self.root, settings)
 
     def running(self, settings: Mapping[str, object], *flags: str) -> contextlib.AbstractContextManager[None]:
         """Run the server. Raises DidNotStart."""
-        postgres = (self.plan.program("postgres"), *flags, *self.options(settings))
-        return serving(self.plan.user, self.log, self.plan.data_dir, *postgres)
+        return serving(self.plan.user, self.root, self.plan.program("postgres"), settings, *flags)
 
 
-def spawn(user: str, log: Path, *words: object) -> subprocess.Popen[bytes]:
+def _options(root: Path, settings: Mapping[str, object]) -> list[str]:
+    own = {"data_directory": root / "data", "unix_socket_directories": root, "port": PORT}
+    return [arg for name, value in {**ASIDE, **own, **settings}.items() for arg in ("-c", f"{name}={value}")]
+
+
+def spawn(user: str, log: Path, *args: object) -> subprocess.Popen[bytes]:
     """Start a program that ends with this process."""
-    argv = (*programs.become(user), *EXPENDABLE, "setpriv", "--pdeathsig=QUIT", "--", *map(str, words))
+    argv = (*programs.become(user), *EXPENDABLE, "setpriv", "--pdeathsig=QUIT", "--", *map(str, args))
     kept = {key: value for key, value in os.environ.items() if key in ("PATH", "LOCPATH")}
     env = {"PATH": os.defpath, **kept, "LC_ALL": "C.UTF-8"}
     with log.open("w") as file:
@@ -117,14 +121,17 @@ def spawn(user: str, log: Path, *words: object) -> subprocess.Popen[bytes]:
 
 
 @contextlib.contextmanager
-def serving(user: str, log: Path, data_dir: Path, *postgres: object) -> Iterator[None]:
-    """Run a server on this data directory. Raises DidNotStart."""
-    server = spawn(user, log, *postgres, "-D", data_dir)
+def serving(
+    user: str, root: Path, postgres: object, settings: Mapping[str, object], *flags: str
+) -> Iterator[None]:
+    """Run a server on the directory `data` in `root`, which gets its socket and log. Raises DidNotStart."""
+    data_dir, log = root / "data", root / LOG
+    server = spawn(user, log, postgres, *flags, *_options(root, settings), "-D", data_dir)
     try:
         for left in poll(START_S):
             if server.poll() is not None or left <= 0:
-                said = complaints(log.read_text(errors="replace"), "LOG|FATAL|PANIC")
-                raise DidNotStart("; ".join(said) or "no answer", hint="")
+                errors = complaints(log.read_text(errors="replace"), "LOG|FATAL|PANIC")
+                raise DidNotStart("; ".join(errors) or "no answer", hint="")
             with contextlib.suppress(OSError):
                 if (data_dir / "postmaster.pid").read_text().rstrip().endswith("ready"):
                     break

@@ -13,10 +13,7 @@ from primacy.node.migrate.catalog import OWN_SCHEMAS
 from primacy.node.migrate.server import literal
 
 FIRST_USER_OID = 16384
-AS_OWNER, ORDER = (
-    "rights of its owner",
-    "place in the table",
-)  # names of values that have remedies of their own
+AS_OWNER, ORDER = "rights of its owner", "place in the table"  # values with remedies of their own
 KEY, DERIVED = "identifies the row", "follows from what is compared"
 PHYSICAL = "describes this server's files or statistics"
 SUPERUSERS = "only a superuser can be the owner; `check` names one that changes"

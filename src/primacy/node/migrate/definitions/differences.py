@@ -18,7 +18,7 @@ Definitions = dict[str, Definition]
 EXISTENCE, PRIVILEGES = "existence", "privileges"
 SHOWN_CHARACTERS = 120
 _REIMPLEMENTED = ("extension aws_s3", "extension aws_commons")  # see omitted.grant_aws_s3
-_WORDS = {"description": "comment", "prosrc": "body", "atttypid": "type", "adbin": "default"}
+_LABELS = {"description": "comment", "prosrc": "body", "atttypid": "type", "adbin": "default"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,5 +124,5 @@ def _of_values(name: str, old: Definition, new: Definition, kind: Kind) -> Itera
             own = "uncertain"
         elif kind == "definitions" and column in (ORDER, AS_OWNER):
             own = "column_order" if column == ORDER else "superusers"
-        word = "owner" if column.endswith("owner") and column != AS_OWNER else _WORDS.get(column, column)
-        yield Unequal(name, f"{part}, {word}" if part else word, own, *values)
+        label = "owner" if column.endswith("owner") and column != AS_OWNER else _LABELS.get(column, column)
+        yield Unequal(name, f"{part}, {label}" if part else label, own, *values)

@@ -59,8 +59,8 @@ _NAMES = """SELECT catalog, id, type, identity
               FROM unnest($1::text[], $2::bigint[]) u (catalog, id),
                    pg_identify_object(catalog::regclass, id::oid, 0)"""
 _ACL_ITEM = re.compile(r'((?:"[^"]*")+|[^=]*)=([^/]*)/(.*)', re.DOTALL)
-_WORDS = "SELECT INSERT UPDATE DELETE TRUNCATE REFERENCES TRIGGER MAINTAIN EXECUTE USAGE CREATE"
-_PRIVILEGES = dict(zip("rawdDxtmXUC", _WORDS.split(), strict=True))
+_KEYWORDS = "SELECT INSERT UPDATE DELETE TRUNCATE REFERENCES TRIGGER MAINTAIN EXECUTE USAGE CREATE"
+_PRIVILEGES = dict(zip("rawdDxtmXUC", _KEYWORDS.split(), strict=True))
 
 
 @dataclass(slots=True)
@@ -149,8 +149,8 @@ class _Reader:
 
     def _fetch(self, query: str, *values: object) -> list[Row]:
         """Return rows by way of bytes: an SQL_ASCII database may hold text that is not valid UTF-8."""
-        whole = f"SELECT convert_to(coalesce(json_agg(r), '[]')::text, '{self._encoding}') FROM ({query}) r"
-        return list(json.loads(self._session.value(whole, *values).decode(errors="surrogateescape")))
+        outer = f"SELECT convert_to(coalesce(json_agg(r), '[]')::text, '{self._encoding}') FROM ({query}) r"
+        return list(json.loads(self._session.value(outer, *values).decode(errors="surrogateescape")))
 
     def _read_parts(self, name: str, parent: str, column: str) -> None:
         oids = [oid for catalog, oid in self._objects if parent in ("", catalog)]
@@ -176,8 +176,8 @@ class _Reader:
     def _values(self, name: str) -> Iterator[tuple[str, str]]:
         """Yield the name and the expression of each value that this version has."""
         catalog, types = COMPARED[name], self._columns[name]
-        for word in catalog.columns.split():
-            column, sign, other = re.split("([>@]|$)", word, maxsplit=1)
+        for spec in catalog.columns.split():
+            column, sign, other = re.split("([>@]|$)", spec, maxsplit=1)
             if column not in types:
                 continue
             if sign == "@":
@@ -228,7 +228,7 @@ class _Reader:
         return None
 
     def _references(self, catalog: Catalog, row: Row) -> Iterator[tuple[str, list[Address]]]:
-        for column, _, other in (word.partition(">") for word in catalog.columns.split() if ">" in word):
+        for column, _, other in (spec.partition(">") for spec in catalog.columns.split() if ">" in spec):
             oids = row.get(column) or []
             yield column, [(other, oid) for oid in (oids if isinstance(oids, list) else [oids])]
 
@@ -237,11 +237,11 @@ class _Reader:
         return [other for kind, other, _ in self._edges.get(address, ()) if kind in kinds]
 
     def _names(self) -> dict[Address, tuple[str, str]]:
-        wanted = {*self._objects, *(other for address in self._objects for other in self._calls(address))}
+        needed = {*self._objects, *(other for address in self._objects for other in self._calls(address))}
         for rows in self._rows.values():
             for catalog, row in rows:
-                wanted.update(one for _, found in self._references(catalog, row) for one in found if one[1])
-        named = self._fetch(_NAMES, *map(list, zip(*wanted, strict=True)))
+                needed.update(one for _, found in self._references(catalog, row) for one in found if one[1])
+        named = self._fetch(_NAMES, *map(list, zip(*needed, strict=True)))
         return {
             (row["catalog"], row["id"]): (row["type"], _plain(row["identity"]))
             for row in named
@@ -254,7 +254,7 @@ class _Reader:
         one = self._objects[address]
         for catalog, row in self._rows[address]:
             part = row["part"].encode(errors="backslashreplace").decode()
-            keys = [re.split("[>@]", word)[0] for word in catalog.columns.split()]
+            keys = [re.split("[>@]", spec)[0] for spec in catalog.columns.split()]
             values: Row = {key: row.get(key) for key in (*keys, *catalog.computed, *catalog.printed)}
             for column, found in self._references(catalog, row):
                 named = (names.get(other, ("", "-"))[1].removeprefix("pg_catalog.") for other in found)
