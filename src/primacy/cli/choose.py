@@ -3,18 +3,12 @@
 from __future__ import annotations
 
 import json
-import queue
-import threading
-import time
-from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
 
 from primacy.cli.connection import Cluster, Host, Result, none_answers
 from primacy.cli.errors import Failure
 
-T = TypeVar("T")
-
+STATUS = ("failoverctl", "status", "--json")
 STATUS_TIMEOUT_S = 30.0
 PATIENCE_S = 5.0  # how much later than the first node another may answer; tunnels open at different speeds
 
@@ -28,42 +22,15 @@ class Choice:
     why_not_primary: str = ""
 
 
-def promptly(
-    cluster: Cluster, hosts: Sequence[Host], work: Callable[[Host], T], patience_s: float = PATIENCE_S
-) -> Iterator[tuple[Host, T | Failure]]:
-    """Like `Cluster.on_each`, but stop waiting `patience_s` after the first success."""
-    outcomes: queue.SimpleQueue[tuple[Host, T | Failure] | Exception] = queue.SimpleQueue()
-
-    def collect() -> None:
-        try:
-            for outcome in cluster.on_each(hosts, work):
-                outcomes.put(outcome)
-        except Exception as error:  # raised again in the caller's thread
-            outcomes.put(error)
-
-    threading.Thread(target=collect, daemon=True).start()
-    end: float | None = None
-    for _ in hosts:
-        try:
-            outcome = outcomes.get(timeout=None if end is None else max(end - time.monotonic(), 0))
-        except queue.Empty:
-            return
-        if isinstance(outcome, Exception):
-            raise outcome
-        if end is None and not isinstance(outcome[1], Failure):
-            end = time.monotonic() + patience_s
-        yield outcome
-
-
 def choose(cluster: Cluster, patience_s: float = PATIENCE_S) -> Choice:
     """Ask all nodes for their status at once, and return as soon as one says that it is the primary."""
     holders: dict[Host, str | None] = {}  # None: the node answers, but its agent does not
     silent: dict[str, Failure] = {}
 
     def status(node: Host) -> Result:
-        return cluster.run(node, ["failoverctl", "status", "--json"], STATUS_TIMEOUT_S)
+        return cluster.run(node, STATUS, STATUS_TIMEOUT_S)
 
-    for node, outcome in promptly(cluster, cluster.nodes, status, patience_s):
+    for node, outcome in cluster.on_each(cluster.nodes, status, patience_s):
         if isinstance(outcome, Failure):
             silent[node.name] = outcome
             continue
@@ -77,6 +44,14 @@ def choose(cluster: Cluster, patience_s: float = PATIENCE_S) -> Choice:
         return Choice(node, "", "no agent answers" if primary is None else "there is no primary")
     why = f" ({silent[primary].message})" if primary in silent else ""
     return Choice(node, primary, f"the primary, {primary}, does not answer{why}")
+
+
+def require_primary(cluster: Cluster, hint: str, patience_s: float = PATIENCE_S) -> Host:
+    """Return the primary, or raise Failure. In `hint`, {node} stands for a node that answers."""
+    choice = choose(cluster, patience_s)
+    if choice.why_not_primary:
+        raise Failure("NoPrimary", choice.why_not_primary, hint.format(node=choice.node.name))
+    return choice.node
 
 
 def _holder(result: Result) -> str | None:

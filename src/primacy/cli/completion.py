@@ -25,29 +25,29 @@ def completion(context: click.Context, shell: str) -> None:
 
 def node_names(context: click.Context, _: click.Parameter | None, incomplete: str) -> list[str]:
     """Complete the name of a database node."""
-    known = inventory.cached([str(source) for source in context.find_root().params.get("inventory") or ()])
-    hosts = known.hosts if known else ()
+    sources = [str(source) for source in context.find_root().params.get("inventory") or ()]
+    hosts = last_read.hosts if (last_read := inventory.cached(sources)) else ()
     return [host.name for host in hosts if host.group == "db" and host.name.startswith(incomplete)]
 
 
-def failoverctl_command(words: list[str]) -> click.Command:
-    """Return the subcommand of this installation's failoverctl that `words` name, or else its group."""
+def failoverctl_command(args: list[str]) -> click.Command:
+    """Return the subcommand of this installation's failoverctl that `args` name, or else its group."""
     from primacy.node.ctl.main import main
 
     command: click.Command = main
-    for word in words:
+    for arg in args:
         if isinstance(command, click.Group):
-            command = command.commands.get(word, command)
+            command = command.commands.get(arg, command)
     return command
 
 
-def failoverctl_words(context: click.Context, incomplete: str) -> list[CompletionItem]:
+def failoverctl_args(context: click.Context, incomplete: str) -> list[CompletionItem]:
     """Complete the next word after `ctl`, as failoverctl itself would."""
-    words = list(context.params.get("words") or ())
-    found = ShellComplete(failoverctl_command([]), {}, "failoverctl", "").get_completions(words, incomplete)
-    if not found and words:
-        for parameter in failoverctl_command(words).params:
-            is_next = isinstance(parameter, click.Argument) or words[-1] in parameter.opts
+    args = list(context.params.get("args") or ())
+    found = ShellComplete(failoverctl_command([]), {}, "failoverctl", "").get_completions(args, incomplete)
+    if not found and args:
+        for parameter in failoverctl_command(args).params:
+            is_next = isinstance(parameter, click.Argument) or args[-1] in parameter.opts
             if is_next and parameter.name in NODE_PARAMETERS:
                 return [CompletionItem(name) for name in node_names(context, None, incomplete)]
     return found

@@ -18,6 +18,7 @@ from urllib.parse import urlencode
 from primacy.cli import inventory as inventories
 from primacy.cli.errors import Failure, Interrupted, NoMonitor, Unreachable
 from primacy.cli.inventory import Host, Inventory
+from primacy.common.wait import deadline
 
 if TYPE_CHECKING:
     from paramiko import Channel
@@ -66,6 +67,10 @@ class Result:
     def ok(self) -> bool:
         return self.status == 0
 
+    @property
+    def error_line(self) -> str:
+        return (self.stderr.strip().splitlines() or [f"exit status {self.status}"])[-1]
+
 
 class Cluster:
     """The hosts of an inventory, with one lasting SSH connection to each. Safe for use by many threads."""
@@ -73,7 +78,7 @@ class Cluster:
     def __init__(self, inventory: Sequence[str] = (), *, next_generation: bool = False) -> None:
         self.inventory = tuple(inventory)
         self._next_generation = next_generation
-        self._known: Inventory | None = None
+        self._rendered: Inventory | None = None
         self._read_at = 0.0
         self._reading = threading.Lock()
         self._locks: dict[tuple[str, str], threading.Lock] = {}
@@ -127,7 +132,7 @@ class Cluster:
         from primacy.cli.ssh import Link
 
         name, end = _name(host), time.monotonic() + timeout_s
-        with self._turn(name, "connect", timeout_s):
+        with self._locked(name, "connect", timeout_s):
             if (link := self._links.get(name)) and link.is_open:
                 return link
             if link:
@@ -141,8 +146,6 @@ class Cluster:
         self, host: Host | str, argv: Sequence[str], timeout_s: float = 30, stdin: bytes | str = b""
     ) -> Result:
         """Run `argv` as root. Raises Unreachable if it was not started, Interrupted if it did not end."""
-        from primacy.cli.ssh import deadline
-
         name, end = _name(host), time.monotonic() + timeout_s
         link = self.link(host, timeout_s)
         with deadline(_left(end), link.close):
@@ -150,18 +153,20 @@ class Cluster:
         errors: list[bytes] = []
         reader = _thread(lambda: errors.append(channel.makefile_stderr().read()))
         _thread(lambda: _feed(channel, stdin.encode() if isinstance(stdin, str) else stdin))
-        with deadline(_left(end), lambda: _close(channel)):
+        with deadline(_left(end), lambda: close_channel(channel)):
             output = channel.makefile().read()
             status = channel.recv_exit_status()
             reader.join()
-        _close(channel)
+        close_channel(channel)
         if status < 0:
             late = time.monotonic() >= end
             raise Interrupted(name, f"no answer in {timeout_s:g} s" if late else "the connection was lost")
         return Result(name, status, output, b"".join(errors).decode(errors="replace"))
 
-    def on_each(self, hosts: Iterable[Host], work: Callable[[Host], T]) -> Iterator[tuple[Host, T | Failure]]:
-        """Call `work` for all hosts at once, and yield each outcome as it arrives."""
+    def on_each(
+        self, hosts: Iterable[Host], work: Callable[[Host], T], patience_s: float | None = None
+    ) -> Iterator[tuple[Host, T | Failure]]:
+        """Call `work` for all hosts at once. Yield outcomes until `patience_s` after the first success."""
         outcomes: queue.SimpleQueue[tuple[Host, T | Exception]] = queue.SimpleQueue()
 
         def attempt(host: Host) -> None:
@@ -170,10 +175,16 @@ class Cluster:
             except Exception as error:  # handed to the caller's thread
                 outcomes.put((host, error))
 
+        end: float | None = None
         for _ in [_thread(attempt, host) for host in hosts]:
-            host, outcome = outcomes.get()
+            try:
+                host, outcome = outcomes.get(timeout=None if end is None else _left(end))
+            except queue.Empty:
+                return
             if isinstance(outcome, Exception) and not isinstance(outcome, Failure):
                 raise outcome
+            if end is None and patience_s is not None and not isinstance(outcome, Failure):
+                end = time.monotonic() + patience_s
             yield host, outcome
 
     def on_any_node(self, argv: Sequence[str], timeout_s: float = 30) -> Result:
@@ -194,25 +205,26 @@ class Cluster:
     def monitor(self, node: Host | str, path: str, /, timeout_s: float = 10, **query: object) -> Any:
         """Return the answer of the node's monitor: parsed if it is JSON, otherwise as bytes."""
         name, end = _name(node), time.monotonic() + timeout_s
-        asked = urlencode({key: value for key, value in query.items() if value is not None})
-        with self._turn(name, "monitor", timeout_s):
-            status, body = self._relay(name, f"{path}?{asked}" if asked else path, end)
+        query_string = urlencode({key: value for key, value in query.items() if value is not None})
+        with self._locked(name, "monitor", timeout_s):
+            status, body = self._relay(name, f"{path}?{query_string}" if query_string else path, end)
         if status == 200:
             try:
                 return json.loads(body)
             except ValueError:
                 return body
-        said = body.decode(errors="replace").strip()
+        text = body.decode(errors="replace").strip()
         hint = f"See `primacy logs --unit failover-monitor --node {name}`. site.yml installs the monitor."
         if status == 0:
-            raise NoMonitor(name, f"the monitor does not answer: {said}", hint=hint)
-        raise Failure(f"the monitor of {name} answered {path} with status {status}: {said}", hint=hint)
+            raise NoMonitor(name, f"the monitor does not answer: {text}", hint)
+        message = f"the monitor of {name} answered {path} with status {status}: {text}"
+        raise Failure("RemoteCommandFailed", message, hint)
 
     def reload(self) -> None:
         """Read the inventory from EC2 at its next use."""
         with self._reading:
             inventories.forget(self.inventory)
-            self._known = None
+            self._rendered = None
 
     def close(self) -> None:
         """Close every connection."""
@@ -220,23 +232,23 @@ class Cluster:
             link.close()
 
     def _relay(self, name: str, target: str, end: float) -> tuple[int, bytes]:
-        from primacy.cli.ssh import BROKEN, deadline
+        from primacy.cli.ssh import BROKEN
 
         link = self.link(name, _left(end))
         if (channel := self._relays.get(name)) is None or channel.closed:
             with deadline(_left(end), link.close):
                 channel = self._relays[name] = link.start(["python3", "-Ic", RELAY, MONITOR_SOCKET])
-        with deadline(_left(end), lambda: _close(channel)), contextlib.suppress(*BROKEN, ValueError):
+        with deadline(_left(end), lambda: close_channel(channel)), contextlib.suppress(*BROKEN, ValueError):
             channel.sendall(f"{target}\n".encode())
             answer = channel.makefile("rb")
             status, length = map(int, answer.readline().split())
             if len(body := answer.read(length)) == length:
                 return status, body
-        _close(channel)
+        close_channel(channel)
         raise Interrupted(name, "no answer in time" if link.is_open else "the connection was lost")
 
     @contextlib.contextmanager
-    def _turn(self, host: str, purpose: str, timeout_s: float) -> Iterator[None]:
+    def _locked(self, host: str, purpose: str, timeout_s: float) -> Iterator[None]:
         lock = self._locks.setdefault((host, purpose), threading.Lock())
         if not lock.acquire(timeout=timeout_s):
             raise Unreachable(host, f"no answer in {timeout_s:.3g} s")
@@ -247,23 +259,20 @@ class Cluster:
 
     def _read(self) -> Inventory:
         with self._reading:
-            if self._known is None:
-                self._known, self._read_at = self._first_reading(), time.monotonic()
-            return self._known
+            if self._rendered is None:
+                self._rendered, self._read_at = self._read_generation(), time.monotonic()
+            return self._rendered
 
-    def _first_reading(self) -> Inventory:
+    def _read_generation(self) -> Inventory:
         if importlib.util.find_spec("fabric") is None:
             hint = f"Run: {sys.executable} -m pip install 'fabric>=3.2'"
-            raise Failure("the Python package fabric is not installed", hint=hint)
-        return self._reading_of_generation()
-
-    def _reading_of_generation(self) -> Inventory:
+            raise Failure("NotInstalled", "the Python package fabric is not installed", hint)
         inventory = inventories.read(self.inventory)
         if not self._next_generation:
             return inventory
         if not any(host.group == "db_next" for host in inventory.hosts):
             hint = "Omit --next-generation. docs/how-to/blue-green.md explains how to create one."
-            raise Failure(f"the cluster {inventory.name} has no next generation", hint=hint)
+            raise Failure("NotConfigured", f"the cluster {inventory.name} has no next generation", hint)
         return inventory.of_next_generation()
 
     def _refresh(self) -> None:
@@ -271,10 +280,10 @@ class Cluster:
 
         def again() -> None:
             with contextlib.suppress(Failure):
-                self._known = self._reading_of_generation()
+                self._rendered = self._read_generation()
 
         with self._reading:
-            if self._known and time.monotonic() - self._read_at > inventories.FRESH_S:
+            if self._rendered and time.monotonic() - self._read_at > inventories.FRESH_S:
                 self._read_at = time.monotonic()
                 _thread(again)
 
@@ -282,16 +291,15 @@ class Cluster:
 def none_answers(cluster: str, failures: Sequence[Failure]) -> Unreachable:
     """Return the error that says why each node was silent."""
     reasons = "".join(sorted(f"\n  {failure.message}" for failure in failures))
-    return Unreachable(f"cluster {cluster}", f"no node answers{reasons}", hint=failures[0].hint)
+    return Unreachable(f"cluster {cluster}", f"no node answers{reasons}", failures[0].hint)
 
 
 def _named(name: str, hosts: Sequence[Host], kind: str) -> Host:
     for host in hosts:
         if host.name == name:
             return host
-    raise Failure(
-        f"the inventory has no {kind} {name!r}", hint=f"Choose from {', '.join(one.name for one in hosts)}."
-    )
+    hint = f"Choose from {', '.join(one.name for one in hosts)}."
+    raise Failure("BadArgument", f"the inventory has no {kind} {name!r}", hint)
 
 
 def _name(host: Host | str) -> str:
@@ -314,6 +322,6 @@ def _feed(channel: Channel, data: bytes) -> None:
         channel.shutdown_write()
 
 
-def _close(channel: Channel) -> None:
+def close_channel(channel: Channel) -> None:
     with contextlib.suppress(OSError, EOFError):
         channel.close()

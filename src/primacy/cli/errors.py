@@ -5,17 +5,18 @@ from __future__ import annotations
 import click
 
 from primacy.cli.text import printable
+from primacy.common import errors
 
 
-class Failure(click.ClickException):
-    """A foreseen failure, and what to do about it."""
+class Failure(errors.Failure, click.ClickException):
+    """A foreseen failure. Click prints it, and exits with 1."""
 
-    def __init__(self, message: str, *, hint: str) -> None:
-        super().__init__(message)
-        self.hint = hint
+    def with_hint(self, hint: str) -> Failure:
+        """Return a plain Failure with the same name and message."""
+        return Failure(self.name, self.message, hint)
 
     def format_message(self) -> str:
-        return "\n".join(map(printable, f"{self.message}\nHINT: {self.hint}".split("\n")))
+        return "\n".join(map(printable, f"{self.name}: {self.message}\nHINT: {self.hint}".split("\n")))
 
 
 class InventoryUnreadable(Failure):
@@ -25,11 +26,9 @@ class InventoryUnreadable(Failure):
 class Unreachable(Failure):
     """A host did not answer. Unless this is an `Interrupted`, nothing was started on it."""
 
-    def __init__(self, host: str, why: str, *, hint: str = "") -> None:
-        super().__init__(
-            f"{host}: {why}",
-            hint=hint or "Check that the instance is running and that Ansible can connect to it.",
-        )
+    def __init__(self, host: str, why: str, hint: str = "") -> None:
+        hint = hint or "Check that the instance is running and that Ansible can connect to it."
+        super().__init__(type(self).__name__, f"{host}: {why}", hint)
         self.host, self.why = host, why
 
 
@@ -49,3 +48,8 @@ class SessionLost(Interrupted):
 
 class NoMonitor(Unreachable):
     """The node answers, but its monitor does not."""
+
+
+def not_written(file: object, error: OSError, hint: str = "") -> Failure:
+    hint = hint or "Name a new file in an existing directory that you can write to."
+    return Failure("FileNotWritten", f"cannot write {file}: {error.strerror or error}", hint)

@@ -49,12 +49,10 @@ def history(
     It reads DynamoDB with your AWS credentials and needs no node. If the instances no longer exist, give
     --cluster and --region; the inventory is then not read.
     """
-    import boto3
-    from botocore.exceptions import BotoCoreError
-
     from failover_agent.adapters.aws.lease_store import DynamoLeaseStore
     from failover_agent.core.lease.turns import partition_key
     from failover_agent.errors import AgentError
+    from primacy.controller import aws
     from primacy.node.monitor.history.changes import read_changes
     from primacy.node.monitor.history.text import as_text
 
@@ -63,20 +61,20 @@ def history(
             generation = generation or (1 if name else cluster.nodes[0].generation)
             name, region, table = name or cluster.name, region or cluster.region, table or cluster.store_table
         except Failure as error:
-            raise Failure(error.message, hint=f"Give --cluster and --region. Or: {error.hint}") from error
+            raise error.with_hint(f"Give --cluster and --region. Or: {error.hint}") from error
     table = table or "primacy"
     where = f"cannot read the history of {name} from table {table} in {region}"
     try:
-        session = boto3.Session(region_name=region)
+        session = aws.session(region)
         if session.get_credentials() is None:
-            raise Failure(f"{where}: there are no AWS credentials", hint=CHECK)
-        client = session.client("dynamodb")
-        partition = partition_key(name, generation or 1)
-        changes = read_changes(
-            DynamoLeaseStore(client, table=table, cluster=partition, request_timeout_s=TIMEOUT_S)
-        )
-    except (AgentError, BotoCoreError) as error:
-        raise Failure(f"{where}: {getattr(error, 'value', '') or error}", hint=CHECK) from error
+            raise Failure("CredentialsMissing", f"{where}: there are no AWS credentials", CHECK)
+        client, partition = aws.clients(session)("dynamodb"), partition_key(name, generation or 1)
+        store = DynamoLeaseStore(client, table=table, cluster=partition, request_timeout_s=TIMEOUT_S)
+        changes = read_changes(store)
+    except Failure:  # it is an AgentError too
+        raise
+    except (AgentError, *aws.ERRORS) as error:
+        raise Failure("AwsCallFailed", f"{where}: {getattr(error, 'value', '') or error}", CHECK) from error
     if as_json:
         click.echo(json.dumps({"read_at": time.time(), "error": None, "changes": changes[:limit]}, indent=2))
     else:

@@ -2,21 +2,16 @@
 
 from __future__ import annotations
 
-import base64
 import json
-import os
 import re
-import shutil
-import subprocess
-import sys
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Any
 
 import click
 
 from primacy.cli.connection import Cluster
-from primacy.cli.errors import Failure, InventoryUnreadable
+from primacy.cli.errors import Failure
+from primacy.cli.run_ansible import WITH_COLLECTION, inventory_options, render
 from primacy.cli.text import note
 
 # Without the plugins that look up instances, Ansible needs no credentials.
@@ -24,9 +19,8 @@ OFFLINE = {
     "ANSIBLE_INVENTORY_ENABLED": "ansible.builtin.yaml",
     "ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED": "0",
     "ANSIBLE_INVENTORY_UNPARSED_FAILED": "0",
-    "ANSIBLE_DISPLAY_OK_HOSTS": "1",
-    "ANSIBLE_NOCOLOR": "1",
 }
+RENDER_S = 120.0
 
 
 @click.command("iam-policy", short_help="Print the controller's IAM policy as JSON.")
@@ -52,47 +46,43 @@ def iam_policy(cluster: Cluster, *, part: int | None, buckets: tuple[str, ...]) 
     from primacy.controller.preflight import controller_policy as policies
 
     settings = policies.Settings(_variables(cluster.inventory, policies.VARIABLES))
+    _report_unread(cluster.inventory)
     if not re.fullmatch(r"[\w.-]+", settings.cluster) or not re.fullmatch(r"[a-z0-9-]+", settings.region):
-        raise Failure(
-            f"primacy_cluster is '{settings.cluster}' and primacy_region is '{settings.region}'",
-            hint="Name the cluster's inventory with -i or ANSIBLE_INVENTORY, and set both in it.",
-        )
-    whole = policies.build(settings, buckets)
-    parts = policies.split(whole)
+        message = f"primacy_cluster is '{settings.cluster}' and primacy_region is '{settings.region}'"
+        hint = "Name the cluster's inventory with -i or ANSIBLE_INVENTORY, and set both in it."
+        raise Failure("NotConfigured", message, hint)
+    policy = policies.build(settings, buckets)
+    parts = policies.split(policy)
     if part and part > len(parts):
-        raise Failure(f"there is no part {part}", hint=f"The last one is --part {len(parts)}.")
-    click.echo(json.dumps(parts[part - 1] if part else whole, indent=2))
+        raise Failure("BadArgument", f"there is no part {part}", f"The last one is --part {len(parts)}.")
+    click.echo(json.dumps(parts[part - 1] if part else policy, indent=2))
     if len(parts) > 1 and not part:
         note(
-            f"this policy has {policies.chars(whole)} characters, and a managed policy holds"
+            f"this policy has {policies.chars(policy)} characters, and a managed policy holds"
             f" {policies.MANAGED_CHARS_MAX}. Create one for each of --part 1 to --part {len(parts)}"
         )
 
 
 def _variables(sources: Sequence[str], names: Sequence[str]) -> dict[str, Any]:
     """Return those of these variables that the inventory sets, as Ansible renders them."""
-    ansible = shutil.which("ansible", path=Path(sys.executable).parent) or shutil.which("ansible")
-    if not ansible:
-        hint = f"Run: {sys.executable} -m pip install 'ansible>=12,<13'"
-        raise Failure("Ansible, which reads the inventory, is not installed", hint=hint)
-    template = (
-        f"{{% set names = {list(names)} | select('in', query('varnames', '.')) | list %}}"
-        "SETTINGS<{{ dict(names | zip(query('vars', *names))) | to_json | b64encode }}>"
-    )
+    select = f"{{% set names = {list(names)} | select('in', query('varnames', '.')) | list %}}"
     placeholder = json.dumps({"primacy_instance": {"id": "i-0"}})  # for the ProxyCommand
-    command = [ansible, "localhost", "-m", "debug", "-a", json.dumps({"msg": template}), "-e", placeholder]
-    done = subprocess.run(
-        [*command, *(f"--inventory={source}" for source in sources)],
-        env=os.environ | OFFLINE,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        errors="replace",
-    )
-    if not (found := re.search(r"SETTINGS<([A-Za-z0-9+/=]+)>", done.stdout)):
-        said = (done.stderr + done.stdout).rpartition("[ERROR]")[2]
-        raise InventoryUnreadable(
-            f"Ansible could not read the inventory's variables:\n{said[:1500]}",
-            hint="Correct them. For a vault file, set ANSIBLE_VAULT_PASSWORD_FILE.",
-        )
-    return dict(json.loads(base64.b64decode(found[1])))
+    args = ("localhost", "-e", placeholder, *inventory_options(sources))
+    values, output = render(select, "dict(names | zip(query('vars', *names)))", args, OFFLINE, RENDER_S)
+    if values is None:
+        cause = output.rpartition("[ERROR]")[2][:1500]
+        hint = "Correct them. For a vault file, set ANSIBLE_VAULT_PASSWORD_FILE."
+        message = f"Ansible could not read the inventory's variables:\n{cause}"
+        raise Failure("InventoryUnreadable", message, hint)
+    return dict(values)
+
+
+def _report_unread(sources: Sequence[str]) -> None:
+    """Name the settings that have no effect, as the playbooks do. Only this needs the collection."""
+    unread = "hostvars | primacy.primacy.unknown_settings(groups.all | union(['localhost']) | sort)"
+    args = ("localhost", *WITH_COLLECTION, *inventory_options(sources))
+    sentences, _ = render("", unread, args, OFFLINE, RENDER_S)
+    if sentences is None:
+        note("could not look for misspelt settings; that needs the collection primacy.primacy")
+    for sentence in sentences or ():
+        note(sentence)

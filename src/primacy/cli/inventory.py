@@ -6,17 +6,13 @@ so the result is cached for a minute, or until the inventory's files or the AWS 
 
 from __future__ import annotations
 
-import base64
 import contextlib
 import hashlib
 import json
 import os
 import re
 import shlex
-import shutil
-import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -24,7 +20,9 @@ from pathlib import Path
 from typing import Any
 
 from primacy.cli.errors import Failure, InventoryUnreadable
+from primacy.cli.run_ansible import NAME_IT, WITH_COLLECTION, inventory_options, render
 from primacy.cli.text import note
+from primacy.common.files import write_durably
 from primacy.inventory import identity
 
 FRESH_S = 60.0
@@ -39,15 +37,12 @@ VARIABLES = (
     *("primacy_store_table", "primacy_secrets", "ec2_tags", "ansible_inventory_sources"),
     "primacy_private_ip",
 )
-# Base64 between markers reads the same in the output of every callback plugin.
-TEMPLATE = (
+FIND_HOSTS = (
     "{% set found = {} %}{% for host in groups.all if host != 'localhost' %}{% set values = {} %}"
     f"{{% for name in {list(VARIABLES)} if name in hostvars[host] %}}"
     "{% set _ = values.update({name: hostvars[host][name]}) %}{% endfor %}"
-    "{% set _ = found.update({host: values}) %}{% endfor %}HOSTS<{{ found | to_json | b64encode }}>"
+    "{% set _ = found.update({host: values}) %}{% endfor %}"
 )
-PLAYBOOKS = Path(__file__).resolve().parents[3] / "playbooks"  # in a checkout
-NAME_IT = "Name the cluster's inventory with -i or ANSIBLE_INVENTORY, and check your AWS credentials."
 NO_NODES = "site.yml builds the cluster. If it exists, check -i, its name and region, and the AWS account."
 
 
@@ -91,26 +86,24 @@ class Inventory:
 
 def read(sources: Sequence[str]) -> Inventory:
     """Return the inventory, from the cache if that is fresh. Without `sources`, Ansible's default applies."""
-    known = cached(sources)
+    last_read = cached(sources)
     with contextlib.suppress(OSError):
-        if known and 0 <= time.time() - _cache(sources).stat().st_mtime < FRESH_S:
-            return known
+        if last_read and 0 <= time.time() - _cache(sources).stat().st_mtime < FRESH_S:
+            return last_read
     try:
-        variables = _render(sources, RENDER_AGAIN_TIMEOUT_S if known else RENDER_TIMEOUT_S)
+        variables = _render(sources, RENDER_AGAIN_TIMEOUT_S if last_read else RENDER_TIMEOUT_S)
     except InventoryUnreadable:
-        if known is None:
+        if last_read is None:
             raise
         note("could not read the inventory; using the hosts last read")
-        return known  # EC2's API may be down just when an operator needs the nodes
+        return last_read  # EC2's API may be down just when an operator needs the nodes
     inventory = parse(variables)
     if any(values.get("primacy_secrets") == "secrets-manager" for values in variables.values()):
         _fetch_secrets(inventory)
     with contextlib.suppress(OSError):  # a read-only home only makes the next command slower
         file = _cache(sources)
         file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        with tempfile.NamedTemporaryFile("w", dir=file.parent, delete=False) as new:
-            json.dump({"files": _stamps(inventory.sources), "hosts": variables}, new)
-        Path(new.name).replace(file)
+        write_durably(file, json.dumps({"files": _stamps(inventory.sources), "hosts": variables}))
         for old in file.parent.iterdir():
             if time.time() - old.stat().st_mtime > KEEP_S:
                 old.unlink()
@@ -141,7 +134,7 @@ def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:
     hosts = tuple(_host(name, variables[name]) for name in sorted(variables))
     node = next((variables[host.name] for host in hosts if host.group == "db"), None)
     if node is None:
-        raise Failure("the inventory has no database nodes", hint=NO_NODES)
+        raise Failure("NoDatabaseNodes", "the inventory has no database nodes", NO_NODES)
     secrets = Path(node.get("primacy_secrets_dir", "")).expanduser()
     table = node.get("primacy_store_table", "primacy")  # the role's default is not in the inventory
     # An interrupted `primacy migrate finish` leaves two generations in the group db.
@@ -155,21 +148,17 @@ def parse(variables: Mapping[str, Mapping[str, Any]]) -> Inventory:
 
 def _fetch_secrets(inventory: Inventory) -> None:
     """Update the working copy, which has the SSH key. Raises Failure only if there is none yet."""
-    import boto3  # slow to import, and most clusters never need it
-    from botocore.config import Config
-    from botocore.exceptions import BotoCoreError, ClientError
-
+    from primacy.controller import aws  # slow to import, and most clusters never need it
     from primacy.controller.secret_store import Refused, account, working_copy
 
-    brief = Config(connect_timeout=2, read_timeout=3, retries={"total_max_attempts": 1})
     try:
-        ours = account.Account(boto3.session.Session(region_name=inventory.region), inventory.name, brief)
+        ours = account.Account(aws.session(inventory.region), inventory.name, aws.profile(2, 3, attempts=1))
         with working_copy.opened(ours, inventory.secrets_dir, wait=False) as copy:
             copy.fetch()
-    except (Refused, ClientError, BotoCoreError, OSError) as error:
+    except (Refused, *aws.ERRORS, OSError) as error:
         if not (inventory.secrets_dir / "ssh").is_dir():
             hint = "Check your AWS credentials: they need secretsmanager:GetSecretValue and kms:Decrypt."
-            raise Failure(f"could not fetch the cluster's secrets: {error}", hint=hint) from None
+            raise Failure("AwsCallFailed", f"could not fetch the cluster's secrets: {error}", hint) from None
         note("could not fetch the secrets; using those last fetched")
 
 
@@ -200,61 +189,39 @@ def _host(name: str, values: Mapping[str, Any]) -> Host:
 
 
 def _render(sources: Sequence[str], timeout_s: float) -> dict[str, dict[str, Any]]:
-    beside_us = str(Path(sys.executable).parent)
-    ansible = shutil.which("ansible", path=beside_us) or shutil.which("ansible")
-    if not ansible:
-        raise Failure(
-            "Ansible, which reads the inventory, is not installed",
-            hint=f"Run: {sys.executable} -m pip install 'ansible>=12,<13'",
-        )
-    command = [ansible, "all[0]", "-m", "ansible.builtin.debug", "-a", json.dumps({"msg": TEMPLATE})]
-    if (PLAYBOOKS / "collections").is_dir():  # finds our inventory plugin from any directory
-        command.append(f"--playbook-dir={PLAYBOOKS}")
-    quiet = {"ANSIBLE_NOCOLOR": "1", "ANSIBLE_DISPLAY_OK_HOSTS": "1", "ANSIBLE_DEPRECATION_WARNINGS": "0"}
-    try:
-        done = subprocess.run(
-            [*command, *(f"--inventory={source}" for source in sources)],
-            env=os.environ | quiet,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            errors="replace",
-            timeout=timeout_s,
-        )
-    except subprocess.TimeoutExpired:
-        raise InventoryUnreadable(
-            f"Ansible did not read the inventory in {timeout_s:g} s", hint=NAME_IT
-        ) from None
-    found = re.search(r"HOSTS<([A-Za-z0-9+/=]+)>", done.stdout)
-    variables: dict[str, dict[str, Any]] = json.loads(base64.b64decode(found[1])) if found else {}
-    if not found or (not variables and re.search("(Unable|Failed) to parse", done.stderr)):
-        raise _unreadable(done.stderr + done.stdout)
-    return variables
+    args = ("all[0]", *WITH_COLLECTION, *inventory_options(sources))
+    variables, output = render(FIND_HOSTS, "found", args, {}, timeout_s)
+    if variables is None or (not variables and re.search("(Unable|Failed) to parse", output)):
+        raise _unreadable(output)
+    return dict(variables)
 
 
-def _unreadable(said: str) -> Failure:
+def _unreadable(output: str) -> Failure:
     """Return the failure for Ansible's output, with the remedy that fits its cause."""
-    if ours := re.search(r"\b[A-Z][a-z]+(?:[A-Z][a-z]+)+: .* HINT: .*", said):
+    if ours := re.search(r"\b[A-Z][a-z]+(?:[A-Z][a-z]+)+: .* HINT: .*", output):
         return _explained(ours[0], InventoryUnreadable)
-    if re.search("no vault secrets|Decryption failed|vault password file|undecryptable", said, re.IGNORECASE):
+    message, hint = f"Ansible could not read the inventory:\n{output.strip()[:1500]}", NAME_IT
+    if re.search("no vault secrets|Decryption failed|vault password file|undecryptable", output, re.I):
+        message = "Ansible Vault cannot decrypt the inventory's variables"
         hint = "Name the password's file or script with --vault-password-file or ANSIBLE_VAULT_PASSWORD_FILE."
-        return InventoryUnreadable("Ansible Vault cannot decrypt the inventory's variables", hint=hint)
-    if "unknown plugin 'primacy." in said:
+    elif "unknown plugin 'primacy." in output:
+        message = "Ansible does not find the collection primacy.primacy"
         hint = "Install the collection: docs/getting-started/install.md."
-        return InventoryUnreadable("Ansible does not find the collection primacy.primacy", hint=hint)
-    return InventoryUnreadable(f"Ansible could not read the inventory:\n{said.strip()[:1500]}", hint=NAME_IT)
+    return InventoryUnreadable("InventoryUnreadable", message, hint)
 
 
 def _explained(sentence: str, kind: type[Failure]) -> Failure:
-    message, _, hint = sentence.partition(" HINT: ")
-    return kind(message, hint=hint[:1].upper() + hint[1:])
+    """Return the failure whose text is `Name: message HINT: hint`."""
+    name, _, rest = sentence.partition(": ")
+    message, _, hint = rest.partition(" HINT: ")
+    return kind(name, message, hint[:1].upper() + hint[1:])
 
 
 def _stamps(sources: Sequence[str]) -> dict[str, int]:
     """Return the modification time of each of the inventory's files."""
     files = [Path(source) for source in sources]
-    for folder in [path if path.is_dir() else path.parent for path in files]:
-        files += [*folder.glob("*.y*ml"), *folder.glob("*_vars/**/*")]
+    for directory in [path if path.is_dir() else path.parent for path in files]:
+        files += [*directory.glob("*.y*ml"), *directory.glob("*_vars/**/*")]
     return {str(file): file.stat().st_mtime_ns for file in sorted(files) if file.is_file()}
 
 

@@ -19,14 +19,16 @@ from paramiko.agent import AgentSSH
 from paramiko.pkey import UnknownKeyType
 
 # TypeError: the key has a passphrase.
-_UNUSABLE = (
-    OSError,
-    ValueError,
-    TypeError,
-    UnsupportedAlgorithm,
-    UnknownKeyType,
-    paramiko.SSHException,
-)
+_UNUSABLE = (OSError, ValueError, TypeError, UnsupportedAlgorithm, UnknownKeyType, paramiko.SSHException)
+OPENSSH_S = 60.0
+
+
+def openssh(*argv: str) -> subprocess.CompletedProcess[str]:
+    """Run ssh or ssh-keygen in the user's directory and environment, unlike `programs.run`."""
+    try:
+        return subprocess.run(argv, input="", capture_output=True, errors="replace", timeout=OPENSSH_S)
+    except subprocess.TimeoutExpired:
+        raise OSError(f"{argv[0]} took longer than {OPENSSH_S:g} s") from None
 
 
 class _Agent(AgentSSH):
@@ -82,14 +84,13 @@ class Keys:
             yield from (key for key in held if key.fingerprint not in named)
 
     def _agent_path(self) -> str:
-        given = self._options.get("identityagent", ["SSH_AUTH_SOCK"])[0]
-        if given == "SSH_AUTH_SOCK" or given.startswith("$"):
-            return os.environ.get(given.strip("${}"), "")
-        return "" if given == "none" else str(Path(given).expanduser())
+        setting = self._options.get("identityagent", ["SSH_AUTH_SOCK"])[0]
+        if setting == "SSH_AUTH_SOCK" or setting.startswith("$"):
+            return os.environ.get(setting.strip("${}"), "")
+        return "" if setting == "none" else str(Path(setting).expanduser())
 
 
 def _fingerprint(file: Path) -> str:
     """Return the fingerprint of a public key, or of a private one without asking for its passphrase."""
-    command = ["ssh-keygen", "-l", "-E", "sha256", "-f", str(file)]
-    words = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True).stdout.split()
-    return words[1].decode(errors="replace") if len(words) > 1 else ""
+    fields = openssh("ssh-keygen", "-l", "-E", "sha256", "-f", str(file)).stdout.split()
+    return fields[1] if len(fields) > 1 else ""

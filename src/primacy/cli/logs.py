@@ -15,11 +15,12 @@ from typing import Any
 
 import click
 
-from primacy.cli.choose import promptly
+from primacy.cli.choose import PATIENCE_S
 from primacy.cli.completion import node_names
-from primacy.cli.connection import Cluster, Host, none_answers
+from primacy.cli.connection import Cluster, Host, close_channel, none_answers
 from primacy.cli.errors import Failure, Unreachable
 from primacy.cli.text import note, printable
+from primacy.common.journal import field_text
 
 DEFAULT_UNITS = ("failover-*", "primacy-*", "pacemaker", "corosync", "prometheus*")
 ALIASES = {"agent": "failover-agent", "monitor": "failover-monitor", "backup": "failover-backup"}
@@ -46,13 +47,13 @@ class Entry:
     def parse(cls, node: str, fields: dict[str, Any]) -> Entry:
         """Read an entry of `journalctl --output=json`."""
         unit = fields.get("UNIT") or fields.get("_SYSTEMD_UNIT") or fields.get("SYSLOG_IDENTIFIER")
-        priority = _text(fields.get("PRIORITY"))
+        priority = field_text(fields.get("PRIORITY"))
         return cls(
             int(fields["__REALTIME_TIMESTAMP"]),
             node,
-            _text(unit).removesuffix(".service"),
+            field_text(unit).removesuffix(".service"),
             int(priority) if priority.isdecimal() else 6,
-            _text(fields.get("MESSAGE")),
+            field_text(fields.get("MESSAGE")),
         )
 
     def line(self, as_json: bool) -> str:
@@ -62,15 +63,6 @@ class Entry:
             return json.dumps({"at": at, **fields, "message": self.message})
         clock = datetime.fromtimestamp(at, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
         return printable(f"{clock} {self.node} {self.unit}: {self.message}")
-
-
-def _text(value: object) -> str:
-    """Decode a field: journalctl writes binary data as a list of bytes, and a repeated field as a list."""
-    if not isinstance(value, list):
-        return str(value or "")
-    if all(isinstance(item, int) for item in value):
-        return bytes(value).decode(errors="backslashreplace")
-    return " ".join(map(_text, value))
 
 
 class Journal:
@@ -115,13 +107,13 @@ class Journal:
             if (status := channel.recv_exit_status()) < 0:
                 raise Unreachable(self.name, "the connection was lost")
             if status:
-                said = channel.recv_stderr(1000).decode(errors="replace").strip()
-                raise Failure(f"{self.name}: journalctl failed: {said}", hint="Check the name after --unit.")
+                stderr = channel.recv_stderr(1000).decode(errors="replace").strip()
+                hint = "Check the name after --unit."
+                raise Failure("RemoteCommandFailed", f"{self.name}: journalctl failed: {stderr}", hint)
         except TimeoutError:
             raise Unreachable(self.name, f"journalctl printed nothing for {STALLED_S:g} s") from None
         finally:
-            with contextlib.suppress(OSError, EOFError):
-                channel.close()
+            close_channel(channel)
 
 
 def _since_us(_: click.Context, __: click.Parameter, text: str) -> int:
@@ -179,7 +171,7 @@ def logs(
         *(replica for replica in cluster.replicas if replica.state == "running"),
     ]
     journals = {host: Journal(cluster, host, units or DEFAULT_UNITS, since_us) for host in hosts}
-    links = dict(promptly(cluster, hosts, cluster.link))
+    links = dict(cluster.on_each(hosts, cluster.link, PATIENCE_S))
     silent = [link for link in links.values() if isinstance(link, Failure)]
     if len(silent) == len(hosts):
         raise none_answers(cluster.name, silent)
@@ -192,7 +184,7 @@ def logs(
         click.echo(entry.line(as_json))
     failures = [journal.failure for journal in journals.values() if journal.failure]
     if len(failures) == len(hosts):
-        raise Failure("no node's journal could be read", hint=failures[0].hint)
+        raise Failure("RemoteCommandFailed", "no node's journal could be read", failures[0].hint)
     if follow:
         for entry in _follow(list(journals.values())):
             click.echo(entry.line(as_json))

@@ -25,13 +25,16 @@ from primacy.cli.rotate import rotate
 from primacy.cli.token import token
 from primacy.cli.version import print_version
 
+LOCAL = (completion, explain, history, iam_policy, token)
+OVER_SSH = (bundle, ctl, drill, logs, migrate, page, prometheus, psql, rotate)
+
 
 def _use_vault_password(_context: click.Context, _option: click.Parameter, file: str | None) -> None:
     if file:  # for every run of Ansible that a command starts
         os.environ["ANSIBLE_VAULT_PASSWORD_FILE"] = file
 
 
-@click.group(context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(commands=[*LOCAL, *OVER_SSH], context_settings={"help_option_names": ["-h", "--help"]})
 @click.option(
     "-i",
     "--inventory",
@@ -67,19 +70,3 @@ def main(context: click.Context, inventory: tuple[Path, ...], next_generation: b
         sys.stdout.reconfigure(errors="backslashreplace")
     context.obj = cluster = Cluster([str(source) for source in inventory], next_generation=next_generation)
     context.call_on_close(cluster.close)
-
-
-main.add_command(page)
-main.add_command(ctl)
-main.add_command(psql)
-main.add_command(token)
-main.add_command(logs)
-main.add_command(completion)
-main.add_command(drill)
-main.add_command(bundle)
-main.add_command(history)
-main.add_command(prometheus)
-main.add_command(rotate)
-main.add_command(migrate)
-main.add_command(iam_policy)
-main.add_command(explain)

@@ -20,7 +20,7 @@ def prometheus(cluster: Cluster, port: int) -> None:
     host = next((host for host in cluster.hosts if host.group == "mon"), None)
     if host is None:
         hint = "Set primacy_monitoring: [prometheus], and run site.yml."
-        raise Failure(f"the cluster {cluster.name} has no Prometheus host", hint=hint)
+        raise Failure("NotConfigured", f"the cluster {cluster.name} has no Prometheus host", hint)
     cluster.link(host)  # explains a stopped instance or a changed host key
     cluster.close()
     click.echo(f"Prometheus: http://127.0.0.1:{port}/ (Ctrl-C ends the tunnel)")

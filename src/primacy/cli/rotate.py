@@ -4,26 +4,24 @@ from __future__ import annotations
 
 import json
 import shlex
-import shutil
-import subprocess
-import sys
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 import click
 
-from primacy.cli.choose import STATUS_TIMEOUT_S, choose
+from primacy.cli.choose import STATUS_TIMEOUT_S, require_primary
 from primacy.cli.connection import Cluster
 from primacy.cli.ctl import AS_POSTGRES
 from primacy.cli.errors import Failure, Interrupted
+from primacy.cli.remote import PYTHON
+from primacy.cli.run_ansible import play, playbook_argv
 from primacy.cli.text import printable
 
 SETTINGS = "/etc/primacy/rotation.json"
-PROGRAM = (*AS_POSTGRES, "/opt/failover-agent/current/venv/bin/python", "-I", "-m", "failover_agent.rotation")
+PROGRAM = (*AS_POSTGRES, *PYTHON, "-m", "failover_agent.rotation")
 TIMEOUT_S = 600.0
-PLAYBOOK = Path(__file__).parents[3] / "playbooks/rotate_certificates.yml"  # in a checkout
+PLAYBOOK = "rotate_certificates"
 REPLACES = {
     "certificates": "the keys and certificates of all nodes and poolers",
     "authority": "the certificate authority, and the keys and certificates of all nodes and poolers",
@@ -49,21 +47,20 @@ def rotate(cluster: Cluster, what: str, roles: Sequence[str], yes: bool) -> None
 
 
 def _passwords(cluster: Cluster, roles: Sequence[str], yes: bool) -> None:
-    choice = choose(cluster, patience_s=STATUS_TIMEOUT_S)
-    if choice.why_not_primary:
-        raise Failure(choice.why_not_primary, hint="See `primacy ctl status`.")
-    if not cluster.run(choice.node, ["test", "-e", SETTINGS]).ok:
-        raise Failure("no role has rotate_days", hint="Set it in postgresql_roles, and run site.yml.")
+    primary = require_primary(cluster, "See `primacy ctl status`.", STATUS_TIMEOUT_S)
+    if not cluster.run(primary, ["test", "-e", SETTINGS]).ok:
+        hint = "Set it in postgresql_roles, and run site.yml."
+        raise Failure("NotConfigured", "no role has rotate_days", hint)
     argv = [*PROGRAM, "--now" if yes else "--plan", *(f"--role={role}" for role in roles)]
     try:
-        done = cluster.run(choice.node, argv, TIMEOUT_S)
+        done = cluster.run(primary, argv, TIMEOUT_S)
     except Interrupted as lost:
         lost.hint = "The primary finishes an interrupted rotation. `primacy rotate` shows the current logins."
         raise
     for line in done.stdout.splitlines() if yes or not done.ok else _described(json.loads(done.stdout)):
         click.echo(printable(line))
     if not done.ok:
-        raise Failure(done.stderr.strip() or f"the rotation failed on {done.host}", hint=AGAIN)
+        raise Failure("RotationFailed", done.stderr.strip() or f"the rotation failed on {done.host}", AGAIN)
 
 
 def _described(plans: Sequence[Mapping[str, Any]]) -> Iterator[str]:
@@ -83,16 +80,9 @@ def _time(at: float) -> str:
 
 def _certificates(cluster: Cluster, what: str, yes: bool) -> None:
     name = cluster.name  # refuses an inventory without nodes, for which a playbook would succeed
-    program = shutil.which("ansible-playbook", path=str(Path(sys.executable).parent)) or "ansible-playbook"
-    command = [
-        program,
-        str(PLAYBOOK) if PLAYBOOK.is_file() else f"primacy.primacy.{PLAYBOOK.stem}",
-        *(f"--inventory={source}" for source in cluster.inventory),
-        *(["-e", "rotate_authority=true"] if what == "authority" else []),
-    ]
-    if not yes:
+    options = ("-e", "rotate_authority=true") if what == "authority" else ()
+    if yes:
+        play(PLAYBOOK, cluster.inventory, *options, as_typed=True)
+    else:
         click.echo(printable(f"Would replace {REPLACES[what]} of the cluster {name}, by running:"))
-        click.echo(printable(f"  {shlex.join(command)}"))
-    elif status := subprocess.run(command, stdin=subprocess.DEVNULL).returncode:
-        hint = "Remove the cause that it names, and run this again: every step can be repeated."
-        raise Failure(f"{PLAYBOOK.name} failed with status {status}", hint=hint)
+        click.echo(printable(f"  {shlex.join(playbook_argv(PLAYBOOK, cluster.inventory, *options))}"))

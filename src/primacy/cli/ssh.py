@@ -16,7 +16,7 @@ import socket
 import subprocess
 import tempfile
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 import fabric  # type: ignore[import-untyped]
@@ -25,8 +25,9 @@ from paramiko.hostkeys import HostKeyEntry
 
 from primacy.cli.errors import HostKeyRejected, Interrupted, Unreachable
 from primacy.cli.inventory import Host
-from primacy.cli.keys import Keys
+from primacy.cli.keys import Keys, openssh
 from primacy.cli.text import printable
+from primacy.common.wait import deadline
 
 ALIVE_EVERY_S = 2.0
 SILENT_S = 10.0  # a host that does not answer for this long is taken for dead
@@ -34,18 +35,6 @@ BROKEN = (paramiko.SSHException, OSError, EOFError)
 BEGINS = "primacy-output-begins"  # what precedes this line was printed by a file such as ~/.bashrc
 
 logging.getLogger("paramiko").addHandler(logging.NullHandler())  # it logs tracebacks for what it also raises
-
-
-@contextlib.contextmanager
-def deadline(seconds: float, then: Callable[[], object]) -> Iterator[None]:
-    """Call `then` from another thread if the block takes longer than `seconds`."""
-    timer = threading.Timer(seconds, then)
-    timer.daemon = True
-    timer.start()
-    try:
-        yield
-    finally:
-        timer.cancel()
 
 
 class _RejectUnknown(paramiko.MissingHostKeyPolicy):
@@ -56,7 +45,7 @@ class _RejectUnknown(paramiko.MissingHostKeyPolicy):
         raise HostKeyRejected(
             self.host.name,
             f"the host key of {hostname} is not in the inventory's known_hosts file",
-            hint=f"Ansible records it when it first connects: ansible {self.host.name} -i INVENTORY -m ping",
+            f"Ansible records it when it first connects: ansible {self.host.name} -i INVENTORY -m ping",
         )
 
 
@@ -108,16 +97,16 @@ class Link:
         return channel
 
     def _skip_greeting(self, channel: paramiko.Channel) -> None:
-        said = bytearray()
-        while not said.endswith(f"{BEGINS}\n".encode()):
+        greeting = bytearray()
+        while not greeting.endswith(f"{BEGINS}\n".encode()):
             if byte := channel.recv(1):
-                said += byte
+                greeting += byte
             elif channel.recv_exit_status() < 0:
                 raise EOFError
             else:  # such as an image's "Please login as the user admin"
-                text = printable((said + channel.recv_stderr(500))[:500].decode(errors="replace").strip())
+                text = printable((greeting + channel.recv_stderr(500))[:500].decode(errors="replace").strip())
                 hint = "Check the inventory's ansible_user, and that user's shell."
-                raise Unreachable(self.host.name, f"the login runs no commands: {text}", hint=hint)
+                raise Unreachable(self.host.name, f"the login runs no commands: {text}", hint)
 
     def close(self) -> None:
         """End the connection and its ProxyCommand, which wakes every thread that waits for the host."""
@@ -191,27 +180,27 @@ class Link:
             return HostKeyRejected(
                 name,
                 f"the host key of {error.hostname} differs from the one in the inventory's known_hosts file",
-                hint=f"Find out why. If you replaced the key: ssh-keygen -R {error.hostname} -f KNOWN_HOSTS",
+                f"Find out why. If you replaced the key: ssh-keygen -R {error.hostname} -f KNOWN_HOSTS",
             )
         if self.host.state in ("stopping", "stopped"):
-            return Unreachable(name, f"the instance is {self.host.state}", hint="Start the instance.")
+            return Unreachable(name, f"the instance is {self.host.state}", "Start the instance.")
         if self.closed.is_set() or isinstance(error, TimeoutError):
             return Unreachable(name, f"no answer to SSH in {timeout_s:.3g} s")
         self._proxy_errors.seek(0)
-        said = " ".join(self._proxy_errors.read(1000).decode(errors="replace").split())
-        if said and not isinstance(error, paramiko.AuthenticationException):
-            return Unreachable(name, f"the ProxyCommand failed: {said}")
+        stderr = " ".join(self._proxy_errors.read(1000).decode(errors="replace").split())
+        if stderr and not isinstance(error, paramiko.AuthenticationException):
+            return Unreachable(name, f"the ProxyCommand failed: {stderr}")
         arguments = self.host.ssh_arguments
         if "-i" in arguments and not Path(key := arguments[arguments.index("-i") + 1]).is_file():
             return Unreachable(
                 name,
                 f"SSH failed, and the private key {key} does not exist",
-                hint="Copy the cluster's secrets directory here, or name it in PRIMACY_SECRETS_DIR.",
+                "Copy the cluster's secrets directory here, or name it in PRIMACY_SECRETS_DIR.",
             )
         return Unreachable(
             name,
             f"SSH failed: {error}",
-            hint="Check that the instance is running, and the inventory's ansible_user and private key file.",
+            "Check that the instance is running, and the inventory's ansible_user and private key file.",
         )
 
     def _watch(self) -> None:
@@ -223,18 +212,10 @@ class Link:
 
 
 def _options(host: Host) -> dict[str, list[str]]:
-    done = subprocess.run(
-        ["ssh", "-G", *host.ssh_arguments, "--", host.address],
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-    )
+    done = openssh("ssh", "-G", *host.ssh_arguments, "--", host.address)
     if done.returncode:
-        raise Unreachable(
-            host.name,
-            f"ssh rejects the inventory's options: {done.stderr.strip()}",
-            hint="Correct ansible_ssh_common_args.",
-        )
+        why = f"ssh rejects the inventory's options: {done.stderr.strip()}"
+        raise Unreachable(host.name, why, "Correct ansible_ssh_common_args.")
     options: dict[str, list[str]] = {}
     for line in done.stdout.splitlines():
         name, _, value = line.partition(" ")
@@ -247,8 +228,7 @@ def _known_keys(name: str, options: dict[str, list[str]]) -> list[paramiko.PKey]
     lines: list[str] = []
     for file in " ".join(options["userknownhostsfile"] + options["globalknownhostsfile"]).split():
         if (path := Path(file).expanduser()).is_file():
-            found = subprocess.run(["ssh-keygen", "-F", name, "-f", path], capture_output=True, text=True)
-            lines += found.stdout.splitlines()
+            lines += openssh("ssh-keygen", "-F", name, "-f", str(path)).stdout.splitlines()
     revoked = {line.split()[3] for line in lines if line.startswith("@revoked")}
     entries = [HostKeyEntry.from_line(line) for line in lines if not line.startswith(("#", "@"))]
     return [entry.key for entry in entries if entry and entry.key.get_base64() not in revoked]

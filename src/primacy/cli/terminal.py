@@ -15,6 +15,7 @@ import tty
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
+from primacy.cli.connection import close_channel
 from primacy.cli.errors import Interrupted, SessionLost
 
 if TYPE_CHECKING:
@@ -81,19 +82,18 @@ def attach(link: Link, argv: Sequence[str], prompts: bool = False) -> int:
     except Interrupted:
         raise _lost(link) from None
     done, finish = os.pipe()
-    typist = threading.Thread(target=_forward_input, args=(channel, done, not on_terminal), daemon=True)
+    forwarder = threading.Thread(target=_forward_input, args=(channel, done, not on_terminal), daemon=True)
     errors = threading.Thread(target=_copy, args=(channel.recv_stderr, 2), daemon=True)
     try:
         with _raw_terminal(channel) if on_terminal else contextlib.nullcontext():
-            typist.start()
+            forwarder.start()
             errors.start()
             _copy(channel.recv, 1)
             status = channel.recv_exit_status()
             errors.join()
     finally:
         os.close(finish)
-        with contextlib.suppress(OSError, EOFError):
-            channel.close()
+        close_channel(channel)
     if status >= 0:
         return status
     if on_terminal:
@@ -107,7 +107,7 @@ def _lost(link: Link) -> SessionLost:
     return SessionLost(
         link.host.name,
         "the connection was lost after the command was sent",
-        hint="The command may have taken effect and was not sent again. Check with `primacy ctl status`.",
+        "The command may have taken effect and was not sent again. Check with `primacy ctl status`.",
     )
 
 

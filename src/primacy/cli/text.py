@@ -15,6 +15,10 @@ def printable(text: str) -> str:
     return _CONTROLS.sub(lambda found: found[0].encode("unicode_escape").decode(), text)
 
 
+def progress(text: str) -> None:
+    """Print a line on standard error, so that it stays out of the command's output."""
+    click.echo(printable(text), err=True)
+
+
 def note(text: str) -> None:
-    """Tell the user something on standard error, so that it stays out of the command's output."""
-    click.echo(printable(f"primacy: {text}"), err=True)
+    progress(f"primacy: {text}")

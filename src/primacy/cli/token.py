@@ -38,20 +38,20 @@ def token(cluster: Cluster, *, role: str, duration_s: int, name: str | None, reg
     It uses your AWS credentials and needs no node. With --cluster and --region, the inventory is not read.
     Tokens work at the writer and reader endpoints, not through a pooler.
     """
-    import boto3
-    from botocore.exceptions import BotoCoreError, ClientError
+    from primacy.controller import aws
 
     try:
         name, region = name or cluster.name, region or cluster.region
     except Failure as error:
-        raise Failure(error.message, hint=f"Give --cluster and --region. Or: {error.hint}") from error
-    wanted = audience(name, role)
+        raise error.with_hint(f"Give --cluster and --region. Or: {error.hint}") from error
+    recipient = audience(name, role)
     try:
-        sts = boto3.Session(region_name=region).client("sts")
+        sts = aws.clients(aws.session(region))("sts")
         issued = sts.get_web_identity_token(
-            Audience=[wanted], SigningAlgorithm="ES384", DurationSeconds=duration_s
+            Audience=[recipient], SigningAlgorithm="ES384", DurationSeconds=duration_s
         )
-    except (BotoCoreError, ClientError) as error:
-        hint = HINTS.get(error.response["Error"]["Code"], CHECK) if isinstance(error, ClientError) else CHECK
-        raise Failure(f"STS in {region} issued no token for {wanted}: {error}", hint=hint) from error
+    except aws.ERRORS as error:
+        hint = HINTS.get(aws.code_of(error), CHECK)
+        message = f"STS in {region} issued no token for {recipient}: {error}"
+        raise Failure("AwsCallFailed", message, hint) from error
     click.echo(issued["WebIdentityToken"])

@@ -262,14 +262,15 @@ def test_the_commands_bundle_and_migrate(owned: Owned, monkeypatch: pytest.Monke
 
     node: Any = SimpleNamespace(name="db1", group="db", postgres_port=5432)
     cluster: Any = SimpleNamespace(run=run, nodes=[node])
-    monkeypatch.setattr(generations, "choose", lambda _: SimpleNamespace(node=node, why_not_primary=""))
+    monkeypatch.setattr(generations, "require_primary", lambda *_: node)
+    monkeypatch.setattr(generations, "progress", pytest.fail)
     monkeypatch.setattr(collect, "CONFIG", str(owned.place))
     (owned.place / "postgresql.conf").write_text("port = 5432\n")
     limits: Any = SimpleNamespace(hours=1, lines=1)
     (item,) = (one for one in collect.items(node, limits) if one.name.endswith("in-effect.conf"))
     owned.sql(f"CREATE ROLE {generations.ROLE}")
 
-    generations._close_role(cluster, pytest.fail)
+    generations._close_role(cluster)
     in_effect = run(node, list(item.argv)).stdout.splitlines()
 
     assert owned.sql(f"SELECT to_regrole('{generations.ROLE}')") == [(None,)]

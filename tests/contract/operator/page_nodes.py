@@ -39,14 +39,14 @@ class Nodes:
         if not self.monitors:
             raise NoMonitor(node, "the monitor does not answer")
         if path in self.failing:
-            raise Failure(f"the monitor of {node} answered {path} with status 500", hint="It is a test.")
+            raise Failure("RemoteCommandFailed", f"the monitor of {node} answered {path} with status 500")
         if path == "/status":
             return {"node": node, "at": time.time(), "status": self.views.get(node) or self.status()}
         return getattr(self, f"_{path[1:]}")(query | {"node": query.get("node") or node})
 
-    def run(self, node: str, argv: list[str], timeout_s: float) -> Result:
+    def run(self, node: str, argv: tuple[str, ...], timeout_s: float) -> Result:
         self._reach(node, timeout_s)
-        assert argv == ["failoverctl", "status", "--json"]
+        assert list(argv) == ["failoverctl", "status", "--json"]
         return Result(node, 0, json.dumps(self.status()).encode(), "")
 
     def _reach(self, node: str, _timeout_s: float) -> None:
@@ -66,8 +66,8 @@ class Nodes:
                     "why": "timeout",
                 }
             role, state = ("primary", "running") if name == self.primary else ("standby", "streaming")
-            known = {"role": role, "state": state, "lag_bytes": 2048, "timeline": self.epoch}
-            return {"name": name, "az": ZONES[name], **known}
+            common = {"role": role, "state": state, "lag_bytes": 2048, "timeline": self.epoch}
+            return {"name": name, "az": ZONES[name], **common}
 
         # As release a42a8e5 reports an endpoint.
         writer = {"name": "writer", "vip": "10.255.0.1", "port": 5432, "tables": {"rtb-1": self.primary}}

@@ -49,8 +49,8 @@ def server() -> Iterator[PostgresPlan]:
         for path in (place, certificate, key):
             shutil.chown(path, "postgres", "postgres")
 
-        def run(program: str, *words: str) -> None:
-            command = (programs / program, "-D", place / "data", *words)
+        def run(program: str, *args: str) -> None:
+            command = (programs / program, "-D", place / "data", *args)
             subprocess.run(command, user="postgres", cwd="/", check=True, stdout=subprocess.DEVNULL)
 
         run("initdb", "--no-sync", "--auth-local=trust", "--auth-host=scram-sha-256")
@@ -62,7 +62,7 @@ def server() -> Iterator[PostgresPlan]:
         run("pg_ctl", "stop", "-m", "immediate")
 
 
-def ask(server: PostgresPlan, statement: str) -> list[Any]:
+def query(server: PostgresPlan, statement: str) -> list[Any]:
     with psycopg.connect(host=str(server.socket_dir), port=server.port, user="postgres") as connection:
         cursor = connection.execute(statement)
         return cursor.fetchall() if cursor.description else []
@@ -81,7 +81,7 @@ class Agents:
         more = {"paused": False, "sync": None, "epoch": self.epoch}
         return {"holder": self.holder, "members": members, "endpoints": [writer], **more}
 
-    def order(self, _kind: str, to: str, **_words: str) -> None:
+    def order(self, _kind: str, to: str, **_fields: str) -> None:
         self.meanwhile()
         self.holder, self.epoch = to, self.epoch + 1
 
@@ -98,7 +98,7 @@ class ScriptedNode(nodes.Node):
             tls=SimpleNamespace(ca=server.tls_ca),
         )
 
-    def ctl(self, *_words: str) -> dict[str, Any]:
+    def ctl(self, *_fields: str) -> dict[str, Any]:
         return {"fine": self.name != self.control.sick, "problems": [{"message": "the disk is full"}]}
 
     def drop_login(self) -> bool:
@@ -122,7 +122,7 @@ def drilled(agents: Agents, server: PostgresPlan, monkeypatch: pytest.MonkeyPatc
     Observer(ScriptedNode("db3", agents, server), drill).run()
     for part in parts:
         part.join()
-    assert ask(server, LEFT) == []
+    assert query(server, LEFT) == []
     agents.items.check_free("nat")
     return agents.items.reports()[0]
 
@@ -136,11 +136,11 @@ def test_a_clean_switchover_passes(server: PostgresPlan, monkeypatch: pytest.Mon
 def test_the_databases_own_defaults_do_not_stop_the_writer(
     server: PostgresPlan, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ask(server, "ALTER DATABASE postgres SET default_transaction_read_only = on")
+    query(server, "ALTER DATABASE postgres SET default_transaction_read_only = on")
     try:
         assert drilled(Agents(), server, monkeypatch)["result"] == "passed"
     finally:
-        ask(server, "SET TRANSACTION READ WRITE; ALTER DATABASE postgres RESET ALL")
+        query(server, "SET TRANSACTION READ WRITE; ALTER DATABASE postgres RESET ALL")
 
 
 @pytest.mark.parametrize(
@@ -155,11 +155,11 @@ def test_a_scheduled_drill_does_not_break_logical_replication(
     monkeypatch.setattr(node, "join", joined.append)
     monkeypatch.setattr(commands, "_node", lambda: node)
     window = "-".join(time.strftime("%H:%M", time.gmtime(time.time() + later_s)) for later_s in (-600, 3000))
-    ask(server, f"CREATE PUBLICATION orders {published}")
+    query(server, f"CREATE PUBLICATION orders {published}")
     try:
         CliRunner().invoke(commands.main, ["scheduled", "--window", window], catch_exceptions=False)
     finally:
-        ask(server, "DROP PUBLICATION orders")
+        query(server, "DROP PUBLICATION orders")
 
     assert bool(joined) == (not reason)
     assert reason in node.items.reports()[0]["reasons"][0]
@@ -168,7 +168,7 @@ def test_a_scheduled_drill_does_not_break_logical_replication(
 def test_one_missing_row_fails_the_drill(server: PostgresPlan, monkeypatch: pytest.MonkeyPatch) -> None:
     lose = "DELETE FROM primacy_drill.writes WHERE id = 1"
 
-    report = drilled(Agents(lambda: ask(server, lose)), server, monkeypatch)
+    report = drilled(Agents(lambda: query(server, lose)), server, monkeypatch)
 
     assert (report["result"], report["lost_rows"]) == ("failed", 1)
 
@@ -199,7 +199,7 @@ def test_without_its_observer_a_drill_causes_no_fault_and_leaves_nothing(server:
 
     take_part(primary, drill.id)
 
-    assert (ask(server, LEFT), agents.epoch) == ([], 1)
+    assert (query(server, LEFT), agents.epoch) == ([], 1)
 
 
 def test_the_lock_admits_one_drill_until_it_expires_and_a_window_is_claimed_once() -> None:

@@ -53,8 +53,8 @@ class Pair(nodes.Node):
             tls=SimpleNamespace(ca=ca),
         )
 
-    def run(self, program: str, cluster: str, *words: str) -> None:
-        command = (newest_bin_dir() / program, "-D", self.place / cluster, *words)
+    def run(self, program: str, cluster: str, *args: str) -> None:
+        command = (newest_bin_dir() / program, "-D", self.place / cluster, *args)
         subprocess.run(command, user="postgres", cwd="/", check=True, stdout=subprocess.DEVNULL)
 
     def start(self, cluster: str, follows: str = "") -> None:
@@ -69,9 +69,9 @@ class Pair(nodes.Node):
     def cluster(self, _timeout_s: float = 0) -> dict[str, Any]:
         return pair_status.status("writer" if self.writer == "shop" else "standby")
 
-    def ctl(self, *words: str, **_options: float) -> dict[str, Any]:
-        if words[:3] == ("region", "switchover", "--to"):
-            old, new = self.writer, words[3]
+    def ctl(self, *args: str, **_options: float) -> dict[str, Any]:
+        if args[:3] == ("region", "switchover", "--to"):
+            old, new = self.writer, args[3]
             self.run("pg_ctl", old, "stop", "-m", "fast")
             self.run("pg_ctl", new, "promote")
             self.start(old, follows=new)
@@ -94,23 +94,23 @@ def pair() -> Iterator[Pair]:
     with tempfile.TemporaryDirectory(prefix="pg-drill-") as name, socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         place = Path(name)
-        made = Pair(place, free.getsockname()[1])
+        both = Pair(place, free.getsockname()[1])
         free.close()
         certificate, key = Authority(place).certificate("db1", "127.0.0.1")
         for path in (place, certificate, key):
             shutil.chown(path, "postgres", "postgres")
-        made.run("initdb", "shop", "--no-sync", "--auth-local=trust", "--auth-host=scram-sha-256")
+        both.run("initdb", "shop", "--no-sync", "--auth-local=trust", "--auth-host=scram-sha-256")
         with (place / "shop/postgresql.conf").open("a") as settings:
             settings.write(
                 f"ssl=on\nssl_cert_file='{certificate}'\nssl_key_file='{key}'\nwal_keep_size=1GB\n"
             )
-        made.start("shop")
-        made.run("pg_basebackup", "far", "-h", str(place / "shop"), "-p", str(made.port), "-N", "-cfast")
-        (place / f"far/.s.PGSQL.{made.port}.lock").unlink()
-        made.start("far", follows="shop")
-        yield made
+        both.start("shop")
+        both.run("pg_basebackup", "far", "-h", str(place / "shop"), "-p", str(both.port), "-N", "-cfast")
+        (place / f"far/.s.PGSQL.{both.port}.lock").unlink()
+        both.start("far", follows="shop")
+        yield both
         for cluster in ADDRESSES:
-            made.run("pg_ctl", cluster, "stop", "-m", "immediate")
+            both.run("pg_ctl", cluster, "stop", "-m", "immediate")
 
 
 def test_the_drill_writes_in_both_clusters_and_reports_each_pause(pair: Pair) -> None:

@@ -44,9 +44,9 @@ class Site:
             status = json.dumps({"holder": primary})
             server.install("failoverctl", f"[ \"$1\" = status ] && echo '{status}' && exit\n{otherwise}")
 
-    def start(self, *words: str) -> subprocess.Popen[str]:
+    def start(self, *args: str) -> subprocess.Popen[str]:
         (self.folder / "hosts.json").write_text(json.dumps({"db": {"hosts": self.variables}}))
-        command, pipe = [PRIMACY, "-i", str(self.folder / "hosts.json"), *words], subprocess.PIPE
+        command, pipe = [PRIMACY, "-i", str(self.folder / "hosts.json"), *args], subprocess.PIPE
         return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe, text=True)
 
 

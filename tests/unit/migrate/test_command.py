@@ -82,30 +82,32 @@ class Nodes:
             raise answer
         return Result(name, int(not answer["ok"]), json.dumps(answer).encode(), "")
 
-    def asked(self, words):
-        return [name for name, line, _ in self.calls if words in line]
+    def callers_of(self, text):
+        return [name for name, line, _ in self.calls if text in line]
 
 
 @pytest.fixture
 def nodes(monkeypatch):
     nodes = Nodes()
     monkeypatch.setattr("primacy.cli.inventory.read", lambda _: nodes.inventory())
-    monkeypatch.setattr(Cluster, "run", lambda _, *given: nodes.run(*given))
+    monkeypatch.setattr(Cluster, "run", lambda _, *args: nodes.run(*args))
     monkeypatch.setattr(remote, "AGAIN_S", 0)
-    monkeypatch.setattr(steps, "LOOK_S", 0)
+    monkeypatch.setattr(steps, "POLL_S", 0)
     for step in ("create", "after_finish", "after_abort"):
         monkeypatch.setattr(generations, step, lambda *_, step=step: nodes.generations.append(step) or {})
     return nodes
 
 
-def migrate(*words):
-    return CliRunner().invoke(main, ["migrate", *words], catch_exceptions=False)
+def migrate(*args):
+    return CliRunner().invoke(main, ["migrate", *args], catch_exceptions=False)
 
 
-def as_json(*words):
-    ran = migrate(*words, "--json")
+def as_json(*args):
+    ran = migrate(*args, "--json")
     answer = json.loads(ran.stdout)
     assert ran.exit_code == int(not answer["ok"])
+    if not answer["ok"]:
+        assert (answer["error"], answer["remedy"]) == (answer["code"], answer["hint"])
     return answer
 
 
@@ -121,7 +123,7 @@ def test_start_enables_every_node_and_sends_the_password_only_as_input(nodes):
         ["shop"],
         False,
     )
-    assert nodes.asked("secret") == []
+    assert nodes.callers_of("secret") == []
     assert "secret" not in ran.output
 
 
@@ -142,12 +144,20 @@ def test_a_refused_start_does_not_stop_the_migration_that_is_under_way(nodes):
     assert nodes.enabled == set(BLUE)
 
 
+def test_a_nodes_error_is_printed_with_its_name_and_without_control_characters(nodes):
+    nodes.answers["start"] = [refusal("Busy", message="t\x1b[2J")]
+
+    ran = migrate("start", *FROM)
+
+    assert (ran.exit_code, ran.stderr) == (1, "Error: Busy: t\\x1b[2J\nHINT: how\n")
+
+
 def test_a_new_migration_needs_every_node_but_copying_again_does_not(nodes):
     nodes.dead = {"db2"}
     nodes.answers |= {"status": [NONE, REPLICATING], "start": [STARTED]}
 
     assert not as_json("start", *FROM)["ok"]
-    assert (nodes.asked("migration start"), nodes.enabled) == ([], set())
+    assert (nodes.callers_of("migration start"), nodes.enabled) == ([], set())
     assert as_json("start")["ok"]
 
 
@@ -169,15 +179,15 @@ def test_a_request_is_followed_to_the_next_primary(nodes):
     nodes.answers["follow"] = [WORKING, power_loss, refusal("NotPrimary"), done(pause_s=0.25)]
 
     assert as_json("switch", "--yes")["pause_s"] == 0.25
-    assert nodes.asked("request") == ["db1"]
-    assert nodes.asked("follow 7") == ["db1", "db1", "db2", "db2"]
+    assert nodes.callers_of("request") == ["db1"]
+    assert nodes.callers_of("follow 7") == ["db1", "db1", "db2", "db2"]
 
 
 def test_a_cluster_that_stays_without_a_primary_is_a_failure(nodes, monkeypatch):
     monkeypatch.setattr(remote, "FAILOVER_S", 0)
     nodes.dead = set(BLUE)
 
-    assert not as_json("status")["ok"]
+    assert as_json("status")["error"] == "Unreachable"
 
 
 def test_ctrl_c_says_that_the_work_continues(nodes):
@@ -192,7 +202,7 @@ def test_abort_interrupts_a_long_step_once_but_not_its_own(nodes, phase, restart
     nodes.answers |= {"status": [REPLICATING | {"phase": phase}], "follow": [WORKING, WORKING, done()]}
 
     assert as_json("abort", "--yes")["ok"]
-    assert (nodes.asked("restart"), nodes.enabled) == (restarts, set())
+    assert (nodes.callers_of("restart"), nodes.enabled) == (restarts, set())
 
 
 def test_an_ending_that_fails_keeps_the_service_and_both_generations(nodes):
@@ -264,7 +274,7 @@ def test_status_lists_the_largest_unfinished_tables_and_counts_the_rest():
 
 
 @pytest.mark.parametrize(
-    "words",
+    "args",
     [
         ("check",),
         ("start", "--database", "shop"),
@@ -274,5 +284,5 @@ def test_status_lists_the_largest_unfinished_tables_and_counts_the_rest():
         ("switch", "--yes", "--timeout", "0"),
     ],
 )
-def test_options_that_cannot_work_reach_no_node(nodes, words):
-    assert (migrate(*words).exit_code, nodes.calls) == (2, [])
+def test_options_that_cannot_work_reach_no_node(nodes, args):
+    assert (migrate(*args).exit_code, nodes.calls) == (2, [])

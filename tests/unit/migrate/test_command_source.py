@@ -20,8 +20,8 @@ def home(tmp_path, monkeypatch):
     return tmp_path
 
 
-def fields(given):
-    return conninfo_to_dict(source.resolve(given)["source"])
+def fields(address):
+    return conninfo_to_dict(source.resolve(address)["source"])
 
 
 def write_passfile(home, *lines):
@@ -100,8 +100,8 @@ def test_the_system_authorities_are_those_of_the_nodes():
         (f"{URI}?sslrootcert={os.devnull}", "no certificate"),
     ],
 )
-def test_a_source_that_cannot_work_is_refused_without_its_password(given, reason):
+def test_a_source_that_cannot_work_is_refused_without_its_password(address, reason):
     with pytest.raises(Failure, match=reason) as refused:
-        source.resolve(given)
+        source.resolve(address)
 
     assert "secret" not in refused.value.format_message()

@@ -71,13 +71,13 @@ def test_a_nodes_own_variables_are_not_dropped_silently(
 ) -> None:
     (tmp_path / "host_vars").mkdir()
     (tmp_path / f"host_vars/{node}.yml").touch()
-    wish = FINE | {"nodes": [node], "number": number, "sources": [str(tmp_path)]}
+    request = FINE | {"nodes": [node], "number": number, "sources": [str(tmp_path)]}
 
-    (problem,) = problems(wish)
+    (problem,) = problems(request)
     assert f"host_vars/{successor}.yml" in problem
 
     (tmp_path / f"host_vars/{successor}.yml").touch()
-    assert problems(wish) == []
+    assert problems(request) == []
 
 
 @pytest.mark.parametrize("group", ["db_next", "db"], ids=["during the upgrade", "after half of finish"])

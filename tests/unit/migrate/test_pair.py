@@ -10,7 +10,7 @@ from tests.unit.test_config import PARTNER, but
 
 
 @pytest.mark.parametrize(
-    "words",
+    "args",
     [
         ("primacy.node.migrate", "--config", "agent.yml", "check"),
         ("primacy.node.migrate", "--config", "agent.yml", "start"),
@@ -18,10 +18,10 @@ from tests.unit.test_config import PARTNER, but
         ("primacy.node.upgrade", "check", "--config", "agent.yml", "--json"),
     ],
 )
-def test_the_refusal_names_the_partner(tmp_path, words):
+def test_the_refusal_names_the_partner(tmp_path, args):
     (tmp_path / "agent.yml").write_text(yaml.safe_dump(but("partner", PARTNER)))
 
-    done = subprocess.run((sys.executable, "-m", *words), cwd=tmp_path, input=b"{}", capture_output=True)
+    done = subprocess.run((sys.executable, "-m", *args), cwd=tmp_path, input=b"{}", capture_output=True)
 
     answer = json.loads(done.stdout)
     refusal = answer.get("findings", [answer])[0]

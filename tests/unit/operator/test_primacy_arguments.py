@@ -49,11 +49,11 @@ def test_the_shell_is_offered_the_next_word(
     typed: str, offered: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     groups = {"db1": "db", "db2": "db", "app1": "app"}
-    known = inventory.parse({name: {"group_names": [group]} for name, group in groups.items()})
-    monkeypatch.setattr(inventory, "cached", lambda _: known)
-    *words, incomplete = typed.split(" ")
+    cached = inventory.parse({name: {"group_names": [group]} for name, group in groups.items()})
+    monkeypatch.setattr(inventory, "cached", lambda _: cached)
+    *args, incomplete = typed.split(" ")
 
-    found = ShellComplete(main, {}, "primacy", "").get_completions(words, incomplete)
+    found = ShellComplete(main, {}, "primacy", "").get_completions(args, incomplete)
 
     assert [item.value for item in found] == offered
 

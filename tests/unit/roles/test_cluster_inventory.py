@@ -19,7 +19,7 @@ from tests.unit.ec2_lab.api_lab import IMAGE, fresh_lab
 from tests.unit.roles.region import ROOT, Region
 
 from primacy.cli import inventory as inventories
-from primacy.cli.migrate.playbooks import INVENTORY_PLUGINS
+from primacy.cli.run_ansible import INVENTORY_PLUGINS
 
 pytestmark = pytest.mark.playbook
 
@@ -230,7 +230,7 @@ def test_the_command_asks_for_the_vault_password_and_then_says_that_there_is_no_
     released = run(region, *words, "--vault-password-file", "password", "ctl", "status", cwd=tmp_path)
 
     assert "ANSIBLE_VAULT_PASSWORD_FILE" in locked.stderr
-    assert opened.stderr.startswith("Error: the inventory has no database nodes\n")
+    assert opened.stderr.startswith("Error: NoDatabaseNodes: the inventory has no database nodes\n")
     assert released.stderr == opened.stderr
 
 

@@ -10,7 +10,7 @@ import click
 
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
-from primacy.cli.text import printable
+from primacy.cli.text import printable, progress
 
 
 @click.command()
@@ -52,18 +52,18 @@ def bundle(
 
     archive.check_place(file)
     overwrite = yes or (file.exists() and _may_overwrite(file))
-    found = collect.everything(cluster, collect.Limits(hours, lines, timeout))
-    archive.write(file, found.files, found.secrets, overwrite=overwrite)
+    collected = collect.everything(cluster, collect.Limits(hours, lines, timeout))
+    archive.write(file, collected.files, collected.secrets, overwrite=overwrite)
     if as_json:
-        click.echo(json.dumps({"file": str(file), **found.summary}, indent=2))
+        click.echo(json.dumps({"file": str(file), **collected.summary}, indent=2))
         return
-    for warning in found.warnings():
-        click.echo(printable(warning), err=True)
-    size = f"{len(found.files)} files, {file.stat().st_size // 1024 + 1} KiB"
-    click.echo(printable(f"wrote {file} ({size}) from {', '.join(found.summary['answered'])}"))
+    for warning in collected.warnings():
+        progress(warning)
+    size = f"{len(collected.files)} files, {file.stat().st_size // 1024 + 1} KiB"
+    click.echo(printable(f"wrote {file} ({size}) from {', '.join(collected.summary['answered'])}"))
 
 
 def _may_overwrite(file: Path) -> bool:
     if sys.stdin.isatty() and click.confirm(printable(f"{file} exists. Overwrite it?"), err=True):
         return True
-    raise Failure(f"{file} exists", hint="Choose another name, or overwrite it with --yes.")
+    raise Failure("FileNotWritten", f"{file} exists", "Choose another name, or overwrite it with --yes.")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import os
 import tarfile
 import tempfile
 import time
@@ -11,7 +10,8 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from primacy.cli.bundle.secrets import Secrets
-from primacy.cli.errors import Failure
+from primacy.cli.errors import Failure, not_written
+from primacy.common.files import sync_file
 
 TOP = "primacy-bundle"
 
@@ -20,10 +20,11 @@ def check_place(file: Path) -> None:
     """Raise Failure if `file` cannot be written, before any host is asked."""
     try:
         if file.exists() and not file.is_file():
-            raise Failure(f"{file} is not a regular file", hint="Name a file, such as bundle.tar.gz.")
+            hint = "Name a file, such as bundle.tar.gz."
+            raise Failure("FileNotWritten", f"{file} is not a regular file", hint)
         tempfile.TemporaryFile(dir=file.parent).close()
     except OSError as error:
-        raise _not_written(file, error) from error
+        raise not_written(file, error) from error
 
 
 def write(file: Path, files: Mapping[str, str], secrets: Secrets, *, overwrite: bool) -> None:
@@ -38,18 +39,16 @@ def write(file: Path, files: Mapping[str, str], secrets: Secrets, *, overwrite: 
                 file.touch(0o600, exist_ok=False)  # it may have appeared while the hosts were asked
             draft.replace(file)
     except OSError as error:
-        raise _not_written(file, error) from error
+        raise not_written(file, error) from error
 
 
 def _pack(draft: Path, files: Mapping[str, str]) -> None:
-    with draft.open("wb") as raw:
-        with tarfile.open(fileobj=raw, mode="w:gz") as tar:
-            for name, text in sorted(files.items()):
-                data, member = text.encode(errors="replace"), tarfile.TarInfo(f"{TOP}/{name}")
-                member.size, member.mtime = len(data), int(time.time())
-                tar.addfile(member, io.BytesIO(data))
-        raw.flush()
-        os.fsync(raw.fileno())
+    with tarfile.open(draft, "w:gz") as tar:
+        for name, text in sorted(files.items()):
+            data, member = text.encode(errors="replace"), tarfile.TarInfo(f"{TOP}/{name}")
+            member.size, member.mtime = len(data), int(time.time())
+            tar.addfile(member, io.BytesIO(data))
+    sync_file(draft)
 
 
 def _search(draft: Path, secrets: Secrets) -> None:
@@ -58,14 +57,6 @@ def _search(draft: Path, secrets: Secrets) -> None:
             content = tar.extractfile(member)
             assert content is not None, "only regular files were added"
             if secrets.occur_in(content.read().decode()):
-                raise Failure(
-                    f"{member.name} still contains a secret, so no archive was written",
-                    hint="This is a bug in primacy. Report it with this message.",
-                )
-
-
-def _not_written(file: Path, error: OSError) -> Failure:
-    return Failure(
-        f"cannot write {file}: {error.strerror or error}",
-        hint="Name a new file in an existing directory that you can write to.",
-    )
+                message = f"{member.name} still contains a secret, so no archive was written"
+                hint = "This is a bug in primacy. Report it with this message."
+                raise Failure("SecretNotRemoved", message, hint)

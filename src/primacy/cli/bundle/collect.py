@@ -115,16 +115,8 @@ def items(host: Host, limits: Limits) -> Iterator[Item]:
         yield read(
             "settings", "settings", *(f"{CONFIG}/{name}.conf" for name in ("postgresql", "agent", "pg_hba"))
         )
-        in_effect = (
-            "sh",
-            "-c",
-            PSQL,
-            "psql",
-            IN_EFFECT,
-            f"{CONFIG}/postgresql.conf",
-            session_options.options(),
-        )
-        yield Item("settings/in-effect.conf", "setting lines", in_effect)
+        arguments = (IN_EFFECT, f"{CONFIG}/postgresql.conf", session_options.options())
+        yield Item("settings/in-effect.conf", "setting lines", ("sh", "-c", PSQL, "psql", *arguments))
 
 
 def everything(cluster: Cluster, limits: Limits) -> Collected:
@@ -139,8 +131,8 @@ def everything(cluster: Cluster, limits: Limits) -> Collected:
         if not isinstance(answer, Failure)
         for item, output in answer.items()
     ]
-    known, unread = secret.in_directory(cluster.secrets_dir)
-    files, missing, secrets = filtered(outputs, known)
+    secret_values, unread = secret.in_directory(cluster.secrets_dir)
+    files, missing, secrets = filtered(outputs, secret_values)
     summary = {
         "cluster": cluster.name,
         "region": cluster.region,
@@ -188,8 +180,9 @@ def _output(cluster: Cluster, host: Host, item: Item, left_s: float) -> str:
     # `timeout` ends the command on the host too, which closing the connection would not.
     done = cluster.run(host, ("timeout", "--kill-after=1", f"{left_s + 1:.1f}", *item.argv), left_s)
     if not done.ok and not done.stdout.strip():  # `doctor` exits with 1 when it has findings
-        said = done.stderr.strip().splitlines() or [""]
-        raise Failure(f"exit status {done.status}: {said[-1 if said[0].startswith('Usage') else 0]}", hint="")
+        lines = done.stderr.strip().splitlines() or [""]
+        cause = lines[-1 if lines[0].startswith("Usage") else 0]
+        raise Failure("RemoteCommandFailed", f"exit status {done.status}: {cause}")
     return done.stdout
 
 
@@ -198,11 +191,11 @@ def _why(failure: Failure) -> str:
 
 
 def filtered(
-    outputs: list[tuple[str, Item, str | Failure]], known: set[str]
+    outputs: list[tuple[str, Item, str | Failure]], secret_values: set[str]
 ) -> tuple[dict[str, str], dict[str, str], Secrets]:
     """Return the files, the reason for each missing one, and all secrets that are known by then."""
-    files, missing, known = dict[str, str](), dict[str, str](), set(known)
-    secrets = Secrets(known)
+    files, missing, secret_values = dict[str, str](), dict[str, str](), set(secret_values)
+    secrets = Secrets(secret_values)
     # Settings first: a secret in one node's settings may appear in another's log.
     for of_settings in (True, False):
         for host, item, output in outputs:
@@ -213,24 +206,23 @@ def filtered(
                 missing[name] = _why(output)
                 continue
             try:
-                files |= (
-                    _settings(name, item, output, known)
-                    if of_settings
-                    else _files(name, item, output, secrets)
-                )
+                if of_settings:
+                    files |= _settings(name, item, output, secret_values)
+                else:
+                    files |= _files(name, item, output, secrets)
             except (ValueError, KeyError):
                 missing[name] = "the output was incomplete or not JSON"
-        secrets = Secrets(known)
+        secrets = Secrets(secret_values)
     files = {name: secrets.removed_from(text) for name, text in files.items() if text}
     return files, dict(sorted(missing.items())), secrets
 
 
-def _settings(name: str, item: Item, output: str, known: set[str]) -> dict[str, str]:
+def _settings(name: str, item: Item, output: str, secret_values: set[str]) -> dict[str, str]:
     files = {}
     for path, text in (_several(name, output) if item.kind == "settings" else {name: output}).items():
         allowed = settings.allowed_rules if path.endswith("pg_hba.conf") else settings.allowed_settings
         files[path], found = allowed(text)
-        known |= found
+        secret_values |= found
     return files
 
 

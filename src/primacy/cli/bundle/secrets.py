@@ -33,12 +33,12 @@ class Secrets:
 
     def __init__(self, values: Iterable[str]) -> None:
         spellings = {spelling for value in values if value.strip() for spelling in _spellings(value)}
-        known = (
+        patterns = (
             re.escape(text) if len(text) >= WORD_BELOW else rf"(?<![^\W_]){re.escape(text)}(?![^\W_])"
             for text in sorted(spellings - {REMOVED}, key=len, reverse=True)
             if text not in REMOVED
         )
-        self._pattern = re.compile("|".join((_FORMS.pattern, *known)))
+        self._pattern = re.compile("|".join((_FORMS.pattern, *patterns)))
 
     def removed_from(self, text: str) -> str:
         return self._pattern.sub(REMOVED, text)
@@ -59,11 +59,8 @@ class Secrets:
 
 
 def _without_value(found: re.Match[str]) -> str:
-    return (
-        found.string[found.start() : found.start("value")]
-        + REMOVED
-        + found.string[found.end("value") : found.end()]
-    )
+    start, end = found.span("value")
+    return found.string[found.start() : start] + REMOVED + found.string[end : found.end()]
 
 
 def _spellings(value: str) -> set[str]:

@@ -99,7 +99,7 @@ def allowed_part(line: str) -> str:
         return head + text[:begins] + without_literals(text[begins:][:STATEMENT_CHARACTERS])
     if not prefix and _OF_THE_SERVER.match(text):  # log_line_prefix is empty outside sessions
         return head + text
-    known = _BEGINNINGS.match(text)
-    if known is None:
+    beginning = _BEGINNINGS.match(text)
+    if beginning is None:
         return head + REMOVED
-    return head + (text if known.end() == len(text) else f"{known[0]} {REMOVED}")
+    return head + (text if beginning.end() == len(text) else f"{beginning[0]} {REMOVED}")

@@ -6,7 +6,6 @@ import getpass
 import json
 import os
 import sys
-import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -15,8 +14,8 @@ import click
 
 from primacy.cli.connection import Cluster
 from primacy.cli.drill import remote
-from primacy.cli.errors import Failure
-from primacy.cli.text import printable
+from primacy.cli.errors import Failure, not_written
+from primacy.cli.text import printable, progress
 
 # As in primacy.node.drill.plan, which is too slow to import for --help and completion.
 KINDS = ("switchover", "power-loss", "cut-off", "nat", "agent", "region")
@@ -70,7 +69,8 @@ def drill(
         report = _run(cluster, kind, yes) if kind else _earlier(cluster, shown or "")
     except Failure as failure:
         if as_json:
-            click.echo(json.dumps({"message": failure.message, "remedy": failure.hint}, indent=2))
+            fields = {"error": failure.name, "message": failure.message, "remedy": failure.hint}
+            click.echo(json.dumps(fields, indent=2))
         raise
     click.echo(_render(report, as_json))
     if file:
@@ -78,43 +78,42 @@ def drill(
             file.write_text(_render(report, file.suffix == ".json") + "\n")
         except OSError as error:
             hint = f"Save it with `primacy drill --show {report['id']} --report FILE`."
-            raise Failure(f"cannot write {file}: {error.strerror}", hint=hint) from error
+            raise not_written(file, error, hint) from error
     sys.exit(0 if report["result"] == "passed" else 1)
 
 
 def _run(cluster: Cluster, kind: str, yes: bool) -> dict[str, Any]:
-    _say(f"Checking whether {cluster.name} would survive the {kind} drill")
+    progress(f"Checking whether {cluster.name} would survive the {kind} drill")
     plan = remote.check(cluster, kind)
     for notice in plan["notices"]:
-        _say(f"  {notice}")
+        progress(f"  {notice}")
     if not yes and not sys.stdin.isatty():
-        raise Failure(
-            "cannot prompt without a terminal", hint="Run it again with --yes. Nothing was changed."
-        )
+        hint = "Run it again with --yes. Nothing was changed."
+        raise Failure("NotConfirmed", "cannot prompt without a terminal", hint)
     if not yes and not click.confirm(f"Run this drill on {cluster.name}?", err=True):
-        raise Failure("the drill was not confirmed", hint="Nothing was changed.")
+        raise Failure("NotConfirmed", "the drill was not confirmed", "Nothing was changed.")
     try:
         drill_id = remote.begin(cluster, plan, os.environ.get("PRIMACY_OPERATOR") or getpass.getuser())
-        _say(f"Drill {drill_id} has begun")
-        return remote.follow(cluster, plan, drill_id, lambda line: _say(f"{time.strftime('%X')}  {line}"))
+        progress(f"Drill {drill_id} has begun")
+        return remote.follow(cluster, plan, drill_id)
     except KeyboardInterrupt:
-        raise Failure("interrupted; this does not stop the drill", hint=remote.LATER) from None
+        raise Failure("Canceled", "interrupted; this does not stop the drill", remote.LATER) from None
 
 
-def _earlier(cluster: Cluster, wanted: str) -> dict[str, Any]:
+def _earlier(cluster: Cluster, drill_id: str) -> dict[str, Any]:
     for report in remote.reports(cluster)["reports"]:
-        if wanted in (report["id"], "last"):
+        if drill_id in (report["id"], "last"):
             return dict(report)
-    raise Failure(f"{cluster.name} has no report {wanted!r}", hint="See `primacy drill --list`.")
+    raise Failure("BadArgument", f"{cluster.name} has no report {drill_id!r}", "See `primacy drill --list`.")
 
 
-def _list(found: Mapping[str, Any], as_json: bool) -> None:
+def _list(listing: Mapping[str, Any], as_json: bool) -> None:
     if as_json:
-        click.echo(json.dumps(found, indent=2))
+        click.echo(json.dumps(listing, indent=2))
         return
     rows = [("ID", "RESULT", "OUTAGE", "LOST", "BY")]
-    rows += [(found["running"], "running", "", "", "")] if found["running"] else []
-    for one in found["reports"]:
+    rows += [(listing["running"], "running", "", "", "")] if listing["running"] else []
+    for one in listing["reports"]:
         outage = "-" if one["outage_s"] is None else f"{one['outage_s']:.2f} s"
         lost = "-" if one["lost_rows"] is None else str(one["lost_rows"])
         rows.append((one["id"], one["result"], outage, lost, one["by"]))
@@ -128,7 +127,3 @@ def _render(report: Mapping[str, Any], as_json: bool) -> str:
     from primacy.node.drill.report import text
 
     return json.dumps(report, indent=2) if as_json else "\n".join(map(printable, text(report).split("\n")))
-
-
-def _say(line: str) -> None:
-    click.echo(printable(line), err=True)

@@ -15,7 +15,8 @@ import click
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure
 from primacy.cli.migrate import generations, report, source, steps
-from primacy.cli.migrate.remote import LATER, Json, Refused
+from primacy.cli.migrate.remote import LATER
+from primacy.cli.remote import Json, Refused
 from primacy.cli.text import printable
 
 Outcome = tuple[Json, Iterable[str]]  # for --json, and for people
@@ -68,14 +69,14 @@ def subcommand(body: Body) -> click.Command:
     """Register `body`, with --json and the same handling of failures as all others."""
 
     @functools.wraps(body)
-    def run(cluster: Cluster, /, as_json: bool, **given: Any) -> None:
+    def run(cluster: Cluster, /, as_json: bool, **params: Any) -> None:
         try:
             try:
-                answer, lines = body(cluster, **given)
+                answer, lines = body(cluster, **params)
             except KeyboardInterrupt:
-                raise Failure("interrupted", hint=INTERRUPTED.get(body.__name__, LATER)) from None
+                raise Failure("Canceled", "interrupted", INTERRUPTED.get(body.__name__, LATER)) from None
         except Failure as failure:
-            answer = failure.answer if isinstance(failure, Refused) else {"code": type(failure).__name__}
+            answer = failure.answer if isinstance(failure, Refused) else {"code": failure.name}
             answer |= {"ok": False, "message": failure.message, "hint": failure.hint}
             details = report.findings(answer.get("findings", ()))
             _print(answer, (*details, *report.differences(answer.get("differences", ()))), as_json)
@@ -87,25 +88,25 @@ def subcommand(body: Body) -> click.Command:
     return migrate.command()(with_json(click.pass_obj(run)))
 
 
-def described(body: Body) -> Body:
+def with_description(body: Body) -> Body:
     return functools.reduce(lambda inner, option: option(inner), reversed(DESCRIPTION), body)
 
 
 @subcommand
-@described
-def check(cluster: Cluster, **given: Any) -> Outcome:
+@with_description
+def check(cluster: Cluster, **params: Any) -> Outcome:
     """Rehearse the copy, and name all that would not arrive complete, with its remedy. Changes nothing."""
-    if not (options := _options(**given)):
+    if not (options := _options(**params)):
         raise click.UsageError("Give --from or --to-version.")
-    answer = steps.check(cluster, options, _say)
+    answer = steps.check(cluster, options)
     return answer, (*report.findings(answer["findings"]), f"Can be moved: {', '.join(answer['databases'])}")
 
 
 @subcommand
-@described
-def start(cluster: Cluster, **given: Any) -> Outcome:
+@with_description
+def start(cluster: Cluster, **params: Any) -> Outcome:
     """Check, and begin to copy. Without options, copy again what a lost slot or a difference requires."""
-    answer = steps.start(cluster, _options(**given), given["version"], _say)
+    answer = steps.start(cluster, _options(**params), params["version"])
     notes = answer.get("notes") or [f"The cluster is copying {', '.join(answer['databases'])}."]
     return answer, (*report.findings(answer["findings"]), *notes, "See `primacy migrate status --wait`.")
 
@@ -118,18 +119,18 @@ def status(cluster: Cluster, wait: bool, watch: bool) -> Outcome:
     if wait and watch:
         raise click.UsageError("Choose --wait or --watch.")
     as_json = click.get_current_context().params["as_json"]
-    with steps.target_of(cluster, _say) as target:
+    with steps.target_of(cluster) as target:
         if watch:
             with contextlib.suppress(KeyboardInterrupt):
                 while True:
-                    seen = _judged(target.insist("status"))
+                    state = _with_problem(target.call_with_retry("status"))
                     if not as_json:
                         click.clear()
-                    _print(seen, report.status(seen), as_json)
-                    time.sleep(steps.LOOK_S)
+                    _print(state, report.status(state), as_json)
+                    time.sleep(steps.POLL_S)
             sys.exit(0)
-        seen = _judged(steps.wait(target, _say) if wait else target.insist("status"))
-    return seen, report.status(seen)
+        state = _with_problem(steps.wait(target) if wait else target.call_with_retry("status"))
+    return state, report.status(state)
 
 
 @subcommand
@@ -140,7 +141,7 @@ def status(cluster: Cluster, wait: bool, watch: bool) -> Outcome:
 )
 def verify(cluster: Cluster, accept_definitions: bool) -> Outcome:
     """Compare all rows, the schemas and the roles, while clients write."""
-    with steps.target_of(cluster, _say) as target:
+    with steps.target_of(cluster) as target:
         flags = ["--waive"] if accept_definitions else []
         return target.request("verify", *flags), ["The two sides are equal."]
 
@@ -150,7 +151,7 @@ def verify(cluster: Cluster, accept_definitions: bool) -> Outcome:
 @with_timeout
 def switch(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
     """Stop the source's clients, wait for their last commit, and admit them here. Needs a recent `verify`."""
-    return _turn(cluster, "switch", "target", yes, timeout_s)
+    return _move_clients(cluster, "switch", "target", yes, timeout_s)
 
 
 @subcommand
@@ -158,7 +159,7 @@ def switch(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
 @with_timeout
 def back(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
     """Return the clients to the source, with everything that they have written since the switch."""
-    return _turn(cluster, "back", "source", yes, timeout_s)
+    return _move_clients(cluster, "back", "source", yes, timeout_s)
 
 
 @subcommand
@@ -169,14 +170,14 @@ def back(cluster: Cluster, yes: bool, timeout_s: float) -> Outcome:
 def finish(cluster: Cluster, yes: bool, source_is_gone: bool, remove_old: bool, no_verify: bool) -> Outcome:
     """Compare once more, and end the migration on the target. After this, `back` is impossible."""
     if remove_old and not generations.has_next(cluster):
-        generations.remove_old(cluster, yes, _say)
+        generations.remove_old(cluster, yes)
         return {}, ()
-    answer = steps.end(cluster, "finish", yes, source_is_gone, _say, no_verify)
+    answer = steps.end(cluster, "finish", yes, source_is_gone, no_verify)
     if remove_old and yes:
-        generations.remove_old(cluster, yes, _say)
+        generations.remove_old(cluster, yes)
     elif remove_old:
         answer["plan"].append("Would terminate the old instances, and keep their data volumes.")
-    return answer, _told(answer, "The migration is finished.")
+    return answer, _plan_or_result(answer, "The migration is finished.")
 
 
 @subcommand
@@ -185,8 +186,8 @@ def finish(cluster: Cluster, yes: bool, source_is_gone: bool, remove_old: bool, 
 @click.option("--no-verify", is_flag=True, help="Drop the copies, even with rows that the source lacks.")
 def abort(cluster: Cluster, yes: bool, source_is_gone: bool, no_verify: bool) -> Outcome:
     """End the migration on the source, and remove what it created. A copy with rows of its own is kept."""
-    answer = steps.end(cluster, "abort", yes, source_is_gone, _say, no_verify)
-    return answer, _told(answer, "The migration is aborted.")
+    answer = steps.end(cluster, "abort", yes, source_is_gone, no_verify)
+    return answer, _plan_or_result(answer, "The migration is aborted.")
 
 
 def _options(
@@ -209,31 +210,29 @@ def _options(
     return {**origin, **chosen, "reverse": not no_reverse, "freeze_schema": freeze_schema}
 
 
-def _turn(cluster: Cluster, verb: str, to: str, yes: bool, timeout_s: float) -> Outcome:
-    with steps.target_of(cluster, _say) as target:
+def _move_clients(cluster: Cluster, verb: str, to: str, yes: bool, timeout_s: float) -> Outcome:
+    with steps.target_of(cluster) as target:
         if yes:
             answer = target.request(verb, f"--timeout-s={timeout_s}")
         else:
             answer = {"plan": list(report.switching(steps.under_way(target), to, timeout_s))}
     pause = "" if answer.get("pause_s") is None else f" They were stopped for {answer['pause_s']:.2f} s."
-    lines = _told(answer, f"The clients are on the {to}.{pause}")
+    lines = _plan_or_result(answer, f"The clients are on the {to}.{pause}")
     return answer, dict.fromkeys(lines)  # a note says the same if they were there already
 
 
-def _told(answer: Json, done: str) -> list[str]:
+def _plan_or_result(answer: Json, done: str) -> list[str]:
     if "plan" in answer:
         return [*answer["plan"], "Nothing was changed. Add --yes to do it."]
     return [done, *answer.get("notes", ())]
 
 
-def _judged(seen: Json) -> Json:
-    return seen | {"ok": False, **seen["problem"]} if seen.get("problem") else seen
+def _with_problem(state: Json) -> Json:
+    return state | {"ok": False, **state["problem"]} if state.get("problem") else state
 
 
 def _print(answer: Json, lines: Iterable[str], as_json: bool) -> None:
+    if not answer["ok"]:  # the names that the other commands use
+        answer = answer | {"error": answer["code"], "remedy": answer["hint"]}
     for line in [json.dumps(answer)] if as_json else lines:
         click.echo(printable(line))
-
-
-def _say(line: str) -> None:
-    click.echo(printable(line), err=True)

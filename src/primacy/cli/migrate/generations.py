@@ -7,26 +7,24 @@ Every function can be repeated after an interruption.
 
 from __future__ import annotations
 
-import base64
 import contextlib
-import hashlib
-import hmac
 import json
 import secrets
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from primacy.cli.choose import choose
+from primacy.cli.choose import STATUS, choose, require_primary
 from primacy.cli.connection import Cluster, Host
 from primacy.cli.errors import Failure
-from primacy.cli.migrate.playbooks import Say, play
+from primacy.cli.remote import PYTHON
+from primacy.cli.run_ansible import play
+from primacy.cli.text import progress
 from primacy.common import session_options
-from primacy.controller import protection
+from primacy.common.scram import scram_verifier
 
 ROLE = "primacy_migration"
 CURRENT, NEXT, RETIRED = "db", "db_next", "db_retired"
 AGAIN = "Repeat the command when there is a primary."
-SCRAM_ITERATIONS = 4096
 AGENT_CONFIG = """
 import json, yaml
 print(json.dumps(yaml.safe_load(open("/etc/failover-agent/agent.yml"))["postgres"]))
@@ -43,7 +41,7 @@ def serving(cluster: Cluster) -> Cluster:
     return Cluster(cluster.inventory, next_generation=True) if has_next(cluster) else cluster
 
 
-def create(cluster: Cluster, version: int, say: Say) -> dict[str, Any]:
+def create(cluster: Cluster, version: int) -> dict[str, Any]:
     """Build the next generation, and return the fields with which its migration service reads this one."""
     cluster.reload()
     current, number = _postgres(cluster, cluster.nodes), _next_number(cluster)
@@ -51,23 +49,23 @@ def create(cluster: Cluster, version: int, say: Say) -> dict[str, Any]:
     old = {**both, "postgresql_version": current["version"]}
     new = {**both, "postgresql_version": version, "postgresql_adopt_host": "", "restore_cluster": ""}
     sources, as_next = cluster.sources, (*cluster.sources, f"generation={number},")
-    say(f"Checking that {cluster.name} can have a generation {number} with PostgreSQL {version}")
-    asked = {"generation_number": number, "generation_version": version}
-    play("internal/generation_check", sources, old | asked, say)
+    progress(f"Checking that {cluster.name} can have a generation {number} with PostgreSQL {version}")
+    request = {"generation_number": number, "generation_version": version}
+    play("internal/generation_check", sources, _extra_vars(old | request))
     try:
-        say(f"Launching the instances of generation {number}")
-        play("internal/generation_launch", as_next, new | {"generation_number": number}, say)
+        progress(f"Launching the instances of generation {number}")
+        play("internal/generation_launch", as_next, _extra_vars(new | {"generation_number": number}))
     finally:
         cluster.reload()
-    say(f"Admitting them to {_names(cluster.nodes)}")
-    play("internal/generation_admit", sources, old, say)
-    say(f"Setting up {_names(_members(cluster, NEXT))}")
-    play("internal/generation_build", as_next, new, say, limit="localhost,db")
+    progress(f"Admitting them to {_names(cluster.nodes)}")
+    play("internal/generation_admit", sources, _extra_vars(old))
+    progress(f"Setting up {_names(_members(cluster, NEXT))}")
+    play("internal/generation_build", as_next, _extra_vars(new), "--limit=localhost,db")
     password = secrets.token_hex(24)
     _on_primary(
         cluster,
         f"SELECT 'CREATE ROLE {ROLE}' WHERE to_regrole('{ROLE}') IS NULL \\gexec\n"
-        f"ALTER ROLE {ROLE} LOGIN SUPERUSER REPLICATION PASSWORD '{_scram(password)}';",
+        f"ALTER ROLE {ROLE} LOGIN SUPERUSER REPLICATION PASSWORD '{scram_verifier(password)}';",
     )
     addresses = ",".join(node.private_ip for node in cluster.nodes)
     return {
@@ -78,7 +76,7 @@ def create(cluster: Cluster, version: int, say: Say) -> dict[str, Any]:
     }
 
 
-def after_finish(cluster: Cluster, say: Say) -> None:
+def after_finish(cluster: Cluster) -> None:
     """Make the new generation the inventory's group `db`, and retire the old one."""
     cluster.reload()
     old, new = cluster.nodes, _members(cluster, NEXT)
@@ -87,44 +85,46 @@ def after_finish(cluster: Cluster, say: Say) -> None:
     with contextlib.closing(serving(cluster)) as promoted:
         _require_clients(promoted, "abort")
     version = _postgres(cluster, new)["version"]
-    _close_role(cluster, say)
+    _close_role(cluster)
     _retag(cluster, new, CURRENT)  # first: an inventory without the group db cannot be read
-    _retire(cluster, old, version, say)
-    say(
+    _retire(cluster, old, version)
+    progress(
         f"Set postgresql_version: {version} in the inventory. The playbooks refuse to run with another value."
     )
 
 
-def after_abort(cluster: Cluster, say: Say) -> None:
+def after_abort(cluster: Cluster) -> None:
     """Retire the new generation."""
     cluster.reload()
     if new := _members(cluster, NEXT):
         _require_clients(cluster, "finish")
         version = _postgres(cluster, cluster.nodes)["version"]
-        _close_role(cluster, say)
-        _retire(cluster, new, version, say)
+        _close_role(cluster)
+        _retire(cluster, new, version)
 
 
-def resume_retirement(cluster: Cluster, say: Say) -> bool:
+def resume_retirement(cluster: Cluster) -> bool:
     """Retire the nodes that an interrupted `finish` or `abort` has left running. False if there are none."""
     newest = max(node.generation for node in cluster.nodes)
     left = [node for node in cluster.nodes if node.generation < newest]
     left += [node for node in _members(cluster, RETIRED) if node.state == "running"]
     if left:
         current = [node for node in cluster.nodes if node.generation == newest]
-        _retire(cluster, left, _postgres(cluster, current)["version"], say)
+        _retire(cluster, left, _postgres(cluster, current)["version"])
     return bool(left)
 
 
-def remove_old(cluster: Cluster, yes: bool, say: Say) -> None:
+def remove_old(cluster: Cluster, yes: bool) -> None:
     """Terminate the instances of retired generations. Their data volumes and backups are kept."""
     cluster.reload()
     retired = _members(cluster, RETIRED)
     if not retired:
-        say(f"{cluster.name} has no retired generation.")
+        progress(f"{cluster.name} has no retired generation.")
         return
     if not yes:
-        raise Failure(f"{_names(retired)} would be terminated", hint="Confirm that with --yes.")
+        raise Failure("NotConfirmed", f"{_names(retired)} would be terminated", "Confirm that with --yes.")
+    from primacy.controller import protection  # slow to import
+
     ids = [node.instance_id for node in retired]
     with _ec2(cluster, f"terminate {_names(retired)}") as ec2:
         found = ec2.get_paginator("describe_instances").paginate(InstanceIds=ids)
@@ -135,7 +135,7 @@ def remove_old(cluster: Cluster, yes: bool, say: Say) -> None:
         ec2.get_waiter("instance_terminated").wait(
             InstanceIds=ids, WaiterConfig={"Delay": 2, "MaxAttempts": 450}
         )
-    say(
+    progress(
         f"Terminated {_names(retired)}. Their data volumes are kept: {', '.join(volumes)}."
         f" To delete one: aws ec2 delete-volume --region {cluster.region} --volume-id ID"
     )
@@ -145,27 +145,25 @@ def _require_clients(remaining: Cluster, instead: str) -> None:
     """Refuse to retire the other generation unless this one's primary has the clients."""
     choice = choose(remaining)
     if choice.why_not_primary:
-        raise Failure(f"{_names(remaining.nodes)}: {choice.why_not_primary}", hint=AGAIN)
-    status = remaining.run(choice.node, ["failoverctl", "status", "--json"])
+        raise Failure("NoPrimary", f"{_names(remaining.nodes)}: {choice.why_not_primary}", AGAIN)
+    status = remaining.run(choice.node, STATUS)
     if not json.loads(status.stdout or "{}").get("clients", choice.node.generation == 1):
-        raise Failure(
-            f"{_names(remaining.nodes)} would remain, but do not have the clients",
-            hint=f"Run `primacy migrate {instead}` to keep the other generation.",
-        )
+        hint = f"Run `primacy migrate {instead}` to keep the other generation."
+        raise Failure("Refused", f"{_names(remaining.nodes)} would remain, but do not have the clients", hint)
 
 
-def _retire(cluster: Cluster, nodes: Sequence[Host], version: int, say: Say) -> None:
+def _retire(cluster: Cluster, nodes: Sequence[Host], version: int) -> None:
     """Stop a generation, and configure the cluster without it."""
     with _ec2(cluster, f"stop {_names(nodes)}") as ec2:
         _retag(cluster, nodes, RETIRED)
         ec2.stop_instances(InstanceIds=[node.instance_id for node in nodes])
-    say(f"Stopped {_names(nodes)}. `primacy migrate finish --remove-old` terminates them.")
-    say(f"Configuring {_names(cluster.nodes)} as the only generation")
+    progress(f"Stopped {_names(nodes)}. `primacy migrate finish --remove-old` terminates them.")
+    progress(f"Configuring {_names(cluster.nodes)} as the only generation")
     try:
-        play("site", cluster.sources, {"postgresql_version": version}, say)
+        play("site", cluster.sources, _extra_vars({"postgresql_version": version}))
     except Failure as failure:
         hint = f"The migration has ended. Correct this, and run site.yml with postgresql_version: {version}."
-        raise Failure(failure.message, hint=hint) from None
+        raise failure.with_hint(hint) from None
 
 
 def _retag(cluster: Cluster, nodes: Sequence[Host], role: str) -> None:
@@ -183,15 +181,13 @@ def _retag(cluster: Cluster, nodes: Sequence[Host], role: str) -> None:
 @contextlib.contextmanager
 def _ec2(cluster: Cluster, purpose: str) -> Iterator[Any]:
     """Yield a client for calls that change the inventory."""
-    import boto3  # slow to import
-    from botocore.exceptions import BotoCoreError, ClientError
+    from primacy.controller import aws  # slow to import
 
     try:
-        yield boto3.client("ec2", region_name=cluster.region)
-    except (BotoCoreError, ClientError) as error:
-        raise Failure(
-            f"could not {purpose}: {error}", hint="Check your AWS credentials, and repeat the command."
-        ) from None
+        yield aws.client("ec2", cluster.region)
+    except aws.ERRORS as error:
+        hint = "Check your AWS credentials, and repeat the command."
+        raise Failure("AwsCallFailed", f"could not {purpose}: {error}", hint) from None
     finally:
         cluster.reload()
 
@@ -206,17 +202,15 @@ def _next_number(cluster: Cluster) -> int:
 
 def _postgres(cluster: Cluster, nodes: Sequence[Host]) -> dict[str, Any]:
     """Return the agent's settings for PostgreSQL, from the first of `nodes` that answers."""
-    argv = ["/opt/failover-agent/current/venv/bin/python", "-Ic", AGENT_CONFIG]
+    argv = [*PYTHON, "-c", AGENT_CONFIG]
     for _, outcome in cluster.on_each(nodes, lambda node: cluster.run(node, argv)):
         if not isinstance(outcome, Failure) and outcome.ok:
             return dict(json.loads(outcome.stdout))
-    raise Failure(
-        f"none of {_names(nodes)} reports its PostgreSQL version",
-        hint="Check that the instances are running.",
-    )
+    hint = "Check that the instances are running."
+    raise Failure("RemoteCommandFailed", f"none of {_names(nodes)} reports its PostgreSQL version", hint)
 
 
-def _close_role(cluster: Cluster, say: Say) -> None:
+def _close_role(cluster: Cluster) -> None:
     """Remove the temporary superuser from the current generation, which may be out of reach."""
     try:
         _on_primary(
@@ -225,40 +219,21 @@ def _close_role(cluster: Cluster, say: Say) -> None:
             f" WHERE to_regrole('{ROLE}') IS NOT NULL \\gexec",
         )
     except Failure as failure:
-        say(f"Could not drop the role {ROLE} on {_names(cluster.nodes)}: {failure.message}")
+        progress(f"Could not drop the role {ROLE} on {_names(cluster.nodes)}: {failure.message}")
 
 
 def _on_primary(cluster: Cluster, script: str) -> None:
-    choice = choose(cluster)
-    if choice.why_not_primary:
-        raise Failure(choice.why_not_primary, hint=AGAIN)
-    psql = [
-        "psql",
-        "-Xq",
-        "-v",
-        "ON_ERROR_STOP=1",
-        "-h",
-        "/run/postgresql",
-        "-p",
-        str(choice.node.postgres_port),
-    ]
+    primary = require_primary(cluster, AGAIN)
+    psql = ["psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-h", "/run/postgresql", "-p", str(primary.postgres_port)]
     env = ["env", f"PGOPTIONS={session_options.options({'log_statement': 'none'})}"]
-    done = cluster.run(choice.node, ["runuser", "-u", "postgres", "--", *env, *psql], stdin=script)
+    done = cluster.run(primary, ["runuser", "-u", "postgres", "--", *env, *psql], stdin=script)
     if not done.ok:
-        raise Failure(
-            f"{choice.node.name}: {done.stderr.strip()}", hint="Correct this, then repeat the command."
-        )
+        hint = "Correct this, then repeat the command."
+        raise Failure("RemoteCommandFailed", f"{primary.name}: {done.stderr.strip()}", hint)
 
 
-def _scram(password: str) -> str:
-    """Return the SCRAM-SHA-256 secret of a password, so that no log can contain the password itself."""
-    salt = secrets.token_bytes(16)
-    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, SCRAM_ITERATIONS)
-    stored = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()
-    parts = (
-        base64.b64encode(one).decode() for one in (salt, stored, hmac.digest(salted, b"Server Key", "sha256"))
-    )
-    return "SCRAM-SHA-256${}:{}${}:{}".format(SCRAM_ITERATIONS, *parts)
+def _extra_vars(variables: Mapping[str, object]) -> str:
+    return f"--extra-vars={json.dumps(variables)}"
 
 
 def _members(cluster: Cluster, group: str) -> list[Host]:

@@ -6,6 +6,8 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from primacy.common.units import duration, size
+
 Json = Mapping[str, Any]
 
 TABLES_SHOWN = 10
@@ -27,45 +29,45 @@ def differences(found: Sequence[Json]) -> Iterator[str]:
         yield f"  and {len(found) - DIFFERENCES_SHOWN} more, which --json lists"
 
 
-def status(seen: Json) -> Iterator[str]:
-    if seen["phase"] == "none":
+def status(state: Json) -> Iterator[str]:
+    if state["phase"] == "none":
         yield "There is no migration."
         return
-    yield f"Source:     {seen['source']}"
-    yield f"Phase:      {seen['phase']}" + (f" ({seen['step']})" if seen["step"] else "")
-    yield f"Clients on: the {seen['clients_on']}"
-    if seen["phase"] == "copying":
-        yield f"Copied:     {progress(seen)}"
-    yield f"Comparison: {_comparison(seen['comparison'])}"
-    yield from differences(seen["comparison"]["differences"] if seen["comparison"] else ())
-    yield from _columns(("DATABASE", "TABLES COPIED", "LAG", "ERRORS"), [_row(d) for d in seen["databases"]])
-    yield from _unfinished(seen["databases"])
-    if problem := seen["problem"]:
+    yield f"Source:     {state['source']}"
+    yield f"Phase:      {state['phase']}" + (f" ({state['step']})" if state["step"] else "")
+    yield f"Clients on: the {state['clients_on']}"
+    if state["phase"] == "copying":
+        yield f"Copied:     {copy_progress(state)}"
+    yield f"Comparison: {_comparison(state['comparison'])}"
+    yield from differences(state["comparison"]["differences"] if state["comparison"] else ())
+    yield from _columns(("DATABASE", "TABLES COPIED", "LAG", "ERRORS"), [_row(d) for d in state["databases"]])
+    yield from _unfinished(state["databases"])
+    if problem := state["problem"]:
         yield from f"\nPROBLEM: {problem['message']}\nHINT: {problem['hint']}".split("\n")
 
 
-def switching(seen: Json, to: str, timeout_s: float) -> Iterator[str]:
+def switching(state: Json, to: str, timeout_s: float) -> Iterator[str]:
     """Yield what `switch` or `back` would do."""
-    old, names = seen["clients_on"], ", ".join(database["name"] for database in seen["databases"])
+    old, names = state["clients_on"], ", ".join(database["name"] for database in state["databases"])
     if old == to:
         yield f"The clients are already on the {to}."
         return
     yield f"Would end and refuse the sessions in {names} on the {old}, and admit them on the {to}."
     yield f"If the last commit takes more than {timeout_s:g} s to arrive, the {old} admits them again."
-    if not seen["generation"]:
+    if not state["generation"]:
         yield f"Clients must then connect to the {to}'s address."
-    if to == "target" and not seen["reverse"]:
+    if to == "target" and not state["reverse"]:
         yield "Changes will not flow back to the source, so this cannot be undone."
-    yield f"Comparison: {_comparison(last := seen['comparison'])}"
-    if seen["phase"] != "replicating":
-        yield f"It would be refused now: the migration is still {seen['phase']}."
+    yield f"Comparison: {_comparison(last := state['comparison'])}"
+    if state["phase"] != "replicating":
+        yield f"It would be refused now: the migration is still {state['phase']}."
     elif not last or last["stale"] or not last["clean"]:
         yield "It would be refused now. Run `primacy migrate verify` first."
 
 
-def ending(verb: str, seen: Json, is_generation: bool, source_is_gone: bool, waive: bool) -> Iterator[str]:
+def ending(verb: str, state: Json, is_generation: bool, source_is_gone: bool, waive: bool) -> Iterator[str]:
     """Yield what `finish` or `abort` would do."""
-    if seen["phase"] != "none":
+    if state["phase"] != "none":
         sides = "the target only" if source_is_gone else "both sides"
         yield f"Would stop replicating, and drop the migration's slots, publications and triggers on {sides}."
         if verb == "abort" and not (is_generation or source_is_gone):
@@ -77,24 +79,11 @@ def ending(verb: str, seen: Json, is_generation: bool, source_is_gone: bool, wai
     yield "`back` is then no longer possible." if verb == "finish" else "The source keeps its clients."
 
 
-def progress(seen: Json) -> str:
-    parts = [f"{size(seen['copied_bytes'])} of {size(seen['bytes'])}"]
-    parts += [f"{size(seen['rate_bytes_per_s'])}/s"] if seen["rate_bytes_per_s"] else []
-    parts += [f"about {duration(seen['left_s'])} left"] if seen["left_s"] else []
+def copy_progress(state: Json) -> str:
+    parts = [f"{size(state['copied_bytes'])} of {size(state['bytes'])}"]
+    parts += [f"{size(state['rate_bytes_per_s'])}/s"] if state["rate_bytes_per_s"] else []
+    parts += [f"about {duration(state['left_s'])} left"] if state["left_s"] else []
     return ", ".join(parts)
-
-
-def size(count: float) -> str:
-    for unit, factor in (("TiB", 2**40), ("GiB", 2**30), ("MiB", 2**20), ("KiB", 2**10)):
-        if count >= factor:
-            return f"{count / factor:.1f} {unit}"
-    return f"{count:.0f} B"
-
-
-def duration(seconds: float) -> str:
-    if seconds >= 7200:
-        return f"{seconds / 3600:.1f} h"
-    return f"{seconds / 60:.0f} min" if seconds >= 120 else f"{seconds:.0f} s"
 
 
 def _comparison(last: Json | None) -> str:

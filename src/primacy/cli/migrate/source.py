@@ -19,16 +19,16 @@ LOCAL_FILES = ("service", "sslcert", "sslkey", "sslcrl", "sslcrldir")
 CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 
 
-def resolve(given: str) -> dict[str, str]:
+def resolve(address: str) -> dict[str, str]:
     """Return the fields `source`, with its password, and `source_ca`. Looks where libpq would, then asks."""
     from psycopg import Error  # slow to import
     from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
     try:
-        named = {key: str(value) for key, value in conninfo_to_dict(given).items() if value}
+        named = {key: str(value) for key, value in conninfo_to_dict(address).items() if value}
     except (Error, UnicodeError):  # libpq's message may quote the password
         hint = f"In a URI, percent-encode characters such as @, / and %. {EXAMPLE}"
-        raise Failure("--from is neither a URI nor a connection string", hint=hint) from None
+        raise Failure("BadSource", "--from is neither a URI nor a connection string", hint) from None
     fields = {key: value for key in FROM_ENVIRONMENT if (value := os.environ.get(f"PG{key.upper()}"))} | named
     _require_usable_on_a_node(fields)
     authority = _take_authority(fields)
@@ -42,15 +42,17 @@ def _require_usable_on_a_node(fields: Mapping[str, str]) -> None:
     for key in LOCAL_FILES:
         if key in fields:
             hint = "Name host, port and user in --from, and log in with a password."
-            raise Failure(f"--from has {key}, but the nodes cannot read this machine's files", hint=hint)
+            message = f"--from has {key}, but the nodes cannot read this machine's files"
+            raise Failure("BadSource", message, hint)
     hosts = (fields.get("hostaddr") or fields.get("host", "")).split(",")
     if "user" not in fields or not all(hosts):
-        raise Failure("--from must name a host and a user", hint=EXAMPLE)
+        raise Failure("BadSource", "--from must name a host and a user", EXAMPLE)
     if any("@" in host[1:] for host in hosts):  # the rest of a password, so it is not shown
-        raise Failure("the host in --from contains @", hint="In a URI, write the password's @ as %40.")
+        hint = "In a URI, write the password's @ as %40."
+        raise Failure("BadSource", "the host in --from contains @", hint)
     for host in filter(_is_local, hosts):
         hint = "The nodes connect to the source themselves. Name an address that they can reach."
-        raise Failure(f"on a node, the host {host} is the node itself", hint=hint)
+        raise Failure("BadSource", f"on a node, the host {host} is the node itself", hint)
 
 
 def _is_local(host: str) -> bool:
@@ -71,9 +73,9 @@ def _take_authority(fields: dict[str, str]) -> str:
     try:
         certificates = CERTIFICATE.findall(file.read_text(errors="replace"))
     except OSError as error:
-        raise Failure(f"cannot read {file}: {error.strerror}", hint=hint) from None
+        raise Failure("BadSource", f"cannot read {file}: {error.strerror}", hint) from None
     if not certificates:
-        raise Failure(f"{file} has no certificate", hint=hint)
+        raise Failure("BadSource", f"{file} has no certificate", hint)
     return "\n".join(certificates) + "\n"
 
 
@@ -84,13 +86,13 @@ def _from_passfile(file: Path, fields: Mapping[str, str]) -> str:
     except OSError:
         return ""
     if mode & 0o077:
-        raise Failure(f"other users can read the password file {file}", hint=f"Run: chmod 600 {file}")
+        raise Failure("BadSource", f"other users can read the password file {file}", f"Run: chmod 600 {file}")
     host, port = fields.get("host") or fields["hostaddr"], fields.get("port", "5432")
-    wanted = (host.split(",")[0], port.split(",")[0], fields.get("dbname"), fields["user"])
+    login = (host.split(",")[0], port.split(",")[0], fields.get("dbname"), fields["user"])
     for line in lines:
         if found := re.match(":".join([r"((?:\\.|[^:\\])*)"] * 5), line):
             *keys, password = (re.sub(r"\\(.)", r"\1", field) for field in found.groups())
-            if all(key == "*" or value in (key, None) for key, value in zip(keys, wanted, strict=True)):
+            if all(key == "*" or value in (key, None) for key, value in zip(keys, login, strict=True)):
                 return password
     return ""
 

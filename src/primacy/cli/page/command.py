@@ -11,7 +11,7 @@ from pathlib import Path
 import click
 
 from primacy.cli.connection import Cluster
-from primacy.cli.errors import Failure
+from primacy.cli.errors import Failure, not_written
 
 SAVED_RANGES_S = (900, 3600, 86400)
 SAVE_S = 60.0
@@ -63,7 +63,7 @@ def _serve(cluster: Cluster, port: int, browse: bool) -> None:
             address = stack.enter_context(serving(feed, port))
         except OSError as error:
             hint = "Choose another --port, or leave it out to take a free one."
-            raise Failure(f"cannot listen on {ADDRESS}:{port}: {error}", hint=hint) from error
+            raise Failure("CannotListen", f"cannot listen on {ADDRESS}:{port}: {error}", hint) from error
         stack.enter_context(feed)
         click.echo(address)
         click.echo(f"Serving the page of cluster {cluster.name}. Press Ctrl-C to stop.", err=True)
@@ -79,20 +79,19 @@ def _save(cluster: Cluster, file: Path) -> None:
 
     hint = "Name a file in a directory that you can write to."
     if not file.parent.is_dir():
-        raise Failure(f"cannot write {file}: there is no directory {file.parent}", hint=hint)
+        raise Failure("FileNotWritten", f"cannot write {file}: there is no directory {file.parent}", hint)
     with Feed(cluster) as feed:
         data = feed.complete([View(by, range_s) for range_s in SAVED_RANGES_S for by in GROUPINGS], SAVE_S)
     if not any(part["value"] for part in data["parts"].values()):
-        whys = "".join(f"\n  {node['name']}: {node['why'] or 'no answer'}" for node in data["nodes"])
-        raise Failure(
-            f"no node of cluster {cluster.name} answers, so {file} was not written{whys}",
-            hint="Check this computer's network and AWS credentials, then the instances' state in EC2.",
-        )
+        reasons = "".join(f"\n  {node['name']}: {node['why'] or 'no answer'}" for node in data["nodes"])
+        message = f"no node of cluster {cluster.name} answers, so {file} was not written{reasons}"
+        hint = "Check this computer's network and AWS credentials, then the instances' state in EC2."
+        raise Failure("Unreachable", message, hint)
     try:
         if file.exists() and not file.is_file():  # such as /dev/stdout, which must not be replaced
             file.write_text(snapshot(data), encoding="utf-8")
         else:  # private, because it names users, hosts and tables
             write_durably(file.resolve(), snapshot(data), mode=0o600)
     except OSError as error:
-        raise Failure(f"cannot write {file}: {error.strerror}", hint=hint) from error
+        raise not_written(file, error, hint) from error
     click.echo(f"Saved {file}")

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from primacy.cli.choose import STATUS
 from primacy.cli.connection import Cluster
 from primacy.cli.errors import Failure, NoMonitor, Unreachable
 from primacy.node.monitor import pair
@@ -26,7 +27,7 @@ STATUS_EVERY_S = 2.0
 TIMEOUT_S = 10.0
 FRESH_S = 5.0  # a node whose status is older gives way to another
 STALE_S = 10.0  # how long an answer may be overdue
-WANTED_S = 90.0  # a hidden tab polls once a minute
+KEEP_READING_S = 90.0  # a hidden tab polls once a minute
 Status = dict[str, Any]
 
 
@@ -50,12 +51,12 @@ class View:
     @classmethod
     def parse(cls, query: Mapping[str, str], nodes: Sequence[str]) -> View:
         """Read a query string's parameters. Raises ValueError."""
-        given = {"by": "wait", "range": "900", "node": ""} | dict(query)
+        params = {"by": "wait", "range": "900", "node": ""} | dict(query)
         choices = {"by": GROUPINGS, "range": tuple(map(str, RANGES_S)), "node": ("", *nodes)}
         for name, allowed in choices.items():
-            if given[name] not in allowed:
+            if params[name] not in allowed:
                 raise ValueError(f"{name} must be one of {', '.join(map(repr, allowed))}")
-        return cls(given["by"], int(given["range"]), given["node"])
+        return cls(params["by"], int(params["range"]), params["node"])
 
     def requests(self, nodes: Sequence[str]) -> Iterator[Request]:
         """Yield what this view shows. Long ranges cost the monitor more, and are read less often."""
@@ -103,7 +104,7 @@ class Feed:
         self._changed = threading.Condition()  # guards the rest; never held during a request
         self._stopped = False
         self._contacts: dict[str, Contact] = {}
-        self._wanted: dict[str, tuple[Request, float]] = {}
+        self._requested: dict[str, tuple[Request, float]] = {}
         self._answers = {"status": Answer(STATUS_EVERY_S)}
 
     def __enter__(self) -> Feed:
@@ -119,7 +120,7 @@ class Feed:
     def read(self, views: Sequence[View]) -> dict[str, Any]:
         """Return at once what is known for `views`, and keep that up to date for a while."""
         with self._changed:
-            now, keys = time.time(), [request.key for request in self._want(views)]
+            now, keys = time.time(), [request.key for request in self._request(views)]
             state = self._state()
             contacts = {name: self._contacts.get(name, Contact(now)) for name in self.nodes}
             return self._about | {
@@ -138,16 +139,16 @@ class Feed:
             return bool(answer.at or answer.error) or not able or request.only_on not in ("", *able)
 
         with self._changed:
-            requests = self._want(views)
+            requests = self._request(views)
             self._changed.wait_for(
                 lambda: len(self._contacts) == len(self.nodes) and all(map(tried, requests)), timeout_s
             )
             return self.read(views)
 
-    def _want(self, views: Sequence[View]) -> list[Request]:
+    def _request(self, views: Sequence[View]) -> list[Request]:
         requests = [request for view in views for request in view.requests(self.nodes)]
         for request in requests:
-            self._wanted[request.key] = (request, time.time() + WANTED_S)
+            self._requested[request.key] = (request, time.time() + KEEP_READING_S)
             if request.key not in self._answers:
                 self._answers[request.key] = Answer(request.every_s)
                 self._changed.notify_all()
@@ -167,8 +168,8 @@ class Feed:
         overdue = age_s is not None and age_s > answer.every_s + STALE_S
         unsourced = state != "live" if key == "status" else not self._best(lambda c: c.monitor)
         stale = overdue or unsourced or bool(answer.error)
-        known = {"value": answer.value, "node": answer.node, "age_s": age_s}
-        return known | {"stale": stale, "error": answer.error}
+        part = {"value": answer.value, "node": answer.node, "age_s": age_s}
+        return part | {"stale": stale, "error": answer.error}
 
     def _best(self, fits: Callable[[Contact], object]) -> str | None:
         """Choose a node that answered lately: by the newest epoch, the most members heard, the lease."""
@@ -176,17 +177,17 @@ class Feed:
         def rank(name: str) -> tuple[object, ...]:
             contact = self._contacts[name]
             status = contact.status or {"epoch": -1, "members": (), "holder": ""}
-            heard = sum(member["state"] != "silent" for member in status["members"])
-            return time.time() - contact.at < FRESH_S, status["epoch"], heard, status["holder"] == name
+            reachable = sum(member["state"] != "silent" for member in status["members"])
+            return time.time() - contact.at < FRESH_S, status["epoch"], reachable, status["holder"] == name
 
         return max(sorted(name for name, c in self._contacts.items() if fits(c)), key=rank, default=None)
 
     def _follow(self, node: str) -> None:
-        asked_at = 0.0
+        contacted_at = 0.0
         while not self._stopped:
-            if not 0 <= time.time() - asked_at < STATUS_EVERY_S:
-                self._note(node, self._contact(node))
-                asked_at = time.time()
+            if not 0 <= time.time() - contacted_at < STATUS_EVERY_S:
+                self._record_contact(node, self._contact(node))
+                contacted_at = time.time()
             with self._changed:
                 if (request := self._take(node)) is None:
                     self._changed.wait(0.25)
@@ -214,13 +215,13 @@ class Feed:
             serving = pair.head(last.value)
             if serving and last.node != node and time.time() - last.at < FRESH_S:
                 return Contact(time.time())
-        result = self._cluster.run(node, ["failoverctl", "status", "--json"], timeout_s=TIMEOUT_S)
+        result = self._cluster.run(node, STATUS, timeout_s=TIMEOUT_S)
         status = json.loads(result.stdout) if result.stdout.startswith("{") else {}
         if "members" not in status:
             return Contact(time.time(), why="neither its agent nor its monitor answers")
         return Contact(time.time(), status)
 
-    def _note(self, node: str, contact: Contact) -> None:
+    def _record_contact(self, node: str, contact: Contact) -> None:
         with self._changed:
             self._contacts[node] = contact
             if best := self._best(lambda one: one.status):
@@ -231,7 +232,7 @@ class Feed:
     def _take(self, node: str) -> Request | None:
         """Return the most overdue request that is this node's to answer, and schedule its next turn."""
         now, best = time.time(), self._best(lambda contact: contact.monitor)
-        mine = [r for r, until in self._wanted.values() if until > now and (r.only_on or best) == node]
+        mine = [r for r, until in self._requested.values() if until > now and (r.only_on or best) == node]
         request = min(mine, key=lambda one: self._answers[one.key].due, default=None)
         if request is None or self._answers[request.key].due > now or not self._contacts[node].monitor:
             return None
