@@ -8,7 +8,7 @@ from primacy.cli.text import printable
 from primacy.common import errors
 
 
-class Failure(errors.Failure, click.ClickException):
+class Failure(errors.Failure, click.ClickException):  # type: ignore[misc]  # both set `message`, alike
     """A foreseen failure. Click prints it, and exits with 1."""
 
     def with_hint(self, hint: str) -> Failure:

@@ -84,7 +84,7 @@ def test_the_system_authorities_are_those_of_the_nodes():
 
 
 @pytest.mark.parametrize(
-    ("given", "reason"),
+    ("address", "reason"),
     [
         ("postgresql://mover:secret%zz@db", "neither"),
         ("postgresql://mover:a@secret@db", "contains @"),

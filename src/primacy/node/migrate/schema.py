@@ -144,7 +144,7 @@ def _run(
         if program == "psql":  # `_restore` reads the server's messages
             address["options"] = f"{address['options']} -c lc_messages=C"
         args = [*args, "--no-password", f"--dbname={make_conninfo('', **address)}"]
-    argv = [work.node.bin_dir / program, *args]
+    argv = [str(work.node.bin_dir / program), *args]
     try:
         done = subprocess.run(argv, input=stdin, capture_output=True, env=environment, timeout=PROGRAM_S)
     except subprocess.TimeoutExpired:
