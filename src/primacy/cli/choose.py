@@ -50,7 +50,7 @@ def require_primary(cluster: Cluster, hint: str, patience_s: float = PATIENCE_S)
     """Return the primary, or raise Failure. In `hint`, {node} stands for a node that answers."""
     choice = choose(cluster, patience_s)
     if choice.why_not_primary:
-        raise Failure("NoPrimary", choice.why_not_primary, hint.format(node=choice.node.name))
+        raise Failure("PrimaryMissing", choice.why_not_primary, hint.format(node=choice.node.name))
     return choice.node
 
 

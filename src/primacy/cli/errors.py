@@ -52,4 +52,4 @@ class NoMonitor(Unreachable):
 
 def not_written(file: object, error: OSError, hint: str = "") -> Failure:
     hint = hint or "Name a new file in an existing directory that you can write to."
-    return Failure("FileNotWritten", f"cannot write {file}: {error.strerror or error}", hint)
+    return Failure("CannotWrite", f"cannot write {file}: {error.strerror or error}", hint)

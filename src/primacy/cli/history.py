@@ -67,7 +67,7 @@ def history(
     try:
         session = aws.session(region)
         if session.get_credentials() is None:
-            raise Failure("CredentialsMissing", f"{where}: there are no AWS credentials", CHECK)
+            raise Failure("AwsCallFailed", f"{where}: there are no AWS credentials", CHECK)
         client, partition = aws.clients(session)("dynamodb"), partition_key(name, generation or 1)
         store = DynamoLeaseStore(client, table=table, cluster=partition, request_timeout_s=TIMEOUT_S)
         changes = read_changes(store)

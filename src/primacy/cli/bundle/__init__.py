@@ -66,4 +66,4 @@ def bundle(
 def _may_overwrite(file: Path) -> bool:
     if sys.stdin.isatty() and click.confirm(printable(f"{file} exists. Overwrite it?"), err=True):
         return True
-    raise Failure("FileNotWritten", f"{file} exists", "Choose another name, or overwrite it with --yes.")
+    raise Failure("CannotWrite", f"{file} exists", "Choose another name, or overwrite it with --yes.")

@@ -21,7 +21,7 @@ def check_place(file: Path) -> None:
     try:
         if file.exists() and not file.is_file():
             hint = "Name a file, such as bundle.tar.gz."
-            raise Failure("FileNotWritten", f"{file} is not a regular file", hint)
+            raise Failure("CannotWrite", f"{file} is not a regular file", hint)
         tempfile.TemporaryFile(dir=file.parent).close()
     except OSError as error:
         raise not_written(file, error) from error

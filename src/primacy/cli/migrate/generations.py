@@ -145,7 +145,7 @@ def _require_clients(remaining: Cluster, instead: str) -> None:
     """Refuse to retire the other generation unless this one's primary has the clients."""
     choice = choose(remaining)
     if choice.why_not_primary:
-        raise Failure("NoPrimary", f"{_names(remaining.nodes)}: {choice.why_not_primary}", AGAIN)
+        raise Failure("PrimaryMissing", f"{_names(remaining.nodes)}: {choice.why_not_primary}", AGAIN)
     status = remaining.run(choice.node, STATUS)
     if not json.loads(status.stdout or "{}").get("clients", choice.node.generation == 1):
         hint = f"Run `primacy migrate {instead}` to keep the other generation."

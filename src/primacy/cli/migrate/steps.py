@@ -144,4 +144,4 @@ def _side_with_clients(old: Cluster, new: Cluster) -> str:
             if status.get("holder") and status.get("clients"):
                 return side
     hint = "See `primacy ctl status`."
-    raise Failure("NoPrimary", "neither generation has a primary with the clients", hint)
+    raise Failure("PrimaryMissing", "neither generation has a primary with the clients", hint)

@@ -63,7 +63,7 @@ def _serve(cluster: Cluster, port: int, browse: bool) -> None:
             address = stack.enter_context(serving(feed, port))
         except OSError as error:
             hint = "Choose another --port, or leave it out to take a free one."
-            raise Failure("CannotListen", f"cannot listen on {ADDRESS}:{port}: {error}", hint) from error
+            raise Failure("BadArgument", f"cannot listen on {ADDRESS}:{port}: {error}", hint) from error
         stack.enter_context(feed)
         click.echo(address)
         click.echo(f"Serving the page of cluster {cluster.name}. Press Ctrl-C to stop.", err=True)
@@ -79,7 +79,7 @@ def _save(cluster: Cluster, file: Path) -> None:
 
     hint = "Name a file in a directory that you can write to."
     if not file.parent.is_dir():
-        raise Failure("FileNotWritten", f"cannot write {file}: there is no directory {file.parent}", hint)
+        raise Failure("CannotWrite", f"cannot write {file}: there is no directory {file.parent}", hint)
     with Feed(cluster) as feed:
         data = feed.complete([View(by, range_s) for range_s in SAVED_RANGES_S for by in GROUPINGS], SAVE_S)
     if not any(part["value"] for part in data["parts"].values()):
