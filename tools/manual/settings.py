@@ -24,7 +24,7 @@ from primacy.inventory import changes
 ROOT = Path(__file__).parents[2]
 ROLES = ROOT / "roles"
 FIRST = ("primacy", "failover_agent", "postgresql")  # the others follow by name
-INTERNAL = ("file_set", "rolling")
+INTERNAL = ("file_set", "rolling", "unit_set")
 AGENTS = "Restarts the agents one at a time; PostgreSQL keeps running."
 NOTHING = "Restarts nothing."
 ONE_PLAYBOOK = ("remove", "restore", "teardown", "update")
@@ -102,6 +102,8 @@ def sections() -> dict[str, list[Setting]]:
 
 def _of_role(role: str, specs: Mapping[str, Any]) -> Iterator[Setting]:
     options = {name: option for entry in specs.values() for name, option in entry["options"].items()}
+    if not options:
+        return
     file = "defaults/main/settings.yml" if role == "primacy" else "defaults/main.yml"
     defaults = yaml.safe_load((ROLES / role / file).read_text())
     for name, option in options.items():

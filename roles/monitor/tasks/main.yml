@@ -51,8 +51,13 @@
   ansible.builtin.import_tasks: schedule.yml
 
 - name: Install the timer for the check after a rewind
-  ansible.builtin.import_tasks: after_rewind.yml
+  ansible.builtin.import_role: {name: unit_set, public: false, rolespec_validate: false}
+  vars:
+    unit_set_name: failover-verify
 
 - name: Let the autoscaler drain this read replica
-  ansible.builtin.include_tasks: replica.yml
+  ansible.builtin.import_role: {name: unit_set, public: false, rolespec_validate: false}
+  vars:
+    unit_set_name: failover-replica-drain
+    unit_set_trigger: path
   when: inventory_hostname in primacy_replica_hosts

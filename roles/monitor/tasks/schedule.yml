@@ -6,13 +6,11 @@
       - {path: /etc/systemd/system/failover-schedule.service.d, state: directory}
   when: primacy_drill_window | default('', true) != ''
 
-- name: Write the timer for scheduled switchovers
-  file_set:
-    entries:
-      - path: /etc/systemd/system/failover-schedule.service
-        content: "{{ lookup('ansible.builtin.file', 'failover-schedule.service') }}\n"
-      - path: /etc/systemd/system/failover-schedule.timer
-        content: "{{ lookup('ansible.builtin.file', 'failover-schedule.timer') }}\n"
+- name: Install the timer for scheduled switchovers
+  ansible.builtin.import_role: {name: unit_set, public: false, rolespec_validate: false}
+  vars:
+    unit_set_name: failover-schedule
+    unit_set_files:
       - path: /etc/systemd/system/failover-schedule.service.d/drill.conf
         state: "{{ 'file' if primacy_drill_window else 'absent' }}"
         content: |
@@ -22,12 +20,3 @@
           [Service]
           ExecStart=-/opt/failover-agent/current/venv/bin/python -I -m failover_agent.drill.timer \
               "{{ (primacy_drill_window or '').split() | join(' ') }}"
-  register: monitor__schedule_units
-
-- name: Start the timer for scheduled switchovers
-  ansible.builtin.systemd_service:
-    name: failover-schedule.timer
-    enabled: true
-    state: started
-    daemon_reload: "{{ monitor__schedule_units is changed }}"
-  when: not ansible_check_mode

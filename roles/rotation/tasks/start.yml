@@ -1,16 +1,4 @@
 ---
-- name: Create the directory for the rotation's results
-  file_set:
-    entries:
-      - {path: /var/lib/primacy-rotation, state: directory, owner: postgres, group: postgres}
-
-- name: Start the rotation's timer
-  ansible.builtin.systemd_service:
-    name: failover-rotation.timer
-    enabled: true
-    state: started
-    daemon_reload: "{{ rotation__files is changed }}"
-
 # The nodes' new IAM permissions may take some seconds to apply.
 - name: Create the login roles on the primary, and rotate the passwords that are due
   ansible.builtin.command: runuser -u postgres -- /opt/failover-agent/current/venv/bin/python -I -m failover_agent.rotation --timer

@@ -1,6 +1,5 @@
 ---
 rotation__is_on: "{{ primacy_rotated_roles | length > 0 }}"
-rotation__state: "{{ 'file' if rotation__is_on else 'absent' }}"
 rotation__settings: >-
   {{ primacy_rotated_roles | primacy.primacy.rotation_settings(rotation__own, primacy_pair, primacy_endpoints + primacy_pool_services,
   primacy_endpoint_urls | default({}, true)) }}

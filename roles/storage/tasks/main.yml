@@ -9,40 +9,23 @@
   failed_when: false
   when: not ansible_check_mode
 
-- name: Write or remove the settings and units of storage autoscaling
-  file_set:
-    entries:
+- name: Install or remove the settings and units of storage autoscaling
+  ansible.builtin.import_role: {name: unit_set, public: false, rolespec_validate: false}
+  vars:
+    unit_set_name: failover-storage
+    unit_set_is_on: "{{ storage__is_on }}"
+    unit_set_service_text: "{{ lookup('ansible.builtin.template', 'failover-storage.service.j2') }}"
+    unit_set_trigger_text: "{{ lookup('ansible.builtin.template', 'failover-storage.timer.j2') }}"
+    unit_set_files:
       - path: /etc/primacy/storage.json
         state: "{{ 'file' if storage__is_on else 'absent' }}"
         content: "{{ storage__settings | to_nice_json if storage__is_on else '' }}\n"
-      - path: /etc/systemd/system/failover-storage.service
-        state: "{{ 'file' if storage__is_on else 'absent' }}"
-        content: "{{ lookup('ansible.builtin.template', 'failover-storage.service.j2') }}"
-      - path: /etc/systemd/system/failover-storage.timer
-        state: "{{ 'file' if storage__is_on else 'absent' }}"
-        content: "{{ lookup('ansible.builtin.template', 'failover-storage.timer.j2') }}"
       - path: /etc/systemd/system/failover-storage-boot.service
         state: "{{ 'file' if storage__grows_at_boot else 'absent' }}"
         content: "{{ lookup('ansible.builtin.template', 'failover-storage-boot.service.j2') }}"
-  register: storage__files
-
-- name: Stop storage autoscaling
-  ansible.builtin.shell: |
-    rm -f /etc/systemd/system/*.wants/failover-storage*
-    systemctl stop 'failover-storage.*' && systemctl reset-failed 'failover-storage.*' && systemctl daemon-reload
-  changed_when: true
-  when: not storage__is_on and storage__files is changed
 
 - name: Enable growth at boot, for a file system that cannot grow while it is mounted
   ansible.builtin.systemd_service:
     name: failover-storage-boot.service
     enabled: true
-    daemon_reload: "{{ storage__files is changed }}"
   when: storage__grows_at_boot and not ansible_check_mode
-
-- name: Start the timer of storage autoscaling
-  ansible.builtin.systemd_service:
-    name: failover-storage.timer
-    enabled: true
-    state: started
-  when: storage__is_on and not ansible_check_mode

@@ -26,11 +26,13 @@ ON_WHOLE_CLUSTERS = {
 }
 ONLY_VARIABLES = {"primacy"}
 ON_THE_ACCOUNT = {"ownership"}  # tests/contract/provisioning runs it in a crowded account
+WITHIN_OTHERS = {"unit_set"}  # the scenarios prewarm, rotation, storage and monitor run it
 ROLES = sorted(
     {path.name for path in (ROOT / "roles").iterdir() if path.is_dir()}
     - ON_WHOLE_CLUSTERS
     - ONLY_VARIABLES
     - ON_THE_ACCOUNT
+    - WITHIN_OTHERS
 )
 SCENARIOS = sorted(path.parent.name for path in (ROOT / "molecule").glob("*/molecule.yml"))
 CHECKED = "../shared/tasks/checked.yml"
