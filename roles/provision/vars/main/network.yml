@@ -21,7 +21,8 @@ provision_connect_subnets: >-
   + (private if provision_fencing_method != 'isolate' else [])) | map(attribute='name') | list }}
 
 provision_targets: >-
-  {{ provision_azs | primacy.primacy.route_targets(provision_gateways if provision_gateway_azs else {}, provision_nat_azs, provision_nats) }}
+  {{ provision_azs
+  | primacy.primacy.route_targets(provision_gateways if provision_gateway_azs else {}, provision_nat_azs, provision_nats) }}
 provision_tables: "{{ provision_own_subnets | primacy.primacy.route_tables(provision_targets, provision_igw | default({})) }}"
 provision_without_way_out: >-
   {{ provision_named_subnets | rejectattr('public')
