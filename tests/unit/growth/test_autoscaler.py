@@ -72,7 +72,11 @@ class Cluster:
         ]
         monitor = SimpleNamespace(
             config=SimpleNamespace(
-                node=node, members=members, autoscaling=POLICY, state_dir=self.place / node
+                node=node,
+                members=members,
+                autoscaling=POLICY,
+                state_dir=self.place / node,
+                ec2_endpoint_url="",
             ),
             status=self.status,
             store=lambda: self.store,
@@ -135,7 +139,7 @@ def test_a_decision_that_has_not_seen_the_hold_stops_nothing(cluster):
     assert not list(cluster.place.glob(f"*/{autoscaler.DRAIN}"))
 
 
-def test_a_playbook_starts_the_replicas_but_not_one_that_somebody_stopped(cluster):
+def test_a_playbook_starts_the_replicas_but_not_one_that_was_stopped_manually(cluster):
     order(cluster.store, POLICY, 1)
     cluster.rounds(3)
     cluster.until("read2", "stopped")

@@ -26,14 +26,16 @@ class Meter:
         """Return the load, or None if PostgreSQL does not answer."""
         self._ticks.append(self._read_ticks())
         try:
-            with self._session.rolled_back() as connection:
-                [(count,)] = connection.execute(SESSIONS).fetchall()
+            self._sessions.append(self._count_sessions())
         except psycopg.Error:
             return None
-        self._sessions.append(count)
         (busy_before, before), (busy, total) = self._ticks[0], self._ticks[-1]
         cpu_percent = 100 * (busy - busy_before) / max(total - before, 1)
         return Load(serves, cpu_percent, sum(self._sessions) / len(self._sessions), self._sessions[-1])
+
+    def _count_sessions(self) -> int:
+        with self._session.rolled_back() as connection:
+            return int(connection.execute(SESSIONS).fetchall()[0][0])
 
     def _read_ticks(self) -> tuple[int, int]:
         """Return the busy and the total time. Steal is busy: an instance without CPU credits is saturated."""
