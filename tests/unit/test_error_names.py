@@ -18,6 +18,7 @@ ROOT = Path(__file__).parents[2]
 NAME = r"[A-Z][a-z0-9]+(?:[A-Z][a-z0-9]*)+"
 # At the start of a line, after `[ERROR]:`, or at the start of a string or branch within Jinja or a script.
 NAMED_MESSAGE = re.compile(rf"""(?:^|['"]|%}}|\]:)\s*({NAME}): """, re.MULTILINE)
+HINT = re.compile(r"_?hint|'.* .*\.'", re.IGNORECASE)  # a variable or a sentence
 PRODUCTS = {"PostgreSQL", "DynamoDB", "PgBouncer", "CloudWatch"}
 # These functions take one of AWS's names first.
 NOT_ERRORS = {"get", "pop", "setdefault", "Statement", "_allow", "_ask"}
@@ -26,7 +27,7 @@ NOT_ERRORS = {"get", "pop", "setdefault", "Statement", "_allow", "_ask"}
 def files(*suffixes: str) -> list[Path]:
     tops = ("src/primacy", "plugins", "roles", "playbooks")
     found = (path for top in tops for path in (ROOT / top).rglob("*") if path.suffix in suffixes)
-    return sorted(path for path in found if "collections" not in path.parts)
+    return sorted(path for path in found if not {"collections", "module_utils"} & set(path.parts))
 
 
 @cache
@@ -67,14 +68,25 @@ def strings() -> list[str]:
     return in_python + in_yaml + [path.read_text() for path in files(".sh")]
 
 
+def named_by(node: ast.AST) -> list[str]:
+    """Return the names in `Failure("Name", …)` and its kin, in `("Name", hint)` and in `ERROR = "Name"`."""
+    match node:
+        case ast.Call(args=[first, *_]) if re.search("Failure|Failed|Refused|Rejected", called(node)):
+            return [text for text in literals(first) if re.fullmatch(r"[A-Z]\w+", text)]
+        case ast.Call(args=[first, _, *_]) if called(node) not in NOT_ERRORS:
+            candidates = literals(first)
+        case ast.Tuple(elts=[ast.Constant() as first, second, *_]) if HINT.fullmatch(ast.unparse(second)):
+            candidates = literals(first)
+        case ast.Assign(targets=[ast.Name(id=target)]) if re.search("error$|^(code|name)$", target, re.I):
+            candidates = literals(node.value)
+        case _:
+            return []
+    return [text for text in candidates if re.fullmatch(NAME, text)]
+
+
 def names_in_sources() -> set[str]:
-    """Return the names in messages (`Name: …`) and in calls such as `Failure("Name", …)`."""
-    found = {name for text in strings() for name in NAMED_MESSAGE.findall(text)}
-    for _, node in python_nodes():
-        if isinstance(node, ast.Call) and len(node.args) > 1 and called(node) not in NOT_ERRORS:
-            pattern = r"[A-Z]\w+" if called(node).endswith(("Failure", "Failed")) else NAME
-            found |= {text for text in literals(node.args[0]) if re.fullmatch(pattern, text)}
-    return found - PRODUCTS
+    in_messages = {name for text in strings() for name in NAMED_MESSAGE.findall(text)}
+    return in_messages.union(*(named_by(node) for _, node in python_nodes())) - PRODUCTS
 
 
 def test_every_name_in_the_sources_is_explained() -> None:

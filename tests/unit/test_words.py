@@ -1,7 +1,8 @@
-"""Docs, help, messages, task names and docstrings use the terms of PostgreSQL's and AWS's manuals."""
+"""Docs, messages, task names, docstrings and identifiers use the terms of PostgreSQL's and AWS's manuals."""
 
 import ast
 import re
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -30,6 +31,7 @@ INSTEAD = {
     "folders?": "directory",
 }
 NAMES = {"way out"}  # a check in `failoverctl doctor --json`
+VAGUE = {"told", "said", "known", "wish", "looks", "asked", "insist"}  # as whole identifiers
 RIDDLE = re.compile(r"(What|Who|Whom|Whose|Where|Which|Whether|When|How|Why)\b")
 MODULES = sorted(path for top in ("src", "tools", "plugins") for path in (ROOT / top).rglob("*.py"))
 # Any edit of the first rebuilds every user's host image; the second holds released JSON labels.
@@ -49,8 +51,13 @@ def withdrawn(text):
     ]
 
 
+@cache
+def nodes_of(module):
+    return list(ast.walk(ast.parse(module.read_text())))
+
+
 def sentences(module):
-    nodes = ast.walk(ast.parse(module.read_text()))
+    nodes = nodes_of(module)
     texts = (node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str))
     return "\n".join(text for text in texts if " " in text.strip() and text not in NAMES)
 
@@ -78,8 +85,29 @@ def test_a_docstring_begins_with_what_the_thing_is_or_does():
     riddles = [
         f"{module.relative_to(ROOT)}: {text.splitlines()[0]}"
         for module in MODULES
-        for node in ast.walk(ast.parse(module.read_text()))
+        for node in nodes_of(module)
         if isinstance(node, documented) and RIDDLE.match(text := ast.get_docstring(node) or "")
     ]
 
     assert riddles == []
+
+
+def bound_name(node):
+    """Return the identifier that a node defines. Reading another package's attribute defines none."""
+    if isinstance(node, ast.Name | ast.Attribute):
+        return getattr(node, "id", getattr(node, "attr", "")) if isinstance(node.ctx, ast.Store) else ""
+    if isinstance(node, ast.arg):
+        return node.arg
+    return node.name if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef) else ""
+
+
+def test_an_identifier_says_what_it_holds():
+    vague = {
+        f"{module.relative_to(ROOT)}: {bound_name(node)}"
+        for module in MODULES
+        if module.is_relative_to(ROOT / "src/primacy")
+        for node in nodes_of(module)
+        if bound_name(node).strip("_").lower() in VAGUE
+    }
+
+    assert sorted(vague) == []

@@ -37,4 +37,4 @@ def main() -> None:
             sys.stdout.write(peer.makefile().readline())
         except OSError as error:
             if step != "abort":
-                sys.exit(f"aws_s3: the worker does not answer: {error}")
+                sys.exit(f"S3WorkerUnavailable: the worker of aws_s3 does not answer: {error}")

@@ -1,0 +1,114 @@
+"""Each mechanism that programs share has one implementation, and the lowest layers need no other package."""
+
+from __future__ import annotations
+
+import ast
+import re
+import sys
+from collections.abc import Callable, Iterator
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+AGENT, PRIMACY = "src/failover_agent", "src/primacy"
+
+# For each mechanism: the module that implements it, then the exceptions with their reasons.
+ALLOWED: dict[str, dict[str, str]] = {
+    "fsync": {
+        f"{PRIMACY}/common/files.py": "implements it",
+        "plugins/modules/file_set.py": "stages and validates a whole set before it replaces any file",
+    },
+    "aws_client": {
+        f"{PRIMACY}/controller/aws.py": "implements it",
+        f"{AGENT}/adapters/aws/client.py": "the agent's client makes one attempt, on trimmed models",
+    },
+    "subprocess": {
+        f"{PRIMACY}/common/programs.py": "implements it",
+        f"{AGENT}/adapters/archive.py": "starts for every WAL segment, and is stopped by the agent's verdict",
+        f"{AGENT}/adapters/postgres/rebuild/fetch.py": "starts for every WAL segment, and imports nothing",
+        f"{AGENT}/adapters/probes/child.py": "keeps a child that may hang, and never waits for it",
+    },
+    "sleep_loop": {
+        f"{PRIMACY}/common/wait.py": "implements it",
+        f"{AGENT}/adapters/http/peers.py": "a fixed series of pauses",
+        f"{AGENT}/adapters/postgres/rebuild/fetch.py": "starts for every WAL segment, and imports nothing",
+        f"{AGENT}/adapters/postgres/rebuild/initdb_and_clone.py": "waits for the next second",
+        f"{AGENT}/adapters/saved_decisions.py": "delays each write, and waits for nothing",
+    },
+    "session_options": {},  # common/session_options.py builds them from a table
+}
+# By package: what it may import besides the standard library and, relatively, our own code.
+THIRD_PARTY: dict[str, set[str]] = {
+    "common": set(),
+    "inventory": set(),
+    "hosts": {"psycopg", "ldap", "botocore"},  # Debian's packages
+}
+
+
+@cache
+def modules() -> dict[str, list[ast.AST]]:
+    paths = (path for top in (AGENT, PRIMACY, "plugins") for path in sorted((ROOT / top).rglob("*.py")))
+    ours = (path for path in paths if "module_utils" not in path.parts)  # a link to src/primacy
+    return {str(path.relative_to(ROOT)): list(ast.walk(ast.parse(path.read_text()))) for path in ours}
+
+
+def calls(pattern: str) -> Callable[[ast.AST], bool]:
+    def matches(node: ast.AST) -> bool:
+        if not isinstance(node, ast.Call):
+            return False
+        owner = getattr(getattr(node.func, "value", None), "id", "")
+        return bool(re.fullmatch(pattern, f"{owner}.{getattr(node.func, 'attr', getattr(node.func, 'id', ''))}"))
+
+    return matches
+
+
+FINDERS: dict[str, Callable[[ast.AST], bool]] = {
+    "fsync": calls(r"(os)?\.f(data)?sync"),
+    "aws_client": calls(r"boto3\.(client|resource|Session)|\w*session\.client|\w*\.create_client"),
+    "subprocess": calls(r"subprocess\.(run|Popen|call|check_\w+)|\.Popen|os\.(system|popen)"),
+    "sleep_loop": lambda node: (
+        isinstance(node, ast.For | ast.While) and any(map(calls(r"time\.sleep"), ast.walk(node)))
+    ),
+    "session_options": lambda node: isinstance(node, ast.Constant) and "role=none" in str(node.value),
+}
+
+
+@pytest.mark.parametrize("mechanism", ALLOWED)
+def test_only_one_module_and_its_listed_exceptions_implement(mechanism: str) -> None:
+    found = {path for path, nodes in modules().items() if any(map(FINDERS[mechanism], nodes))}
+
+    assert sorted(found) == sorted(ALLOWED[mechanism])
+
+
+@pytest.mark.parametrize(
+    ("mechanism", "code"),
+    [
+        ("fsync", "os.fsync(fd)"),
+        ("aws_client", "session.client('ec2')"),
+        ("subprocess", "subprocess.check_output(argv)"),
+        ("sleep_loop", "while not done(): time.sleep(1)"),
+        ("session_options", "options = f'-c role=none {more}'"),
+    ],
+)
+def test_a_second_implementation_is_found(mechanism: str, code: str) -> None:
+    assert any(map(FINDERS[mechanism], ast.walk(ast.parse(code))))
+
+
+def absolute_imports(nodes: list[ast.AST]) -> Iterator[str]:
+    for node in nodes:
+        if isinstance(node, ast.Import):
+            yield from (alias.name.partition(".")[0] for alias in node.names)
+        elif isinstance(node, ast.ImportFrom) and not node.level:
+            yield (node.module or "").partition(".")[0]
+
+
+@pytest.mark.parametrize("package", THIRD_PARTY)
+def test_only_the_standard_library_and_listed_packages_are_imported_by(package: str) -> None:
+    """Ansible imports these packages under other names, so even `primacy` is not available to them."""
+    inside = (nodes for path, nodes in modules().items() if path.startswith(f"{PRIMACY}/{package}/"))
+
+    assert {name for nodes in inside for name in absolute_imports(nodes)} - sys.stdlib_module_names == (
+        THIRD_PARTY[package]
+    )
