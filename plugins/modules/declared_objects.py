@@ -306,7 +306,7 @@ def main() -> None:
             objects = Objects(connection, module.check_mode, wish["away"])
             failed = settle(objects, wish)
     except psycopg.Error as error:
-        module.fail_json(msg=f"Cannot connect to PostgreSQL at {wish['socket']}: {error}")
+        module.fail_json(msg=f"DeclaredRefused: cannot connect to {wish['socket']}: {error}")
     for warning in objects.warnings:
         module.warn(warning)
     if failed:

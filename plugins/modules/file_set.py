@@ -246,7 +246,7 @@ def main() -> None:
     try:  # first, so that no certificate is written without its key
         entries = [with_key(entry) for entry in module.params["entries"]]
     except OSError as error:
-        module.fail_json(msg=f"a private key cannot be read: {error.strerror}")
+        module.fail_json(msg=f"KeyUnreadable: a private key cannot be read: {error.strerror}")
     for entry in entries:
         try:
             if module.params["root"]:
