@@ -84,9 +84,19 @@ def named_by(node: ast.AST) -> list[str]:
     return [text for text in candidates if re.fullmatch(NAME, text)]
 
 
+def named_by_class() -> set[str]:
+    """Return the subclasses of Failure that pass their class's name to it, and their descendants."""
+    classes = [node for _, node in python_nodes() if isinstance(node, ast.ClassDef) and node.bases]
+    failures = (cls for cls in classes if ast.unparse(cls.bases[0]).endswith("Failure"))
+    names = [cls.name for cls in failures if "type(self).__name__" in ast.unparse(cls)]
+    for name in names:  # grows meanwhile
+        names += [cls.name for cls in classes if ast.unparse(cls.bases[0]) == name]
+    return set(names)
+
+
 def names_in_sources() -> set[str]:
     in_messages = {name for text in strings() for name in NAMED_MESSAGE.findall(text)}
-    return in_messages.union(*(named_by(node) for _, node in python_nodes())) - PRODUCTS
+    return in_messages.union(named_by_class(), *(named_by(node) for _, node in python_nodes())) - PRODUCTS
 
 
 def test_every_name_in_the_sources_is_explained() -> None:
@@ -96,9 +106,7 @@ def test_every_name_in_the_sources_is_explained() -> None:
 
 
 def test_the_catalog_has_no_name_that_nothing_raises() -> None:
-    classes = {node.name for _, node in python_nodes() if isinstance(node, ast.ClassDef)}
-
-    assert sorted(set(error_catalog()) - names_in_sources() - set(strings()) - classes) == []
+    assert sorted(set(error_catalog()) - names_in_sources() - set(strings())) == []
 
 
 def test_no_name_is_explained_twice() -> None:

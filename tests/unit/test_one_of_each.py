@@ -23,26 +23,44 @@ ALLOWED: dict[str, dict[str, str]] = {
     "aws_client": {
         f"{PRIMACY}/controller/aws.py": "implements it",
         f"{AGENT}/adapters/aws/client.py": "the agent's client makes one attempt, on trimmed models",
+        f"{PRIMACY}/hosts/aws_s3/transfers.py": "runs on Debian's botocore, with the caller's credentials",
+        f"{PRIMACY}/node/backup/bucket.py": "S3 on a node, with the repository's endpoint and CA",
+        f"{PRIMACY}/node/rotation/secret.py": "Secrets Manager on a node, which has no primacy.controller",
     },
     "subprocess": {
         f"{PRIMACY}/common/programs.py": "implements it",
         f"{AGENT}/adapters/archive.py": "starts for every WAL segment, and is stopped by the agent's verdict",
         f"{AGENT}/adapters/postgres/rebuild/fetch.py": "starts for every WAL segment, and imports nothing",
         f"{AGENT}/adapters/probes/child.py": "keeps a child that may hang, and never waits for it",
+        f"{PRIMACY}/cli/keys.py": "OpenSSH needs the user's directory and environment",
+        f"{PRIMACY}/cli/run_ansible.py": "streams a playbook's output, for as long as it runs",
+        f"{PRIMACY}/cli/ssh.py": "the user's ProxyCommand, on a socket",
+        f"{PRIMACY}/common/journal.py": "follows journalctl without end",
+        f"{PRIMACY}/controller/build_wheel.py": "a stand-alone script; pip needs the user's environment",
+        f"{PRIMACY}/node/backup/restore/new_cluster.py": "starts a server",
+        f"{PRIMACY}/node/backup/stanza.py": "stays in the process group that ends with the lease",
+        f"{PRIMACY}/node/migrate/schema.py": "passes dumps as bytes",
+        f"{PRIMACY}/node/migrate/scratch.py": "its cleanup must outlive this process",
+        f"{PRIMACY}/node/upgrade/scratch.py": "starts a server",
+        "plugins/action/playbook_lock.py": "the lock's keeper outlives the task",
     },
     "sleep_loop": {
         f"{PRIMACY}/common/wait.py": "implements it",
         f"{AGENT}/adapters/http/peers.py": "a fixed series of pauses",
         f"{AGENT}/adapters/postgres/rebuild/fetch.py": "starts for every WAL segment, and imports nothing",
         f"{AGENT}/adapters/postgres/rebuild/initdb_and_clone.py": "waits for the next second",
-        f"{AGENT}/adapters/saved_decisions.py": "delays each write, and waits for nothing",
+        f"{AGENT}/adapters/postgres/rebuild/executor.py": "its time limit restarts with any progress",
+        f"{PRIMACY}/cli/migrate/steps.py": "follows a copy for as long as it takes",
+        f"{PRIMACY}/controller/lock_keeper.py": "renews the lock for as long as the playbook runs",
+        f"{PRIMACY}/node/ctl/restore.py": "a fixed number of attempts",
+        f"{PRIMACY}/node/upgrade/extensions.py": "a fixed number of attempts",
     },
     "session_options": {},  # common/session_options.py builds them from a table
 }
 # By package: what it may import besides the standard library and, relatively, our own code.
 THIRD_PARTY: dict[str, set[str]] = {
     "common": set(),
-    "inventory": set(),
+    "inventory": {"cryptography", "yaml"},  # Ansible needs both
     "hosts": {"psycopg", "ldap", "botocore"},  # Debian's packages
 }
 
@@ -59,18 +77,29 @@ def calls(pattern: str) -> Callable[[ast.AST], bool]:
         if not isinstance(node, ast.Call):
             return False
         owner = getattr(getattr(node.func, "value", None), "id", "")
-        return bool(re.fullmatch(pattern, f"{owner}.{getattr(node.func, 'attr', getattr(node.func, 'id', ''))}"))
+        return bool(
+            re.fullmatch(pattern, f"{owner}.{getattr(node.func, 'attr', getattr(node.func, 'id', ''))}")
+        )
 
     return matches
+
+
+def is_sleeping_wait(node: ast.AST) -> bool:
+    """True for a loop that sleeps and can end. A service's endless loop waits for nothing."""
+    if not isinstance(node, ast.For | ast.While):
+        return False
+    inside = list(ast.walk(node))
+    is_endless = isinstance(getattr(node, "test", None), ast.Constant) and not any(
+        isinstance(one, ast.Break | ast.Return) for one in inside
+    )
+    return not is_endless and any(map(calls(r"time\.sleep"), inside))
 
 
 FINDERS: dict[str, Callable[[ast.AST], bool]] = {
     "fsync": calls(r"(os)?\.f(data)?sync"),
     "aws_client": calls(r"boto3\.(client|resource|Session)|\w*session\.client|\w*\.create_client"),
     "subprocess": calls(r"subprocess\.(run|Popen|call|check_\w+)|\.Popen|os\.(system|popen)"),
-    "sleep_loop": lambda node: (
-        isinstance(node, ast.For | ast.While) and any(map(calls(r"time\.sleep"), ast.walk(node)))
-    ),
+    "sleep_loop": is_sleeping_wait,
     "session_options": lambda node: isinstance(node, ast.Constant) and "role=none" in str(node.value),
 }
 
