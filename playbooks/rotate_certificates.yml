@@ -71,7 +71,7 @@
               with the old ca.crt would refuse the new certificates" }}. HINT: give every client {{ primacy_secrets_dir }}/ca.crt, then run
               playbooks/rotate_certificates.yml with `-e rotate_authority=true -e rotate_clients_are_ready=true`.
           vars:
-            rotate_is_chained: "{{ (cluster_secrets__authority.stdout | from_json).chained }}"
+            rotate_is_chained: "{{ cluster_secrets__authority.result.chained }}"
 
         - name: Replace ca.key
           ansible.builtin.include_role: *step

@@ -27,28 +27,26 @@
 
     # The program cleans up even if it fails or is interrupted. If it is killed, the next run cleans up first.
     - name: Run the account tests
-      ansible.builtin.command:
-        chdir: "{{ playbook_dir }}/../src"
-        argv:
-          - "{{ ansible_playbook_python }}"
-          - -mprimacy.controller.verify_account
-          - "{{ primacy_region }}"
-          - "{{ primacy_azs | first }}"
-          - "{{ provision_image_owner | default('136693071363') }}"
-          - "{{ provision_image_name | default('debian-13-{arch}-*') }}"
-          - "{{ primacy_instance_types.db | default('t3.nano') }}"
-          - "{{ primacy_image_id | default('', true) }}"
-          - "{{ primacy_iam_path | default('/') }}"
-          - "{{ primacy_iam_boundary | default('', true) }}"
+      primacy.primacy.controller:
+        program: verify_account
+        request:
+          region: "{{ primacy_region }}"
+          zone: "{{ primacy_azs | first }}"
+          image:
+            owner: "{{ provision_image_owner | default('136693071363') | string }}"
+            name: "{{ provision_image_name | default('debian-13-{arch}-*') }}"
+            id: "{{ primacy_image_id | default('', true) }}"
+          node_type: "{{ primacy_instance_types.db | default('t3.nano') }}"
+          iam_path: "{{ primacy_iam_path | default('/') }}"
+          iam_boundary: "{{ primacy_iam_boundary | default('', true) }}"
       environment: "{{ primacy_tag_environment }}"
-      register: verify_account_told
-      changed_when: false
+      register: verify_account_tests
 
     - name: Report the results
       ansible.builtin.debug:
         msg: "{{ 'not tried' if item.as_assumed is none else 'as assumed' if item.as_assumed else 'different' }}: {{ item.behaviour }} ({{
           item.found }}){{ '. This means: ' ~ item.means if item.as_assumed is false else '' }}."
-      loop: "{{ verify_account_told.stdout | from_json }}"
+      loop: "{{ verify_account_tests.result }}"
       loop_control: {label: "{{ item.behaviour }}"}
 
     - name: Check that every assumption holds
@@ -61,7 +59,7 @@
           above explains each difference.
       vars:
         verify_account_different: "{{ verify_account_tried | rejectattr('as_assumed') | map(attribute='behaviour') }}"
-        verify_account_tried: "{{ verify_account_told.stdout | from_json | rejectattr('as_assumed', 'none') }}"
+        verify_account_tried: "{{ verify_account_tests.result | rejectattr('as_assumed', 'none') }}"
 
 - name: Finish the run
   ansible.builtin.import_playbook: internal/finish.yml

@@ -41,16 +41,13 @@
           playbooks/change_stack.yml -i inventory/NAME changes the stack without stopping PostgreSQL. Or revert ha_stack.
 
     - name: Read the cluster's AWS resources
-      ansible.builtin.command:
-        chdir: "{{ playbook_dir }}/../../src"
-        argv:
-          - "{{ ansible_playbook_python }}"
-          - -mprimacy.controller.read_cluster
-          - "{{ provision_region | default(primacy_region) }}"
-          - "{{ provision_cluster | default(primacy_cluster) }}"
-          - "{{ primacy_secrets_dir | expanduser | realpath }}"
+      primacy.primacy.controller:
+        program: read_cluster
+        request:
+          region: "{{ provision_region | default(primacy_region) }}"
+          cluster: "{{ provision_cluster | default(primacy_cluster) | string }}"
+          secrets_dir: "{{ primacy_secrets_dir | expanduser | realpath }}"
       register: check_resources
-      changed_when: false
       check_mode: false
       # Without hosts and secrets, nothing has been built.
       when: check_validated is not defined and (groups['db'] is defined or (primacy_secrets_dir ~ '/ca.crt') is file)
@@ -61,7 +58,7 @@
         tasks_from: require_listed
       when: check_resources is not skipped and 'db' not in groups and 'db_previous' not in groups
       vars:
-        primacy__nodes: "{{ (check_resources.stdout | from_json).instances | selectattr('role', 'eq', 'db') | map(attribute='name') }}"
+        primacy__nodes: "{{ check_resources.result.instances | selectattr('role', 'eq', 'db') | map(attribute='name') }}"
 
     - name: Refuse changes that the AWS resources cannot follow
       ansible.builtin.assert:
@@ -74,7 +71,7 @@
           Nothing was changed.
       when: check_resources is not skipped
       vars:
-        check_problems: "{{ hostvars | primacy.primacy.aws_changes(check_resources.stdout | from_json, check_may_differ | default([])) }}"
+        check_problems: "{{ hostvars | primacy.primacy.aws_changes(check_resources.result, check_may_differ | default([])) }}"
 
     - name: Record that the inventory was checked
       ansible.builtin.set_fact:

@@ -5,11 +5,12 @@
   gather_facts: false
   tasks:
     - name: Let the autoscaler stop the replicas that the load does not need
-      ansible.builtin.command:
-        chdir: "{{ playbook_dir }}/../../src"
-        argv: >-
-          {{ scaling__held.cmd[:2] + ['release'] + scaling__held.cmd[3:6]
-          + primacy_replica_hosts | map('extract', hostvars) | selectattr('hosts_configured', 'defined')
-          | map(attribute='inventory_hostname') | list }}
-      changed_when: false
-      when: scaling__held is defined
+      primacy.primacy.controller:
+        program: replicas
+        step: release
+        request:
+          store: "{{ scaling__held.result.store }}"
+          replicas: >-
+            {{ primacy_replica_hosts | map('extract', hostvars) | selectattr('hosts_configured', 'defined')
+            | map(attribute='inventory_hostname') | list }}
+      when: scaling__held.result is defined

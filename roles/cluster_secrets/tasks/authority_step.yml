@@ -1,16 +1,13 @@
 ---
 # Takes cluster_secrets__authority_step, a step of src/primacy/controller/authority.py.
 - name: Take a step in replacing the CA, {{ cluster_secrets__authority_step }}
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv:
-      - "{{ ansible_playbook_python }}"
-      - -mprimacy.controller.authority
-      - "{{ cluster_secrets_dir | expanduser | realpath }}"
-      - "{{ cluster_secrets_ca_days | string }}"
-      - "{{ cluster_secrets__authority_step }}"
+  primacy.primacy.controller:
+    program: authority
+    step: "{{ cluster_secrets__authority_step }}"
+    request:
+      directory: "{{ cluster_secrets_dir | expanduser | realpath }}"
+      days: "{{ cluster_secrets_ca_days | int }}"
   register: cluster_secrets__authority
-  changed_when: (cluster_secrets__authority.stdout | default('{}', true) | from_json).changed | default(false)
 
 - name: Store the authority before it is used
   ansible.builtin.import_tasks: store.yml

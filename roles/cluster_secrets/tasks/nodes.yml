@@ -2,12 +2,11 @@
 # A node has one certificate for its agent and one for PostgreSQL. They cover its name, its address and the virtual IPs, so that
 # verify-full works for each of them. Its monitor has a third.
 - name: Issue certificates that are missing, expire soon or are outdated
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.certify_nodes]
-    stdin: "{{ cluster_secrets_wish | to_json }}"
+  primacy.primacy.controller:
+    program: certify_nodes
+    request: "{{ cluster_secrets_wish }}"
   register: cluster_secrets_certified
-  changed_when: cluster_secrets_certified.stdout != '[]'
+  changed_when: cluster_secrets_certified.result | default([]) | length > 0
   when: not ansible_check_mode
   vars:
     cluster_secrets_wish:

@@ -7,10 +7,10 @@
 
 - name: Refuse foreign resources that have one of the cluster's names
   ansible.builtin.assert:
-    that: (ownership_found.stdout | from_json).problems | length == 0
+    that: ownership_found.result.problems | length == 0
     quiet: true
     fail_msg: |-
-      {% for problem in (ownership_found.stdout | from_json).problems %}
+      {% for problem in ownership_found.result.problems %}
       {{ problem }}
       {% endfor %}
       Nothing was changed.

@@ -8,4 +8,4 @@
 
 - name: Record whether the partner answers
   ansible.builtin.set_fact:
-    partner_found: "{{ partner__done.stdout | from_json }}"
+    partner_found: "{{ partner__done.result }}"

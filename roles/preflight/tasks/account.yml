@@ -1,12 +1,10 @@
 ---
 # One process runs all checks, because each amazon.aws module takes a second to load the SDK.
 - name: Inspect the controller and the AWS account
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -m, primacy.controller.preflight]
-    stdin: "{{ preflight_wish | to_json }}"
-  register: preflight_told
-  changed_when: false
+  primacy.primacy.controller:
+    program: preflight
+    request: "{{ preflight_wish }}"
+  register: preflight_findings
   check_mode: false
   vars:
     primacy_instance: {id: i-0} # a placeholder for the inventory's ProxyCommand
@@ -54,7 +52,7 @@
     msg: "{{ preflight_unknown | map('dict2items') | map('map', attribute='value') | map('join', ': ') | list }}"
   when: preflight_unknown | length > 0
   vars:
-    preflight_unknown: "{{ (preflight_told.stdout | from_json).unknown }}"
+    preflight_unknown: "{{ preflight_findings.result.unknown }}"
 
 - name: Check that the controller and the account can run the cluster
   ansible.builtin.assert:
@@ -67,4 +65,4 @@
       {% endfor %}
       Nothing was created.
   vars:
-    preflight_problems: "{{ (preflight_told.stdout | from_json).problems }}"
+    preflight_problems: "{{ preflight_findings.result.problems }}"

@@ -1,21 +1,20 @@
 ---
 - name: Check the timings as the agent does
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -m, primacy.controller.preflight.timings, "{{ preflight_profile }}", "{{ preflight_timings | to_json }}"]
+  primacy.primacy.controller:
+    program: preflight.timings
+    request:
+      profile: "{{ preflight_profile }}"
+      overrides: "{{ preflight_timings }}"
   register: preflight__timings
-  changed_when: false
   check_mode: false
-  delegate_to: localhost
-  become: false
 
 - name: Refuse timings that could allow two writers
   ansible.builtin.assert:
-    that: preflight__timings.stdout == ''
+    that: preflight__timings.result | length == 0
     quiet: true
     fail_msg: >-
       TimingsImpossible: the profile '{{ preflight_profile }}' with failover_agent_timings {{ preflight_timings }}:
-      {{ preflight__timings.stdout }}. HINT: use the profile without overrides, or adjust the timings until the sum fits.
+      {{ preflight__timings.result | join('; ') }}. HINT: use the profile without overrides, or adjust the timings until the sum fits.
 
 - name: Check that the PostgreSQL version is supported
   ansible.builtin.assert:

@@ -41,18 +41,19 @@
         restore_to: "{{ prove_backup__restore.to }}"
 
     - name: Look up the size of the largest data volume
-      ansible.builtin.command:
-        chdir: "{{ role_path }}/../../src"
-        argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.data_volumes, "{{ primacy_region }}", size, "{{ primacy_cluster }}"]
+      primacy.primacy.controller:
+        program: data_volumes
+        step: size
+        request:
+          region: "{{ primacy_region }}"
+          cluster: "{{ primacy_cluster | string }}"
       register: prove_backup__largest
-      changed_when: false
 
     # The instance uses the nodes' IAM role to read the backups, and their egress route.
     - name: Launch the test instance
-      ansible.builtin.command:
-        chdir: "{{ role_path }}/../../src"
-        argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.launch]
-        stdin: "{{ prove_backup__launch | to_json }}"
+      primacy.primacy.controller:
+        program: launch
+        request: "{{ prove_backup__launch }}"
       register: prove_backup__machine
       changed_when: true
 
@@ -67,18 +68,16 @@
       ansible.builtin.add_host:
         name: proof
         groups: proof
-        ansible_host: "{{ (prove_backup__machine.stdout | from_json).address }}"
-        primacy_private_ip: "{{ (prove_backup__machine.stdout | from_json).address }}"
-        primacy_instance: {id: "{{ (prove_backup__machine.stdout | from_json).id }}"}
+        ansible_host: "{{ prove_backup__machine.result.address }}"
+        primacy_private_ip: "{{ prove_backup__machine.result.address }}"
+        primacy_instance: {id: "{{ prove_backup__machine.result.id }}"}
         # Detect a dead instance quickly, so that the run continues and terminates it.
         ansible_ssh_extra_args: -o ServerAliveInterval=10 -o ServerAliveCountMax=6
       changed_when: false
   rescue:
     - name: Record why the restore failed
       ansible.builtin.set_fact:
-        prove_backup__wrong: >-
-          {{ prove_backup__machine.stderr if prove_backup__machine.rc | default(0) != 0
-          else (ansible_failed_result | default({})).msg | default('the test instance was not created', true) }}
+        prove_backup__wrong: "{{ (ansible_failed_result | default({})).msg | default('the test instance was not created', true) }}"
 
 - name: Yield to a restore test that started earlier
   when: prove_backup__first != prove_backup__began | string

@@ -6,18 +6,14 @@
 
 # Uses a script, because amazon.aws has no module for bucket lifecycle rules.
 - name: Create the backup bucket
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv:
-      - "{{ ansible_playbook_python }}"
-      - -mprimacy.controller.backup_bucket
-      - "{{ provision_region }}"
-      - "{{ provision_backup_bucket_name }}"
-      - "{{ provision_cluster }}"
-      - "{{ provision_backup_kms_key }}"
+  primacy.primacy.controller:
+    program: backup_bucket
+    request:
+      region: "{{ provision_region }}"
+      cluster: "{{ provision_cluster | string }}"
+      bucket: "{{ provision_backup_bucket_name }}"
+      kms_key: "{{ provision_backup_kms_key }}"
   environment: "{{ primacy_tag_environment }}"
-  register: provision_made_bucket
-  changed_when: provision_made_bucket.rc == 0 and (provision_made_bucket.stdout | from_json).changed | length > 0
   when: provision_backup_bucket == 'create' and not ansible_check_mode
 
 - name: Allow the nodes to read and write backups, but not to delete them permanently

@@ -1,17 +1,15 @@
 ---
 - name: Enable or disable replication with its IAM role, and copy the objects that it does not cover
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv:
-      - "{{ ansible_playbook_python }}"
-      - -mprimacy.controller.backup_copy
-      - "{{ provision_region }}"
-      - "{{ provision_backup_bucket_name }}"
-      - "{{ provision_cluster }}"
-      - "{{ provision_backup_copy | to_json }}"
+  primacy.primacy.controller:
+    program: backup_copy
+    request:
+      region: "{{ provision_region }}"
+      cluster: "{{ provision_cluster | string }}"
+      bucket: "{{ provision_backup_bucket_name }}"
+      copy: "{{ provision_backup_copy }}"
+    timeout_s: 604800 # the first run copies every backup
   environment: "{{ primacy_tag_environment }}"
   register: provision_copied
-  changed_when: provision_copied.rc == 0 and (provision_copied.stdout | from_json).changed | length > 0
   vars:
     provision_backup_copy:
       region: "{{ provision_backup_copy_region }}"
@@ -23,5 +21,5 @@
 
 - name: Report a copy whose region does not answer
   ansible.builtin.debug:
-    msg: "{{ (provision_copied.stdout | from_json).notes }}"
-  when: provision_copied is not skipped and (provision_copied.stdout | from_json).notes | length > 0
+    msg: "{{ provision_copied.result.notes }}"
+  when: provision_copied is not skipped and provision_copied.result.notes | length > 0

@@ -1,14 +1,16 @@
 ---
-# provision__balancer is a verb of src/primacy/controller/reader_balancer.py, followed by its arguments.
+# provision__balancer is a step of src/primacy/controller/reader_balancer.py, followed by its arguments.
 - name: Manage the readers' load balancer, step {{ provision__balancer[0] }}
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv: >-
-      {{ [ansible_playbook_python, '-mprimacy.controller.reader_balancer', provision__balancer[0], provision_region, provision_cluster,
-      provision_secrets_dir | expanduser | realpath] + provision__balancer[1:] | map('string') | list }}
+  primacy.primacy.controller:
+    program: reader_balancer
+    step: "{{ provision__balancer[0] }}"
+    request:
+      region: "{{ provision_region }}"
+      cluster: "{{ provision_cluster | string }}"
+      secrets_dir: "{{ provision_secrets_dir | expanduser | realpath }}"
+      args: "{{ provision__balancer[1:] | map('string') | list }}"
   environment: "{{ primacy_tag_environment }}"
   register: provision__balanced
-  changed_when: provision__balanced.rc == 0 and (provision__balanced.stdout | from_json).changed | length > 0
   when: not ansible_check_mode
 
 - name: Report what a real run would do with the readers' load balancer

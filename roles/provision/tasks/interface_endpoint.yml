@@ -6,13 +6,11 @@
   when: provision_has_issuer_zones and iam_login__issuers is not defined
 
 - name: Create the interface endpoints in every zone that has nodes, and the issuers' private hosted zones
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.network, interface-endpoints]
-    stdin: "{{ provision_network_request | combine(provision_wanted) | to_json }}"
+  primacy.primacy.controller:
+    program: network
+    step: interface-endpoints
+    request: "{{ provision_network_request | combine(provision_wanted) }}"
   environment: "{{ primacy_tag_environment }}"
-  register: provision_interface_endpoints
-  changed_when: provision_interface_endpoints.rc == 0 and (provision_interface_endpoints.stdout | from_json).changed
   check_mode: false
   vars:
     provision_wanted:
@@ -21,4 +19,4 @@
         {{ provision_azs | select('in', provision_node_azs) | map('regex_replace', '^', 'private-')
         | map('extract', provision_subnet_ids) | list }}
       group: "{{ provision_group_ids.api }}"
-      issuers: "{{ iam_login__issuers.stdout | from_json | list if provision_has_issuer_zones else [] }}"
+      issuers: "{{ iam_login__issuers.result | list if provision_has_issuer_zones else [] }}"

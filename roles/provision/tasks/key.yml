@@ -6,20 +6,17 @@
 # An existing key policy is kept; it may have been changed, for example to let another account restore EBS snapshots. The key is never
 # deleted: without it, every volume and snapshot that it encrypts is lost.
 - name: Create the cluster's KMS key with yearly rotation
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv:
-      - "{{ ansible_playbook_python }}"
-      - -mprimacy.controller.volume_key
-      - "{{ 'check' if ansible_check_mode else 'apply' }}"
-      - "{{ provision_region }}"
-      - "{{ provision_cluster }}"
-    stdin: "{{ lookup('ansible.builtin.template', 'key-policy.json.j2') | from_json | to_json }}"
+  primacy.primacy.controller:
+    program: volume_key
+    request:
+      region: "{{ provision_region }}"
+      cluster: "{{ provision_cluster | string }}"
+      policy: "{{ lookup('ansible.builtin.template', 'key-policy.json.j2') | from_json | to_json }}"
+      check: "{{ ansible_check_mode }}"
   environment: "{{ primacy_tag_environment }}"
   register: provision__key
-  changed_when: provision__key.rc == 0 and (provision__key.stdout | from_json).changed
   check_mode: false
 
 - name: Record the key's ARN
   ansible.builtin.set_fact:
-    provision_made_key: "{{ provision__key.stdout | from_json }}"
+    provision_made_key: "{{ provision__key.result }}"

@@ -1,13 +1,10 @@
 ---
 # The role partner has looked up the size of the writer's volumes. playbooks/change_instance_type.yml changes the types of existing ones.
 - name: Import the SSH key, and launch the missing instances
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.machines]
-    stdin: "{{ provision_wish | to_json }}"
+  primacy.primacy.controller:
+    program: machines
+    request: "{{ provision_wish }}"
   environment: "{{ primacy_tag_environment }}"
-  register: provision_launched
-  changed_when: provision_launched.rc == 0 and (provision_launched.stdout | from_json).changed | length > 0
   check_mode: false
   vars:
     provision_wish:

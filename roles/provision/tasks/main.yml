@@ -82,5 +82,5 @@
 
 - name: Finish the Instance Connect Endpoint
   ansible.builtin.include_tasks: await_connect_endpoint.yml
-  loop: "{{ (provision_connect.stdout | from_json).awaited if provision_connect is defined else [] }}"
+  loop: "{{ provision_connect.result.awaited | default([]) }}"
   loop_control: {loop_var: provision_awaited}

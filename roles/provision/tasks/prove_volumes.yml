@@ -1,16 +1,15 @@
 ---
 - name: Look up the instances' volumes
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv: >-
-      {{ [ansible_playbook_python, '-mprimacy.controller.read_volumes', provision_region]
-      + provision_standing.instances | map(attribute='instance_id') }}
+  primacy.primacy.controller:
+    program: read_volumes
+    request:
+      region: "{{ provision_region }}"
+      instance_ids: "{{ provision_standing.instances | map(attribute='instance_id') }}"
   register: provision_volumes
-  changed_when: false
   # EC2 lists a new volume as attached only after a delay.
   until: >-
     provision_standing.instances | map(attribute='instance_id')
-    | difference(provision_volumes.stdout | from_json | map(attribute='instance')) | length == 0
+    | difference(provision_volumes.result | default([]) | map(attribute='instance')) | length == 0
     or provision_volumes.attempts >= 20
   retries: 20
   delay: 3
@@ -28,7 +27,7 @@
       {{ provision_other_key | join(', ') | default('none', true) }}. HINT: EBS encrypts a volume only at creation. Replace the nodes one
       at a time: terminate a standby, delete its data volume, and run this playbook again.
   vars:
-    provision_found: "{{ provision_volumes.stdout | from_json }}"
+    provision_found: "{{ provision_volumes.result }}"
     provision_bare: >-
       {{ provision_standing.instances | map(attribute='instance_id')
       | difference(provision_found | map(attribute='instance')) }}
@@ -50,4 +49,4 @@
     provision_node_ids: >-
       {{ provision_standing.instances | selectattr('tags.primacy:role', 'in', provision_node_roles) | map(attribute='instance_id') }}
     provision_volume_keys: >-
-      {{ provision_volumes.stdout | from_json | selectattr('instance', 'in', provision_node_ids) | map(attribute='key') | unique | sort }}
+      {{ provision_volumes.result | selectattr('instance', 'in', provision_node_ids) | map(attribute='key') | unique | sort }}

@@ -8,13 +8,10 @@
     monitor__step: "{{ 'prepare' if primacy_has_cloudwatch else 'remove' }}"
 
 - name: Create the IAM roles, their policies and their instance profiles
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.iam_roles]
-    stdin: "{{ provision_wish | to_json }}"
+  primacy.primacy.controller:
+    program: iam_roles
+    request: "{{ provision_wish }}"
   environment: "{{ primacy_tag_environment }}"
-  register: provision_roles_made
-  changed_when: provision_roles_made.rc == 0 and (provision_roles_made.stdout | from_json).changed | length > 0
   check_mode: false
   vars:
     provision_wish:

@@ -6,15 +6,14 @@
   register: provision_backup_caller
 
 - name: Look for backups under this cluster's name
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv:
-      - "{{ ansible_playbook_python }}"
-      - -mprimacy.controller.plan_restore
-      - existing_systems
-      - "{{ {'region': provision_region, 'bucket': provision_backup_bucket_name, 'cluster': provision_stanza_name} | to_json }}"
+  primacy.primacy.controller:
+    program: plan_restore
+    step: existing_systems
+    request:
+      region: "{{ provision_region }}"
+      bucket: "{{ provision_backup_bucket_name }}"
+      cluster: "{{ provision_stanza_name }}"
   register: provision_stanza
-  changed_when: false
   check_mode: false
 
 # If the controller cannot read the bucket, this finds nothing, and the first archive check fails instead.
@@ -32,8 +31,8 @@
       restore_cluster={{ provision_cluster }}. If you no longer need its backups, delete primacy/backup/{{ provision_stanza_name }}/ and
       primacy/archive/{{ provision_stanza_name }}/ in the bucket; this keeps its named backups.
   vars:
-    provision_found: "{{ (provision_stanza.stdout | from_json).answer }}"
-    provision_restored: "{{ (restore__told.stdout | from_json).answer if restore__told is defined else {} }}"
+    provision_found: "{{ provision_stanza.result.answer }}"
+    provision_restored: "{{ restore__told.result.answer if restore__told is defined else {} }}"
     provision_begun: "{{ groups['db'] | default([]) | length > 0 }}"
     # A restored cluster may continue only the repository that it reads: in any other, the same timeline IDs mean different WAL.
     provision_own: >-

@@ -8,19 +8,14 @@
   check_mode: false
 
 - name: Read the lease
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv:
-      - "{{ ansible_playbook_python }}"
-      - -mprimacy.controller.retire_lease
-      - "{{ remove_region }}"
-      - "{{ remove_store_table }}"
-      - "{{ remove__partition }}"
-  delegate_to: localhost
-  become: false
+  primacy.primacy.controller:
+    program: retire_lease
+    request:
+      region: "{{ remove_region }}"
+      table: "{{ remove_store_table | string }}"
+      cluster: "{{ remove__partition | string }}"
   run_once: true
   register: remove__store
-  changed_when: false
   check_mode: false
 
 - name: Check the confirmation, and refuse a removal that would leave two writers

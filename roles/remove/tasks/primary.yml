@@ -22,19 +22,13 @@
   when: (remove__looked.stdout | from_json).agent
 
 - name: Retire the lease
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv:
-      - "{{ ansible_playbook_python }}"
-      - -mprimacy.controller.retire_lease
-      - "{{ remove_region }}"
-      - "{{ remove_store_table }}"
-      - "{{ remove__partition }}"
-      - "{{ inventory_hostname }}"
-  delegate_to: localhost
-  become: false
-  register: remove__retired
-  changed_when: (remove__retired.stdout | from_json).changed
+  primacy.primacy.controller:
+    program: retire_lease
+    request:
+      region: "{{ remove_region }}"
+      table: "{{ remove_store_table | string }}"
+      cluster: "{{ remove__partition | string }}"
+      node: "{{ inventory_hostname }}"
 
 - name: Convert the node to a plain PostgreSQL server
   ansible.builtin.include_tasks: plain.yml

@@ -1,8 +1,8 @@
 ---
 remove__partition: "{{ remove_cluster }}{{ '' if primacy_generation | default(1) == 1 else '#' ~ primacy_generation }}"
 remove__stanza: "{{ remove__partition | replace('#', '-g') }}"
-remove__removed: "{{ (remove__store.stdout | from_json).removed }}"
-remove__holder: "{{ (remove__store.stdout | from_json).holder }}"
+remove__removed: "{{ remove__store.result.removed }}"
+remove__holder: "{{ remove__store.result.holder }}"
 # {host: {agent, plain, server}}
 remove__seen: >-
   {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars, ['remove__looked', 'stdout'])

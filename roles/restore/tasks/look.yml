@@ -15,16 +15,15 @@
   register: restore__caller
 
 - name: Plan the restore
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -m, primacy.controller.plan_restore, preview, "{{ restore__question | to_json }}"]
-    expand_argument_vars: false
+  primacy.primacy.controller:
+    program: plan_restore
+    step: preview
+    request: "{{ restore__question }}"
   register: restore__told
-  changed_when: false
   check_mode: false
 
 - name: Refuse a target that cannot be restored
   ansible.builtin.assert:
-    that: (restore__told.stdout | from_json).refused == ''
+    that: restore__told.result.refused == ''
     quiet: true
-    fail_msg: "RestoreRefused: {{ (restore__told.stdout | from_json).refused }}"
+    fail_msg: "RestoreRefused: {{ restore__told.result.refused }}"

@@ -19,22 +19,19 @@
 
 # There may be no table yet, or no permission to read it. Any other failure says nothing about the name.
 - name: Look for the lease of an earlier cluster of this name
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv:
-      - "{{ ansible_playbook_python }}"
-      - -mprimacy.controller.retire_lease
-      - "{{ primacy_region }}"
-      - "{{ primacy_store_table }}"
-      - "{{ primacy_cluster }}"
+  primacy.primacy.controller:
+    program: retire_lease
+    request:
+      region: "{{ primacy_region }}"
+      table: "{{ primacy_store_table | string }}"
+      cluster: "{{ primacy_cluster | string }}"
   register: restore__lease
-  changed_when: false
-  failed_when: restore__lease.rc != 0 and restore__lease.stderr is not search('ResourceNotFound|AccessDenied')
+  failed_when: restore__lease.result is not defined and restore__lease.msg is not search('ResourceNotFound|AccessDenied')
   check_mode: false
 
 - name: Check that the name is free
   ansible.builtin.assert:
-    that: restore__lease.rc != 0 or not (restore__lease.stdout | from_json).exists
+    that: not restore__lease.result.exists | default(false)
     quiet: true
     fail_msg: >-
       RestoreRefused: the table {{ primacy_store_table }} has the lease of another cluster named {{ primacy_cluster }}, so the restored data

@@ -1,16 +1,13 @@
 ---
 # Runs on the instances whose type is to change. EC2 would refuse only after the instance has stopped.
 - name: Look up the architecture of the new instance types
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv: >-
-      {{ [ansible_playbook_python, '-mprimacy.controller.images', scaling_region]
-      + scaling_instance_types.values() | unique | list }}
-  delegate_to: localhost
-  become: false
+  primacy.primacy.controller:
+    program: images
+    request:
+      region: "{{ scaling_region }}"
+      types: "{{ scaling_instance_types.values() | unique | list }}"
   run_once: true
   register: scaling_architectures
-  changed_when: false
   check_mode: false
 
 - name: Check that the new instance type has the instance's architecture
@@ -23,11 +20,11 @@
       change an instance's architecture. Nothing was changed. HINT: choose an {{ ec2_architecture }} type, or {{ 'build a new cluster and
       copy the data with pg_dump or logical replication' if primacy_role == 'db' else 'terminate the instance and run site.yml' }}.
   vars:
-    scaling_architecture: "{{ (scaling_architectures.stdout | from_json)[scaling_instance_types[primacy_role]].architecture }}"
+    scaling_architecture: "{{ scaling_architectures.result[scaling_instance_types[primacy_role]].architecture }}"
 
 - name: Check that a node would find its data volume
   ansible.builtin.assert:
-    that: primacy_role != 'db' or not (scaling_architectures.stdout | from_json)[scaling_instance_types.db].lacks_nvme
+    that: primacy_role != 'db' or not scaling_architectures.result[scaling_instance_types.db].lacks_nvme
     quiet: true
     fail_msg: >-
       InstanceTypeWithoutNvme: primacy_instance_types.db is {{ scaling_instance_types.db | default('') }}, which does not attach EBS volumes

@@ -5,7 +5,7 @@ storage__python: /opt/failover-agent/current/venv/bin/python
 storage__installed: /opt/failover-agent/current/venv/lib/python3*/site-packages/failover_agent/storage
 storage__device_unit: "{{ postgresql_data_device | regex_replace('^/', '') | replace('-', '\\x2d') | replace('/', '-') }}.device"
 # What provision.yml found, if it is part of this run.
-storage__provisioned: "{{ hostvars['localhost'].provision_data_volumes.stdout | default('{}') | from_json }}"
+storage__provisioned: "{{ hostvars['localhost'].provision_data_volumes.result | default({}) }}"
 storage__size_gib: "{{ storage__provisioned.sizes_gib[postgresql_data_volume_id] | default(0) }}"
 storage__did_not_grow: "{{ storage__grown.msg is defined }}"
 storage__grows_at_boot: "{{ storage__is_on or storage__did_not_grow }}"

@@ -3,7 +3,7 @@
   ansible.builtin.include_role:
     name: ownership
     tasks_from: list
-  when: ownership_found.stdout is not defined
+  when: ownership_found.result is not defined
 
 - name: Look up the instances
   amazon.aws.ec2_instance_info:

@@ -68,3 +68,6 @@
     name: cluster_secrets
     tasks_from: delete
   when: teardown_secrets | bool
+
+- name: Report the KMS keys that are kept
+  ansible.builtin.import_tasks: keys.yml

@@ -1,13 +1,12 @@
 ---
 # Takes teardown__step and teardown__vpc_ids, and sets teardown_outcomes, one for each VPC.
 - name: Run the network step {{ teardown__step }}
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv: ["{{ ansible_playbook_python }}", -mprimacy.controller.network, "{{ teardown__step }}"]
-    stdin: "{{ teardown__request | to_json }}"
+  primacy.primacy.controller:
+    program: network
+    step: "{{ teardown__step }}"
+    request: "{{ teardown__request }}"
   loop: "{{ teardown__vpc_ids }}"
   register: teardown__ran
-  changed_when: teardown__ran.rc == 0 and (teardown__ran.stdout | from_json).changed
   check_mode: false
   vars:
     teardown__request:
@@ -21,4 +20,4 @@
 
 - name: Record the step's outcome
   ansible.builtin.set_fact:
-    teardown_outcomes: "{{ teardown__ran.results | map(attribute='stdout') | map('from_json') | list }}"
+    teardown_outcomes: "{{ teardown__ran.results | map(attribute='result') | list }}"

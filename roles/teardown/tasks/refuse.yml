@@ -16,24 +16,21 @@
       site.yml, and then this playbook again.
 
 - name: Look up the instances' termination protection and IAM prefix
-  ansible.builtin.command:
-    chdir: "{{ role_path }}/../../src"
-    argv:
-      - "{{ ansible_playbook_python }}"
-      - -mprimacy.controller.protection
-      - "{{ teardown_region }}"
-      - "{{ teardown_cluster }}"
-      - "{{ primacy_iam_prefix }}"
+  primacy.primacy.controller:
+    program: protection
+    request:
+      region: "{{ teardown_region }}"
+      cluster: "{{ teardown_cluster | string }}"
+      iam_prefix: "{{ primacy_iam_prefix | string }}"
   register: teardown_obstacles
-  changed_when: false
   check_mode: false
 
 - name: Refuse protected instances, and another IAM prefix
   ansible.builtin.assert:
-    that: (teardown_obstacles.stdout | from_json).problems | length == 0
+    that: teardown_obstacles.result.problems | length == 0
     quiet: true
     fail_msg: |-
-      {% for problem in (teardown_obstacles.stdout | from_json).problems %}
+      {% for problem in teardown_obstacles.result.problems %}
       {{ problem }}
       {% endfor %}
       Nothing was changed.

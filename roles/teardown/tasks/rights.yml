@@ -3,7 +3,7 @@
   ansible.builtin.include_role:
     name: ownership
     tasks_from: list
-  when: ownership_found.stdout is not defined
+  when: ownership_found.result is not defined
 
 # The nodes' role goes last: it tells the region of the others, if they are from a release.
 - name: Delete the instance profiles

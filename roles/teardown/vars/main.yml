@@ -15,5 +15,5 @@ teardown_primaries: >-
 teardown_said: "{{ (teardown_snapshot.stdout | default('', true) or '{}') | from_json }}"
 teardown_clients_script: "{{ lookup('ansible.builtin.file', 'clients.sh') }}"
 # From the role ownership.
-teardown_found: "{{ (ownership_found.stdout | from_json).resources }}"
+teardown_found: "{{ ownership_found.result.resources }}"
 teardown_ours: "{{ teardown_found | selectattr('standing', 'equalto', 'ours') }}"

@@ -98,5 +98,10 @@ def tags_from(listed: Iterable[Mapping[str, Any]] | None, key: str = "Key", valu
     return {tag[key]: tag.get(value, "") for tag in listed or ()}
 
 
+def tag_of(resource: Mapping[str, Any], key: str) -> str:
+    """Return one tag of a resource as EC2 describes it; empty if it is missing."""
+    return tags_from(resource.get("Tags")).get(key, "")
+
+
 def tag_list(tags: Tags, key: str = "Key", value: str = "Value") -> list[dict[str, str]]:
     return [{key: name, value: text} for name, text in tags.items()]

@@ -1,20 +1,15 @@
 """The cluster's certificate authority (CA) in the secrets directory, and the steps that replace it.
 
-usage: authority.py DIRECTORY DAYS trust|sign|drop|finish
-
     ca.crt          the CAs that hosts trust: the old and the new one during a rotation
     ca.key          the key that signs
     next-ca.key     the new key; exists from the first step of a rotation to the last
     ca-chain.crt    the new CA signed by the old one, which lets clients with the old ca.crt connect
 
 Every step can be repeated, also after later ones. The caller installs the files on all hosts between steps.
-Prints `changed`, and `chained` if clients can keep the old ca.crt, as JSON.
 """
 
 from __future__ import annotations
 
-import json
-import sys
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -23,6 +18,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from primacy.common.errors import Failure
+from primacy.controller import program
 from primacy.controller.secret_store.directory import write
 
 CLOCK_SKEW = timedelta(hours=1)  # by which a host's or client's clock may be behind the controller's
@@ -63,11 +60,14 @@ def find_authority(folder: Path, key_name: str) -> Authority | None:
 
 
 def read_authority(folder: Path) -> Authority:
-    """Return the CA that signs, or exit if its key is lost."""
-    return find_authority(folder, "ca.key") or sys.exit(
-        f"AuthorityKeyLost: {folder}/ca.key is missing, or is not the key of ca.crt. No certificate was"
-        " issued. HINT: restore ca.key from your backup of the secrets directory, or replace the CA with"
-        " `primacy rotate authority`."
+    """Return the CA that signs. Raises Failure if its key is lost."""
+    if authority := find_authority(folder, "ca.key"):
+        return authority
+    raise Failure(
+        "AuthorityKeyLost",
+        f"{folder}/ca.key is missing, or is not the key of ca.crt. No certificate was issued.",
+        "restore ca.key from your backup of the secrets directory, or replace the CA with"
+        " `primacy rotate authority`.",
     )
 
 
@@ -108,15 +108,11 @@ def trust(folder: Path, days: int) -> None:
     write(folder / "ca.crt", trusted.rstrip() + b"\n" + certify(subject, key, key, days))
 
 
-def next_authority(folder: Path) -> Authority:
-    return find_authority(folder, "next-ca.key") or sys.exit(
-        f"AuthorityKeyLost: {folder}/next-ca.key is missing. HINT: run `primacy rotate authority` again."
-    )
-
-
 def sign(folder: Path, _days: int) -> None:
     """Sign with the new key from now on, and discard the old one."""
-    next_authority(folder)
+    if find_authority(folder, "next-ca.key") is None:
+        hint = "run `primacy rotate authority` again."
+        raise Failure("AuthorityKeyLost", f"{folder}/next-ca.key is missing.", hint)
     write(folder / "ca.key", (folder / "next-ca.key").read_bytes())
 
 
@@ -129,8 +125,9 @@ def finish(folder: Path, _days: int) -> None:
     (folder / "next-ca.key").unlink(missing_ok=True)
 
 
-def main() -> None:
-    folder, days, step = Path(sys.argv[1]), int(sys.argv[2]), sys.argv[3]
+def main(step: str, directory: str, days: int) -> dict[str, bool]:
+    """`chained` is true if clients can keep the old ca.crt."""
+    folder = Path(directory)
 
     def files() -> dict[Path, bytes]:
         return {path: path.read_bytes() for path in folder.glob("*ca.*")}
@@ -138,8 +135,8 @@ def main() -> None:
     before = files()
     {"trust": trust, "sign": sign, "drop": drop, "finish": finish}[step](folder, days)
     newest = find_authority(folder, "next-ca.key") or read_authority(folder)
-    json.dump({"changed": files() != before, "chained": bool(newest.chain)}, sys.stdout)
+    return {"changed": files() != before, "chained": bool(newest.chain)}
 
 
 if __name__ == "__main__":
-    main()
+    program.run(main)

@@ -3,18 +3,28 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any
 
 import boto3
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
+from primacy.common.errors import Failure
 from primacy.common.wait import call_with_retry
 
 ERRORS = (BotoCoreError, ClientError)  # AWS did not answer, or refused
 DENIED = ("AccessDenied", "AccessDeniedException", "UnauthorizedOperation")
 Client = Callable[..., Any]  # takes a service, and a region other than the cluster's
+STEP_S, VISIBLE_WITHIN_S = 2.0, 120.0  # AWS sends no notification
+NOT_TERMINATED = {"Name": "instance-state-name", "Values": ["pending", "running", "stopping", "stopped"]}
+# Errors by code, and then those that only their message tells from lasting ones.
+_EARLY = re.compile(
+    r"\(([\w.]+\.NotFound|NotFoundException|Incorrect(Instance)?State)\)|Invalid IAM Instance Profile"
+    r"|has no associated IAM Roles|(role with name|Instance Profile) \S+ cannot be found"
+)
 
 
 def profile(connect_s: float, read_s: float, attempts: int) -> Config:
@@ -60,16 +70,42 @@ def unless(call: Callable[[], Any], *codes: str) -> Any:
         return None
 
 
-def retrying(is_transient: Callable[[Exception], object], timeout_s: float, every_s: float) -> Client:
-    """Return a function `(call, **parameters)` that repeats the call after transient errors."""
+@contextmanager
+def failing_as(name: str, hint: str, action: str = "") -> Iterator[None]:
+    """Turn AWS's errors into a Failure. Also a decorator."""
+    try:
+        yield
+    except ERRORS as error:
+        raise Failure(name, f"{action}: {error}." if action else f"{error}.", hint) from error
 
-    def retry(call: Callable[..., Any], **parameters: object) -> Any:
-        return call_with_retry(functools.partial(call, **parameters), is_transient, timeout_s, every_s)
 
-    return retry
+def once_visible(call: Callable[..., Any], **parameters: object) -> Any:
+    """Repeat a call for as long as EC2, IAM or KMS may not know a resource that was just created."""
+
+    def is_early(error: Exception) -> bool:
+        # A rule that is not found has been revoked.
+        return code_of(error) not in ("", "InvalidPermission.NotFound") and bool(_EARLY.search(str(error)))
+
+    return call_with_retry(functools.partial(call, **parameters), is_early, VISIBLE_WITHIN_S, STEP_S)
 
 
 def search(client: Any, operation: str, expression: str, **parameters: object) -> list[Any]:
     """Return what a JMESPath expression selects from all pages of an operation."""
     found = client.get_paginator(operation).paginate(**parameters).search(expression)
     return [one for one in found if one is not None]  # None stands for a page without the key
+
+
+def instances(ec2: Any, **parameters: object) -> list[dict[str, Any]]:
+    return search(ec2, "describe_instances", "Reservations[].Instances[]", **parameters)
+
+
+def zones_of(route53: Any, vpc: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+    """Yield the name and ID of each hosted zone of {VPCRegion, VPCId}. The operation has no paginator."""
+    page: dict[str, str] = {}
+    while True:
+        found = route53.list_hosted_zones_by_vpc(**vpc, **page)
+        for zone in found["HostedZoneSummaries"]:
+            yield zone["Name"].rstrip("."), zone["HostedZoneId"].rpartition("/")[2]
+        if not found.get("NextToken"):
+            return
+        page = {"NextToken": found["NextToken"]}

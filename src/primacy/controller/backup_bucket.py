@@ -1,19 +1,17 @@
-"""Create the backup bucket, or add the configuration that it lacks, and print what changed.
-
-Usage: backup_bucket.py REGION BUCKET CLUSTER KMS_KEY (which may be empty). Manual changes are preserved.
-"""
+"""Create the backup bucket, or add the configuration that it lacks. Manual changes are preserved."""
 
 from __future__ import annotations
 
 import json
-import sys
 from collections.abc import Iterator
 from typing import Any
 
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
-from primacy.controller.ownership.guard import DENIED, Taken, clients, complete_tags, refuse_foreign, unless
+from primacy.controller import aws, program
+from primacy.controller.aws import DENIED, unless
+from primacy.controller.ownership.guard import complete_tags, refuse_foreign
 
 ENDED_AFTER_DAYS = 7
 UNTIL_VISIBLE = {"Delay": 1, "MaxAttempts": 60}
@@ -49,11 +47,11 @@ def encryption(kms_key: str) -> dict[str, Any]:
 
 
 def find(s3: Any, bucket: str) -> Resource | None:
-    return _resource(s3, bucket) if there(lambda: s3.head_bucket(Bucket=bucket)) else None
+    return _resource(s3, bucket) if unless_missing(lambda: s3.head_bucket(Bucket=bucket)) else None
 
 
 def _resource(s3: Any, bucket: str) -> Resource:
-    tags = tags_from((there(lambda: s3.get_bucket_tagging(Bucket=bucket)) or {}).get("TagSet"))
+    tags = tags_from((unless_missing(lambda: s3.get_bucket_tagging(Bucket=bucket)) or {}).get("TagSet"))
 
     def add_tags(missing: Tags) -> None:  # S3 replaces the whole set
         s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": tag_list({**tags, **missing})})
@@ -71,8 +69,8 @@ def _create(s3: Any, region: str, bucket: str, owner: Owner) -> None:
         s3.create_bucket(Bucket=bucket, **({"CreateBucketConfiguration": where} if where else {}))
     # A new bucket may answer 404 for a moment, and without its tags the next run would refuse it.
     s3.get_waiter("bucket_exists").wait(Bucket=bucket, WaiterConfig=UNTIL_VISIBLE)
-    if not owner.tags().items() <= (made := _resource(s3, bucket)).tags.items():
-        made.add_tags(owner.tags())
+    if not owner.tags().items() <= (created := _resource(s3, bucket)).tags.items():
+        created.add_tags(owner.tags())
 
 
 def settle(s3: Any, region: str, bucket: str, owner: Owner, kms_key: str) -> Iterator[str]:
@@ -84,20 +82,20 @@ def settle(s3: Any, region: str, bucket: str, owner: Owner, kms_key: str) -> Ite
         yield "bucket"
     elif complete_tags(existing, owner):
         yield "tags"
-    if not there(lambda: s3.get_public_access_block(**named)):
+    if not unless_missing(lambda: s3.get_public_access_block(**named)):
         s3.put_public_access_block(**named, PublicAccessBlockConfiguration=PRIVATE)
         yield "public access"
-    if not there(lambda: s3.get_bucket_policy(**named)):
+    if not unless_missing(lambda: s3.get_bucket_policy(**named)):
         s3.put_bucket_policy(**named, Policy=tls_only(bucket))
         yield "policy"
     wanted = encryption(kms_key)
-    found = there(lambda: s3.get_bucket_encryption(**named))
+    found = unless_missing(lambda: s3.get_bucket_encryption(**named))
     rules = found["ServerSideEncryptionConfiguration"]["Rules"] if found else []
     how = "ApplyServerSideEncryptionByDefault"
     if not rules or (kms_key and rules[0][how] != wanted[how]):
         s3.put_bucket_encryption(**named, ServerSideEncryptionConfiguration={"Rules": [wanted]})
         yield "encryption"
-    if not there(lambda: s3.get_bucket_lifecycle_configuration(**named)):
+    if not unless_missing(lambda: s3.get_bucket_lifecycle_configuration(**named)):
         s3.put_bucket_lifecycle_configuration(**named, LifecycleConfiguration={"Rules": [RULE]})
         yield "lifecycle"
     if s3.get_bucket_versioning(**named).get("Status") != "Enabled":
@@ -105,23 +103,20 @@ def settle(s3: Any, region: str, bucket: str, owner: Owner, kms_key: str) -> Ite
         yield "versions"
 
 
-def there(look: Any) -> Any:
+def unless_missing(call: Any) -> Any:
     """Return the result of the S3 call, or None if S3 responds with 404."""
     try:
-        return look()
+        return call()
     except ClientError as error:
         if error.response["ResponseMetadata"]["HTTPStatusCode"] != 404:
             raise
         return None
 
 
-def main(region: str, bucket: str, cluster: str, kms_key: str) -> None:
+def main(region: str, bucket: str, cluster: str, kms_key: str) -> dict[str, object]:
     owner = Owner.from_environment(cluster, region)
-    try:
-        json.dump({"changed": list(settle(clients(owner)("s3"), region, bucket, owner, kms_key))}, sys.stdout)
-    except Taken as taken:
-        sys.exit(str(taken))
+    return {"changed": list(settle(aws.client("s3", region), region, bucket, owner, kms_key))}
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    program.run(main)

@@ -1,16 +1,13 @@
-"""Start or stop replicating the backup bucket to a second region, and print what changed.
+"""Start or stop replicating the backup bucket to a second region.
 
-Usage: backup_copy.py REGION BUCKET CLUSTER JSON, with `provision_backup_copy` of roles/provision. Without a
-region, it stops replication and keeps the copy. S3 replicates only new objects, so this program copies the
-existing ones.
+`copy` is `provision_backup_copy` of roles/provision. Without a region, replication stops and the copy is
+kept. S3 replicates only new objects, so this program copies the existing ones.
 """
 
 from __future__ import annotations
 
 import hashlib
-import json
 import re
-import sys
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -21,19 +18,12 @@ from typing import Any
 from botocore import exceptions
 from botocore.exceptions import ClientError
 
+from primacy.common.errors import Failure
 from primacy.common.ownership import CLUSTER, REGION, Owner, Resource
-from primacy.controller import backup_bucket, backup_role
-from primacy.controller.backup_bucket import settle, there
-from primacy.controller.ownership.guard import (
-    DENIED,
-    Client,
-    Taken,
-    clients,
-    complete_tags,
-    is_foreign,
-    refuse_foreign,
-    unless,
-)
+from primacy.controller import aws, backup_bucket, backup_role, program
+from primacy.controller.aws import DENIED, Client, unless
+from primacy.controller.backup_bucket import settle, unless_missing
+from primacy.controller.ownership.guard import complete_tags, is_foreign, refuse_foreign
 
 RULE, PREFIX = "primacy-copy", "primacy/"
 REPLICATED_WITHIN = timedelta(minutes=15)  # typically
@@ -125,15 +115,16 @@ def replicate(client: Client, owner: Owner, bucket: str, copy: Mapping[str, str]
     before = _replication(s3, bucket, is_needed=is_wanted)
     own = next((rule for rule in before.get("Rules", ()) if rule.get("ID") == RULE), None)
     if len(before.get("Rules", ())) > bool(own) and (own or is_wanted):
-        sys.exit(
-            f"ReplicationOfYourOwn: the bucket {bucket} has replication rules other than {RULE}. Nothing was"
-            " changed. HINT: remove them; or remove that rule and leave primacy_backup_copy_region empty."
+        raise Failure(
+            "ReplicationOfYourOwn",
+            f"the bucket {bucket} has replication rules other than {RULE}. Nothing was changed.",
+            "remove them; or remove that rule and leave primacy_backup_copy_region empty.",
         )
     if is_wanted:
         yield from _start(client, owner, bucket, copy, before)
     elif own:
         name = _destination(own)[0]
-        if found := there(lambda: s3.head_bucket(Bucket=name)):
+        if found := unless_missing(lambda: s3.head_bucket(Bucket=name)):
             other = client("s3", found["ResponseMetadata"]["HTTPHeaders"]["x-amz-bucket-region"])
             if not is_foreign(kept := backup_bucket.find(other, name), owner):
                 complete_tags(kept, owner)  # without the rule, nothing else shows whose a released copy is
@@ -154,9 +145,11 @@ def _start(
     wanted = rule_for(copy)
     is_new = [_destination(rule) for rule in before.get("Rules", ())] != [_destination(wanted)]
     if is_new and _system(other, name, owner) not in ([], _system(s3, bucket, owner)):
-        sys.exit(  # their WAL file names would collide
-            f"BackupsOfAnotherCluster: the bucket {name} has the backups of an earlier cluster of"
-            f" this name. HINT: if they are no longer needed, delete its backup/ and archive/."
+        # Their WAL file names would collide.
+        raise Failure(
+            "BackupsOfAnotherCluster",
+            f"the bucket {name} has the backups of an earlier cluster of this name.",
+            "if they are no longer needed, delete its backup/ and archive/.",
         )
     yield from settle(other, copy["region"], name, owner, copy["kms_key"])
     source = {"bucket": bucket, "region": owner.region, "kms_key": copy["source_kms_key"]}
@@ -173,14 +166,16 @@ def _start(
 
 def _system(s3: Any, bucket: str, owner: Owner) -> list[bytes]:
     """Return the system identifier of the cluster's backups in a bucket, as a list of one or none."""
-    found = there(lambda: s3.get_object(Bucket=bucket, Key=f"{PREFIX}backup/{owner.cluster}/backup.info"))
+    found = unless_missing(
+        lambda: s3.get_object(Bucket=bucket, Key=f"{PREFIX}backup/{owner.cluster}/backup.info")
+    )
     return re.findall(rb"^db-system-id=(\d+)", found["Body"].read(), re.MULTILINE) if found else []
 
 
 def _replication(s3: Any, bucket: str, is_needed: bool) -> dict[str, Any]:
     """Return the replication's Role and Rules. A controller that uses no copy needs no permission for it."""
     excuses = () if is_needed else DENIED
-    found = unless(lambda: there(lambda: s3.get_bucket_replication(Bucket=bucket)), *excuses)
+    found = unless(lambda: unless_missing(lambda: s3.get_bucket_replication(Bucket=bucket)), *excuses)
     return dict(found["ReplicationConfiguration"]) if found else {}
 
 
@@ -199,7 +194,9 @@ def _catch_up(s3: Any, bucket: str, other: Any, copy: str, older_than: timedelta
     ]
 
     def copy_one(key: str) -> None:
-        there(lambda: other.copy_object(Bucket=copy, Key=key, CopySource={"Bucket": bucket, "Key": key}))
+        unless_missing(
+            lambda: other.copy_object(Bucket=copy, Key=key, CopySource={"Bucket": bucket, "Key": key})
+        )
 
     lists = {key for key in missing if key.endswith((".info", ".info.copy", "/snapshot.json"))}
     with ThreadPoolExecutor(8) as pool:
@@ -214,17 +211,13 @@ def _objects(s3: Any, bucket: str) -> dict[str, datetime]:
     return {found["Key"]: found["LastModified"] for page in pages for found in page.get("Contents", ())}
 
 
-def main(region: str, bucket: str, cluster: str, copy: str) -> None:
-    owner = Owner.from_environment(cluster, region)
-    client, wish = clients(owner), json.loads(copy)
+def main(region: str, bucket: str, cluster: str, copy: Mapping[str, str]) -> dict[str, object]:
+    client = aws.clients(aws.session(region))
     changed: list[str] = []
-    try:
-        with excusing_outage(client, bucket, wish.get("region", "")) as notes:
-            changed.extend(replicate(client, owner, bucket, wish))
-    except Taken as taken:
-        sys.exit(str(taken))
-    json.dump({"changed": changed, "notes": notes}, sys.stdout)
+    with excusing_outage(client, bucket, copy.get("region", "")) as notes:
+        changed.extend(replicate(client, Owner.from_environment(cluster, region), bucket, copy))
+    return {"changed": changed, "notes": notes}
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    program.run(main)

@@ -1,16 +1,11 @@
-"""End the replication of a cluster's backups, and delete its bucket if that is empty. The copy is kept.
-
-Usage: backup_removal REGION CLUSTER IAM_PREFIX. Prints {"changed", "notes"}.
-"""
+"""End the replication of a cluster's backups, and delete its bucket if that is empty. The copy is kept."""
 
 from __future__ import annotations
 
-import json
-import sys
-
 from primacy.common.ownership import Owner
-from primacy.controller import backup_bucket, backup_copy, backup_role
-from primacy.controller.ownership.guard import DENIED, Client, clients, is_foreign, unless
+from primacy.controller import aws, backup_bucket, backup_copy, backup_role, program
+from primacy.controller.aws import DENIED, Client, unless
+from primacy.controller.ownership.guard import is_foreign
 
 
 def remove(client: Client, owner: Owner, iam_prefix: str) -> dict[str, list[str]]:
@@ -40,7 +35,9 @@ def remove(client: Client, owner: Owner, iam_prefix: str) -> dict[str, list[str]
     return {"changed": changed, "notes": notes}
 
 
+def main(region: str, cluster: str, iam_prefix: str) -> dict[str, list[str]]:
+    return remove(aws.clients(aws.session(region)), Owner.from_environment(cluster, region), iam_prefix)
+
+
 if __name__ == "__main__":
-    region, cluster, prefix = sys.argv[1:]
-    cluster_owner = Owner.from_environment(cluster, region)
-    json.dump(remove(clients(cluster_owner), cluster_owner, prefix), sys.stdout)
+    program.run(main)

@@ -8,7 +8,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from primacy.common.ownership import REGION, Owner, Resource, tag_list, tags_from
-from primacy.controller.ownership.guard import is_ours, refuse_foreign, unless
+from primacy.controller.aws import unless
+from primacy.controller.ownership.guard import is_ours, refuse_foreign
 
 POLICY, MISSING = "replication", "NoSuchEntity"
 TRUST = {"Effect": "Allow", "Principal": {"Service": "s3.amazonaws.com"}, "Action": "sts:AssumeRole"}

@@ -1,24 +1,23 @@
 """Create the keys and certificates of all agents, PostgreSQL servers, monitors, poolers and exporters.
 
-Reads JSON from standard input: `folder` (the cluster's secrets), `nodes`, `replicators`, `poolers`,
+The request has `folder` (the cluster's secrets), `nodes`, `replicators`, `poolers`,
 `exporters` and `scrapers` ({name: [address, …]}), `names` (further ones that clients connect to), `instances`
 ({name: instance ID}), `days` and `renew_days`. A certificate is reissued, always with a new key, when it has
 fewer than renew_days left, or its addresses, issuer or instance have changed.
 
 `host_keys` ({name: {kind: public key}}) has keys that hosts have made. Each gets a certificate, and its .key
 file holds only the path on the host. Such a rotation also reissues all other certificates, and deletes those
-of features that were turned off. Prints the files of the new certificates, as JSON.
+of features that were turned off. Returns the files of the new certificates.
 """
 
 from __future__ import annotations
 
 import hashlib
-import json
-import sys
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 from pathlib import Path
+from typing import Any
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature
@@ -27,6 +26,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from primacy.controller import program
 from primacy.controller.authority import CLOCK_SKEW, PEM, Authority, new_key, read_authority, read_key
 from primacy.controller.secret_store.directory import write
 
@@ -86,16 +86,16 @@ def leave_to_postgresql(folder: Path, name: str) -> None:
 def is_good(wanted: Wanted, authority: Authority, until: datetime) -> bool:
     """True if the certificate is from this CA, has its key and exactly these names, and lasts to `until`."""
     try:
-        there = x509.load_pem_x509_certificate(wanted.path.read_bytes())
-        there.verify_directly_issued_by(authority.certificate)
+        certificate = x509.load_pem_x509_certificate(wanted.path.read_bytes())
+        certificate.verify_directly_issued_by(authority.certificate)
     except (FileNotFoundError, ValueError, InvalidSignature):
         return False
-    names = there.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     return (
-        there.not_valid_after_utc > until
+        certificate.not_valid_after_utc > until
         and set(names) == set(wanted.names)
-        and (has_unit(there) or wanted.unit != "agent")
-        and has_key(there, wanted.path.with_suffix(".key"))
+        and (has_unit(certificate) or wanted.unit != "agent")
+        and has_key(certificate, wanted.path.with_suffix(".key"))
     )
 
 
@@ -146,36 +146,35 @@ def issue(wanted: Wanted, authority: Authority, days: int, host_key: str) -> Non
     write(wanted.path, certificate.public_bytes(PEM) + chain)
 
 
-def main() -> None:
-    wish = json.load(sys.stdin)
-    folder, until = Path(wish["folder"]), datetime.now(UTC) + timedelta(days=wish["renew_days"])
+def main(**request: Any) -> list[str]:
+    folder, until = Path(request["folder"]), datetime.now(UTC) + timedelta(days=request["renew_days"])
     authority = read_authority(folder)
-    for name in wish["nodes"]:
+    for name in request["nodes"]:
         leave_to_postgresql(folder, name)
-    made, host_keys = [], wish.get("host_keys", {})
+    issued, host_keys = [], request.get("host_keys", {})
     for kind, (hosts, unit) in KINDS.items():
-        for name, addresses in wish.get(hosts, {}).items():
+        for name, addresses in request.get(hosts, {}).items():
             # These must not pass for the writer or, with released agents, for a member.
             apart = unit in ("monitor", "exporter", "replication")
             holder, *others = (f"{name}-{unit}", *addresses[:1]) if apart else (name, *addresses)
-            others += wish.get("names", []) if unit in ("postgresql", "pooler") else []
+            others += request.get("names", []) if unit in ("postgresql", "pooler") else []
             names = [general_name(each) for each in dict.fromkeys([holder, *others])]
             wanted = Wanted(folder / kind / f"{name}.crt", holder, unit, names)
             wanted.path.parent.mkdir(mode=0o700, exist_ok=True)
             # A replaced instance's volume or its snapshots may still hold the key.
-            record, instance = wanted.path.with_suffix(".instance"), wish["instances"].get(name, "")
+            record, instance = wanted.path.with_suffix(".instance"), request["instances"].get(name, "")
             recorded = record.read_text() if record.exists() else ""
             replaced = bool(instance and recorded and instance != recorded)
             if host_keys or replaced or not is_good(wanted, authority, until):
-                issue(wanted, authority, wish["days"], host_keys.get(name, {}).get(kind, ""))
-                made.append(f"{kind}/{name}.crt")
+                issue(wanted, authority, request["days"], host_keys.get(name, {}).get(kind, ""))
+                issued.append(f"{kind}/{name}.crt")
             if instance and instance != recorded:
                 write(record, instance.encode())
-    for unused in {f"{kind}/{name}.crt" for name in host_keys for kind in host_keys[name]} - {*made}:
+    for unused in {f"{kind}/{name}.crt" for name in host_keys for kind in host_keys[name]} - {*issued}:
         for suffix in (".crt", ".key"):
             (folder / unused).with_suffix(suffix).unlink(missing_ok=True)
-    json.dump(made, sys.stdout)
+    return issued
 
 
 if __name__ == "__main__":
-    main()
+    program.run(main)

@@ -1,26 +1,24 @@
 """Create or remove a cluster's log groups, alarms and dashboard in CloudWatch.
 
-Usage: cloudwatch.py prepare|watch|remove, with a Wish as JSON on standard input. Prints {"changed", "notes"}.
 `prepare` runs before the monitors start. `watch` waits for their data first, so no new alarm fires in vain.
 """
 
 from __future__ import annotations
 
 import json
-import sys
-import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Any
 
-import boto3
-from botocore.config import Config
-from botocore.exceptions import BotoCoreError, ClientError
-
+from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Resource, tag_list, tags_from
+from primacy.common.wait import poll
+from primacy.controller import aws, program
+from primacy.controller.aws import search, unless
 from primacy.controller.cloudwatch_layout import ALARMS, alarm_name, alarms, dashboard, is_dashboard_of
-from primacy.controller.ownership.guard import Taken, is_ours, refuse_foreign
+from primacy.controller.ownership.guard import is_ours, refuse_foreign
 from primacy.node.monitor.cloudwatch import names
 
 RECENT = timedelta(minutes=3)
@@ -28,12 +26,8 @@ ASK_EVERY_S = 5.0
 REMEDY = "choose another primacy_cluster, or remove cloudwatch from primacy_monitoring."
 
 
-class NoData(Exception):
-    """Some node's metrics or logs did not reach CloudWatch."""
-
-
 @dataclass(frozen=True, slots=True)
-class Wish:
+class Request:
     region: str
     cluster: str
     check: bool = False  # Ansible's check mode
@@ -48,11 +42,11 @@ class Wish:
 
 
 class CloudWatch:
-    def __init__(self, wish: Wish, cloudwatch: Any, logs: Any) -> None:
-        self._wish, self._cloudwatch, self._logs = wish, cloudwatch, logs
-        self._groups = [names.log_group(wish.cluster, log) for log in names.LOGS]
-        self._dashboard = f"primacy-{wish.cluster}-{wish.region}"  # all regions share the names
-        self._owner = Owner.from_environment(wish.cluster, wish.region)
+    def __init__(self, request: Request, cloudwatch: Any, logs: Any) -> None:
+        self._request, self._cloudwatch, self._logs = request, cloudwatch, logs
+        self._groups = [names.log_group(request.cluster, log) for log in names.LOGS]
+        self._dashboard = f"primacy-{request.cluster}-{request.region}"  # all regions share the names
+        self._owner = Owner.from_environment(request.cluster, request.region)
         self.changed: list[str] = []
         self.notes: list[str] = []
 
@@ -65,7 +59,7 @@ class CloudWatch:
 
     def prepare(self) -> None:
         """Create the log groups. Raises Taken."""
-        found, days = self._found_groups(), self._wish.retention_days
+        found, days = self._found_groups(), self._request.retention_days
         refuse_foreign(self._owner, *map(self._group, found.values()))
         for group in self._groups:
             if group not in found and self._changes(f"create {group}"):
@@ -75,41 +69,44 @@ class CloudWatch:
                 self._logs.put_retention_policy(logGroupName=group, retentionInDays=days)
 
     def watch(self) -> None:
-        """Create the alarms and the dashboard. Raises NoData and Taken."""
-        wish, found, board = self._wish, self._found_alarms(), self._found_dashboard()
+        """Create the alarms and the dashboard. Raises Failure."""
+        request, found, board = self._request, self._found_alarms(), self._found_dashboard()
         refuse_foreign(
             self._owner, *map(self._alarm, found.values()), None if board is None else self._board(board)
         )
         tags = tag_list(self._owner.tags())
-        if not wish.check:
+        if not request.check:
             self._await_data()
-        if not wish.topic:
+        if not request.topic:
             self.notes.append("Nobody is notified if all nodes are down. HINT: set primacy_sns_topic.")
-        for alarm in alarms(wish.cluster, wish.topic):
-            there = found.get(alarm["AlarmName"], {})
-            differs = any(there.get(key) != value for key, value in alarm.items())
+        for alarm in alarms(request.cluster, request.topic):
+            existing = found.get(alarm["AlarmName"], {})
+            differs = any(existing.get(key) != value for key, value in alarm.items())
             if differs and self._changes(f"put {alarm['AlarmName']}"):
                 self._cloudwatch.put_metric_alarm(**alarm, Tags=tags)
         arns = [alarm["AlarmArn"] for _, alarm in sorted(self._found_alarms().items())]
-        body = dashboard(wish.cluster, wish.region, sorted(wish.nodes), arns, wish.has_partner)
+        body = dashboard(request.cluster, request.region, sorted(request.nodes), arns, request.has_partner)
         if board != body and self._changes(f"put {self._dashboard}"):
-            asked: dict[str, object] = {"DashboardName": self._dashboard, "DashboardBody": json.dumps(body)}
-            known = self._cloudwatch.meta.service_model.operation_model("PutDashboard").input_shape.members
-            if board is None and self._owner.custom_tags and "Tags" in known:  # only in a recent botocore
-                asked["Tags"] = tags
-            put = self._cloudwatch.put_dashboard(**asked)
+            parameters: dict[str, object] = {
+                "DashboardName": self._dashboard,
+                "DashboardBody": json.dumps(body),
+            }
+            accepted = self._cloudwatch.meta.service_model.operation_model("PutDashboard").input_shape.members
+            if board is None and self._owner.custom_tags and "Tags" in accepted:  # only in a recent botocore
+                parameters["Tags"] = tags
+            put = self._cloudwatch.put_dashboard(**parameters)
             self.notes += [problem["Message"] for problem in put.get("DashboardValidationMessages", ())]
 
     def remove(self) -> None:
         """Delete what is ours, and pass over the rest."""
         try:
             named = self._found_alarms()
-        except (BotoCoreError, ClientError):
-            if self._wish.in_use or self._wish.delete_logs:
+        except aws.ERRORS:
+            if self._request.in_use or self._request.delete_logs:
                 raise
             return
         found = sorted(name for name, alarm in named.items() if self._is_ours(self._alarm(alarm)))
-        if not (found or self._wish.in_use or self._wish.delete_logs):
+        if not (found or self._request.in_use or self._request.delete_logs):
             return
         # The alarms go after the dashboard, so that an interrupted run is noticed by the next.
         board = self._found_dashboard()
@@ -122,16 +119,16 @@ class CloudWatch:
         if found and self._changes(f"delete {', '.join(found)}"):
             self._cloudwatch.delete_alarms(AlarmNames=found)
         for group in [name for name, g in self._found_groups().items() if self._is_ours(self._group(g))]:
-            if not self._wish.delete_logs:
+            if not self._request.delete_logs:
                 self.notes.append(
                     f"The log group {group} was kept, and its events expire. HINT: to delete it now, run"
-                    f" aws logs delete-log-group --region {self._wish.region} --log-group-name {group}"
+                    f" aws logs delete-log-group --region {self._request.region} --log-group-name {group}"
                 )
             elif self._changes(f"delete {group}"):
                 self._logs.delete_log_group(logGroupName=group)
 
     def _is_ours(self, resource: Resource) -> bool:
-        if not (ours := is_ours(resource, self._owner)) and self._wish.in_use:
+        if not (ours := is_ours(resource, self._owner)) and self._request.in_use:
             self.notes.append(f"The {resource.kind} {resource.name} was kept: it is not this cluster's.")
         return ours
 
@@ -151,34 +148,34 @@ class CloudWatch:
 
     def _board(self, body: Any) -> Resource:
         """Not every botocore can tag a dashboard, so its body stands in for all of its tags."""
-        tags = self._owner.tags() if is_dashboard_of(body, self._wish.cluster) else {}
+        tags = self._owner.tags() if is_dashboard_of(body, self._request.cluster) else {}
         return Resource("dashboard", self._dashboard, tags, lambda _: None, REMEDY)
 
     def _changes(self, what: str) -> bool:
         """Record a change, and tell whether to make it."""
         self.changed.append(what)
-        return not self._wish.check
+        return not self._request.check
 
     def _await_data(self) -> None:
         """A node sends LogDelay only after CloudWatch Logs has accepted both of its logs."""
-        deadline = time.monotonic() + self._wish.within_s
-        missing = [("Serving", ""), *(("LogDelay", node) for node in self._wish.running)]
-        while missing := [(metric, node) for metric, node in missing if not self._has_data(metric, node)]:
-            if time.monotonic() >= deadline:
-                raise NoData(
-                    "CloudWatchHasNoData: CloudWatch has no recent "
-                    + ", ".join(f"{metric} of {node or 'the cluster'}" for metric, node in missing)
-                    + ", so the alarms were left as they are. HINT: after switching CloudWatch on, run"
-                    " site.yml. Otherwise `journalctl -u failover-monitor -g cloudwatch` on a node shows why."
-                )
-            time.sleep(ASK_EVERY_S)
+        missing = [("Serving", ""), *(("LogDelay", node) for node in self._request.running)]
+        for _ in poll(self._request.within_s, ASK_EVERY_S):
+            if not (missing := [one for one in missing if not self._has_data(*one)]):
+                return
+        metrics = ", ".join(f"{metric} of {node or 'the cluster'}" for metric, node in missing)
+        raise Failure(
+            "CloudWatchHasNoData",
+            f"CloudWatch has no recent {metrics}, so the alarms were left as they are.",
+            "after switching CloudWatch on, run site.yml. Otherwise"
+            " `journalctl -u failover-monitor -g cloudwatch` on a node shows why.",
+        )
 
     def _has_data(self, metric: str, node: str) -> bool:
         now = datetime.now(UTC)
         points = self._cloudwatch.get_metric_statistics(
             Namespace=names.NAMESPACE,
             MetricName=metric,
-            Dimensions=names.dimensions(metric, self._wish.cluster, node),
+            Dimensions=names.dimensions(metric, self._request.cluster, node),
             StartTime=now - RECENT,
             EndTime=now + RECENT,
             Period=60,
@@ -187,41 +184,32 @@ class CloudWatch:
         return any(metric != "Serving" or point["Maximum"] for point in points)
 
     def _found_groups(self) -> dict[str, dict[str, Any]]:
-        pages = self._logs.get_paginator("describe_log_groups").paginate(
-            logGroupNamePrefix=names.log_group(self._wish.cluster, "")
-        )
-        found = {g["logGroupName"]: g for page in pages for g in page["logGroups"]}
+        prefix = names.log_group(self._request.cluster, "")
+        groups = search(self._logs, "describe_log_groups", "logGroups", logGroupNamePrefix=prefix)
+        found = {group["logGroupName"]: group for group in groups}
         return {group: found[group] for group in self._groups if group in found}
 
     def _found_alarms(self) -> dict[str, dict[str, Any]]:
-        ours = [alarm_name(self._wish.cluster, alarm) for alarm in ALARMS]
+        ours = [alarm_name(self._request.cluster, alarm) for alarm in ALARMS]
         found = self._cloudwatch.describe_alarms(
             AlarmNames=ours, AlarmTypes=["MetricAlarm", "CompositeAlarm"]
         )
         return {a["AlarmName"]: a for a in (*found["MetricAlarms"], *found.get("CompositeAlarms", ()))}
 
     def _found_dashboard(self) -> object:
-        try:
-            return json.loads(self._cloudwatch.get_dashboard(DashboardName=self._dashboard)["DashboardBody"])
-        except ClientError as error:
-            if error.response["Error"]["Code"] not in ("ResourceNotFound", "DashboardNotFoundError"):
-                raise
-            return None
+        get = partial(self._cloudwatch.get_dashboard, DashboardName=self._dashboard)
+        found = unless(get, "ResourceNotFound", "DashboardNotFoundError")
+        return json.loads(found["DashboardBody"]) if found else None
 
 
-def main() -> None:
-    wish = Wish(**json.load(sys.stdin))
-    config = Config(connect_timeout=5, retries={"total_max_attempts": 5 if wish.in_use else 2})
-    session: Any = boto3.session.Session(region_name=wish.region)
-    there = CloudWatch(wish, *(session.client(service, config=config) for service in ("cloudwatch", "logs")))
-    try:
-        {"prepare": there.prepare, "watch": there.watch, "remove": there.remove}[sys.argv[1]]()
-    except (NoData, Taken) as error:
-        sys.exit(str(error))
-    except (BotoCoreError, ClientError) as error:
-        sys.exit(f"CloudWatchRefused: {error} HINT: docs/reference/iam-ports-costs.md lists the permissions.")
-    json.dump({"changed": there.changed, "notes": there.notes}, sys.stdout)
+@aws.failing_as("CloudWatchRefused", "docs/reference/iam-ports-costs.md lists the permissions.")
+def main(step: str, **fields: Any) -> dict[str, object]:
+    request = Request(**fields)
+    client = aws.clients(aws.session(request.region), aws.PATIENT if request.in_use else aws.BRIEF)
+    setup = CloudWatch(request, client("cloudwatch"), client("logs"))
+    {"prepare": setup.prepare, "watch": setup.watch, "remove": setup.remove}[step]()
+    return {"changed": setup.changed, "notes": setup.notes}
 
 
 if __name__ == "__main__":
-    main()
+    program.run(main)

@@ -1,27 +1,21 @@
 """Create a cluster's EC2 Instance Connect Endpoint, for which amazon.aws has no module.
 
-Usage: connect_endpoint create REGION CLUSTER VPC_ID SUBNET_ID…, the preferred subnet first
-Prints {"changed", "awaited"}: the IDs of the endpoints that EC2 is still working on.
-       connect_endpoint state REGION ID. Prints the state and EC2's message; nothing for an unlisted endpoint.
-
-A VPC can have one endpoint, so an existing one is used as it is. primacy.controller.network decides when to
-delete it.
+A VPC can have one, so an existing one is used as it is. primacy.controller.network decides when to delete it.
 """
 
 from __future__ import annotations
 
-import json
-import sys
-import time
 from functools import partial
 from typing import Any
 
-import boto3
-from botocore.config import Config
 from botocore.exceptions import ClientError
 
+from primacy.common.errors import Failure
 from primacy.common.ownership import Owner
-from primacy.controller.network.vpc import CONNECT, GROUP, STEP_S, Part, Vpc, listed, once_visible, tagged
+from primacy.common.wait import poll
+from primacy.controller import aws, program
+from primacy.controller.aws import code_of, once_visible, search, unless
+from primacy.controller.network.vpc import CONNECT, GROUP, Part, Vpc, listed, tagged
 
 USABLE = ("create-complete", "update-in-progress", "update-complete", "update-failed")
 CREATING, DELETING = "create-in-progress", "delete-in-progress"
@@ -33,8 +27,7 @@ Endpoint = dict[str, Any]
 def endpoints(ec2: Any, vpc_id: str = "") -> list[Endpoint]:
     """Return the endpoints of the VPC, or of the region, except deleted ones."""
     narrowed = {"Filters": [{"Name": "vpc-id", "Values": [vpc_id]}]} if vpc_id else {}
-    pages = ec2.get_paginator("describe_instance_connect_endpoints").paginate(**narrowed)
-    found = (one for page in pages for one in page["InstanceConnectEndpoints"])
+    found = search(ec2, "describe_instance_connect_endpoints", "InstanceConnectEndpoints", **narrowed)
     return [one for one in found if one["State"] != "delete-complete"]
 
 
@@ -61,7 +54,7 @@ def create(ec2: Any, owner: Owner, vpc_id: str, *subnets: str) -> dict[str, obje
     failed = {one["SubnetId"] for one in found if one["State"] == "create-failed"}
     subnet = min(subnets, key=lambda one: one in failed)
     try:
-        made = once_visible(
+        created = once_visible(
             ec2.create_instance_connect_endpoint,
             SubnetId=subnet,
             SecurityGroupIds=[_group(ec2, owner, vpc_id)],
@@ -69,15 +62,17 @@ def create(ec2: Any, owner: Owner, vpc_id: str, *subnets: str) -> dict[str, obje
             TagSpecifications=tagged("instance-connect-endpoint", owner, f"{owner.cluster}-connect"),
         )
     except ClientError as error:
-        if "LimitExceeded" not in error.response["Error"]["Code"]:
+        if "LimitExceeded" not in code_of(error):
             raise
-        there = ", ".join(f"{id_of(one)} in {one['VpcId']} ({one['State']})" for one in endpoints(ec2))
-        raise SystemExit(
-            f"ConnectEndpointQuota: EC2 creates no Instance Connect Endpoint in {vpc_id}:"
-            f" {error.response['Error']['Message']} The region has {there or 'none'}. HINT: delete one that"
-            " failed or is unused (aws ec2 delete-instance-connect-endpoint), and run this playbook again."
+        existing = ", ".join(f"{id_of(one)} in {one['VpcId']} ({one['State']})" for one in endpoints(ec2))
+        raise Failure(
+            "ConnectEndpointQuota",
+            f"EC2 creates no Instance Connect Endpoint in {vpc_id}: {error.response['Error']['Message']} The"
+            f" region has {existing or 'none'}.",
+            "delete one that failed or is unused (aws ec2 delete-instance-connect-endpoint), and run this"
+            " playbook again.",
         ) from error
-    return {"changed": True, "awaited": [id_of(made["InstanceConnectEndpoint"])]}
+    return {"changed": True, "awaited": [id_of(created["InstanceConnectEndpoint"])]}
 
 
 def delete(ec2: Any, name: str) -> None:
@@ -117,34 +112,27 @@ def _group(ec2: Any, owner: Owner, vpc_id: str) -> str:
     authorize = partial(ec2.authorize_security_group_egress, TagSpecifications=tags)
     changes = [(authorize, ssh | {"IpRanges": [{"CidrIp": block}]}) for block in Vpc(ec2, vpc_id).blocks()]
     for change, rule in (*changes, (ec2.revoke_security_group_egress, everything)):
-        try:
-            once_visible(change, GroupId=group, IpPermissions=[rule])
-        except ClientError as error:  # an earlier run may have made this change
-            if error.response["Error"]["Code"] not in (
-                "InvalidPermission.Duplicate",
-                "InvalidPermission.NotFound",
-            ):
-                raise
+        apply = partial(once_visible, change, GroupId=group, IpPermissions=[rule])
+        unless(apply, "InvalidPermission.Duplicate", "InvalidPermission.NotFound")  # done by an earlier run
     return group
 
 
 def _wait_until(ec2: Any, name: str, states: tuple[str, ...]) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while (found := state(ec2, name)[0]) not in states:
-        if time.monotonic() > deadline:
-            raise SystemExit(
-                f"ConnectEndpointBusy: {name} is still {found or 'unlisted'} after {PATIENCE_S:g} s."
-                " HINT: run this playbook again."
-            )
-        time.sleep(STEP_S)  # EC2 sends no notification
+    for _ in poll(PATIENCE_S, aws.STEP_S):
+        if (found := state(ec2, name)[0]) in states:
+            return
+    message = f"{name} is still {found or 'unlisted'} after {PATIENCE_S:g} s."
+    raise Failure("ConnectEndpointBusy", message, "run this playbook again.")
 
 
-def main(verb: str, region: str, *words: str) -> str:
-    ec2 = boto3.client("ec2", region_name=region, config=Config(retries={"mode": "standard"}))
-    if verb == "state":
-        return " ".join(state(ec2, *words)).strip()
-    return json.dumps(create(ec2, Owner.from_environment(words[0], region), *words[1:]))
+def main(step: str, region: str, **request: Any) -> object:
+    """`create` takes the preferred subnet first, and returns as `awaited` what EC2 is still working on."""
+    ec2 = aws.client("ec2", region)
+    if step == "state":
+        return " ".join(state(ec2, request["id"])).strip()
+    owner = Owner.from_environment(request["cluster"], region)
+    return create(ec2, owner, request["vpc_id"], *request["subnets"])
 
 
 if __name__ == "__main__":
-    print(main(*sys.argv[1:]))
+    program.run(main)

@@ -1,30 +1,24 @@
-"""Read the size of a cluster's data volumes, or bring them in line with the inventory.
-
-Usage: data_volumes.py REGION size CLUSTER…    prints the largest volume's size in GiB, or 0
-       data_volumes.py REGION apply WISH       prints {"changed": [text…], "sizes_gib": {volume ID: size}}
-
-WISH is JSON with the fields of `Wish`. The volumes of stopped nodes are included.
-"""
+"""Read the size of a cluster's data volumes, stopped nodes' too, or bring them in line with the inventory."""
 
 from __future__ import annotations
 
-import json
-import sys
 import time
 from dataclasses import dataclass
 from typing import Any
 
-import boto3
-from botocore.exceptions import BotoCoreError, ClientError
+from botocore.exceptions import ClientError
 
-from primacy.controller.ownership.iam import MEMBERS
-from primacy.controller.read_cluster import DATA_DEVICE, PATIENT
+from primacy.common.errors import Failure
+from primacy.common.ownership import tag_of
+from primacy.common.wait import poll
+from primacy.controller import aws, program
+from primacy.controller.read_cluster import DATA_DEVICE
 
 USABLE_WITHIN_S = 600.0
 
 
 @dataclass(frozen=True, slots=True)
-class Wish:
+class Request:
     cluster: str
     size_gib: int  # a minimum
     iops: int = 0  # 0: leave it as it is
@@ -33,20 +27,15 @@ class Wish:
     check_mode: bool = False
 
 
-class NotModified(Exception):
-    """Some volumes differ from the inventory. The others have been modified."""
-
-
 def of_nodes(ec2: Any, *clusters: str) -> list[tuple[str, dict[str, Any]]]:
     """Return each node's name and data volume."""
     nodes = [
         {"Name": "tag:primacy:cluster", "Values": clusters},
         {"Name": "tag:primacy:role", "Values": ["db", "db_next"]},
     ]
-    pages = ec2.get_paginator("describe_instances").paginate(Filters=[*nodes, MEMBERS])
     names = {
-        device["Ebs"]["VolumeId"]: _tags(one).get("Name", one["InstanceId"])
-        for one in pages.search("Reservations[].Instances[]")
+        device["Ebs"]["VolumeId"]: tag_of(one, "Name") or one["InstanceId"]
+        for one in aws.instances(ec2, Filters=[*nodes, aws.NOT_TERMINATED])
         for device in one["BlockDeviceMappings"]
         if device["DeviceName"] == DATA_DEVICE
     }
@@ -54,39 +43,44 @@ def of_nodes(ec2: Any, *clusters: str) -> list[tuple[str, dict[str, Any]]]:
     return [(names[volume["VolumeId"]], volume) for volume in volumes]
 
 
-def apply(ec2: Any, wish: Wish) -> dict[str, object]:
-    """Modify and tag the volumes, and wait until their sizes are usable. Raises NotModified."""
-    tags = {"primacy:cluster": wish.cluster, "primacy:volume": "data"} if wish.autoscaling else {}
+def apply(ec2: Any, request: Request) -> dict[str, object]:
+    """Modify and tag the volumes, and wait until their sizes are usable. One that fails stops no other."""
+    tags = {"primacy:cluster": request.cluster, "primacy:volume": "data"} if request.autoscaling else {}
     changed, refused, modified, sizes_gib = [], [], {}, {}
-    for node, volume in of_nodes(ec2, wish.cluster):
+    for node, volume in of_nodes(ec2, request.cluster):
         volume_id = volume["VolumeId"]
         name = f"{volume_id} of {node}"
-        sizes_gib[volume_id] = max(wish.size_gib, volume["Size"])
-        wanted = {"Size": sizes_gib[volume_id], "Iops": wish.iops, "Throughput": wish.throughput}
+        sizes_gib[volume_id] = max(request.size_gib, volume["Size"])
+        wanted = {"Size": sizes_gib[volume_id], "Iops": request.iops, "Throughput": request.throughput}
         differing = {key: value for key, value in wanted.items() if value and value != volume.get(key)}
         try:
-            if missing := [{"Key": k, "Value": v} for k, v in tags.items() if _tags(volume).get(k) != v]:
+            if missing := [{"Key": k, "Value": v} for k, v in tags.items() if tag_of(volume, k) != v]:
                 changed.append(f"{name}: tags")
-                if not wish.check_mode:
+                if not request.check_mode:
                     ec2.create_tags(Resources=[volume_id], Tags=missing)
             if differing:
                 changed.append(f"{name}: {differing}")
-                if not wish.check_mode:
+                if not request.check_mode:
                     ec2.modify_volume(VolumeId=volume_id, **differing)  # one request: EBS allows four a day
                     modified[volume_id] = name
         except ClientError as error:
             refused.append(f"{name}: {error}")
     refused += [f"{name}: {why}" for each, name in modified.items() if (why := _await_usable(ec2, each))]
     if refused:
-        raise NotModified("; ".join(refused))
+        raise Failure(
+            "VolumeNotModified",
+            f"{'; '.join(refused)}.",
+            "EBS allows four modifications of a volume in 24 hours, each after the last is completed: see"
+            " `aws ec2 describe-volumes-modifications`, and run this playbook again later. Meanwhile,"
+            " playbooks/hosts.yml grows the other nodes' file systems.",
+        )
     return {"changed": changed, "sizes_gib": sizes_gib}
 
 
 def _await_usable(ec2: Any, volume_id: str) -> str:
     """Return why the modification has not reached `optimizing`; empty once it has."""
-    deadline = time.monotonic() + USABLE_WITHIN_S
-    while time.monotonic() < deadline:
-        time.sleep(1)  # EC2 sends no notification
+    time.sleep(1)  # at first, EC2 may still list the previous modification
+    for _ in poll(USABLE_WITHIN_S, 1):
         for last in ec2.describe_volumes_modifications(Filters=_by_id(volume_id))["VolumesModifications"]:
             if last["ModificationState"] == "failed":
                 return f"the modification failed ({last.get('StatusMessage', 'no reason given')})"
@@ -99,27 +93,14 @@ def _by_id(*volume_ids: str) -> list[dict[str, object]]:
     return [{"Name": "volume-id", "Values": volume_ids}]
 
 
-def _tags(resource: dict[str, Any]) -> dict[str, str]:
-    return {tag["Key"]: tag["Value"] for tag in resource.get("Tags", ())}
-
-
-def main() -> None:
-    region, command, *arguments = sys.argv[1:]
-    ec2 = boto3.client("ec2", region_name=region, config=PATIENT)
-    try:
-        if command == "size":
-            print(max((volume["Size"] for _, volume in of_nodes(ec2, *arguments)), default=0))
-        else:
-            print(json.dumps(apply(ec2, Wish(**json.loads(arguments[0])))))
-    except NotModified as error:
-        sys.exit(
-            f"VolumeNotModified: {error}. HINT: EBS allows four modifications of a volume in 24 hours, each"
-            " after the last is completed: see `aws ec2 describe-volumes-modifications`, and run this"
-            " playbook again later. Meanwhile, playbooks/hosts.yml grows the other nodes' file systems."
-        )
-    except (ClientError, BotoCoreError) as error:
-        sys.exit(f"VolumesUnreadable: {error}. HINT: check that your credentials allow ec2:Describe*.")
+@aws.failing_as("VolumesUnreadable", "check that your credentials allow ec2:Describe*.")
+def main(step: str, region: str, **fields: Any) -> object:
+    """The step `size` returns the largest volume's size in GiB, or 0."""
+    ec2 = aws.client("ec2", region)
+    if step == "size":
+        return max((volume["Size"] for _, volume in of_nodes(ec2, fields["cluster"])), default=0)
+    return apply(ec2, Request(**fields))
 
 
 if __name__ == "__main__":
-    main()
+    program.run(main)

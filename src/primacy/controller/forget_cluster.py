@@ -1,18 +1,13 @@
-"""Delete one cluster's items from the lease table, and table and stack if no other cluster uses them.
-
-Usage: forget_cluster.py REGION TABLE CLUSTER. Prints {"changed", "items", "table": "kept" | "gone"}, and
-`why` a table is kept.
-"""
+"""Delete one cluster's items from the lease table, and table and stack if no other cluster uses them."""
 
 from __future__ import annotations
 
-import json
-import sys
 from typing import Any
 
 from primacy.common.ownership import Owner
-from primacy.controller import lease_table
-from primacy.controller.ownership.guard import DENIED, Client, clients, is_foreign, unless
+from primacy.controller import aws, lease_table, program
+from primacy.controller.aws import DENIED, Client, search, unless
+from primacy.controller.ownership.guard import is_foreign
 
 
 def forget(client: Client, name: str, owner: Owner) -> dict[str, object]:
@@ -22,7 +17,6 @@ def forget(client: Client, name: str, owner: Owner) -> dict[str, object]:
         return {"changed": False, "items": 0, "table": "kept", "why": "Primacy did not create it"}
     if table:
         items = _keys_of(dynamodb, name, owner.cluster)
-        items += _keys_of_later_generations(dynamodb, name, owner.cluster)
         for key in items:
             dynamodb.delete_item(TableName=name, Key=key)
         others = dynamodb.scan(TableName=name, Limit=1, ConsistentRead=True)
@@ -45,31 +39,29 @@ def _untag(dynamodb: Any, name: str, owner: Owner) -> bool:
     return unless(lambda: lease_table.once_idle(dynamodb.untag_resource, **tag), *DENIED) is not None
 
 
-def _keys_of(client: Any, table: str, cluster: str) -> list[dict[str, Any]]:
-    pages = client.get_paginator("query").paginate(
-        TableName=table,
-        ConsistentRead=True,
-        KeyConditionExpression="#c = :c",
-        ExpressionAttributeNames={"#c": "cluster", "#i": "item"},
-        ExpressionAttributeValues={":c": {"S": cluster}},
-        ProjectionExpression="#c, #i",
-    )
-    return [item for page in pages for item in page["Items"]]
+def _keys_of(dynamodb: Any, table: str, cluster: str) -> list[dict[str, Any]]:
+    """Return the keys in the cluster's partition, and in those of its later generations and its lock."""
+
+    def keys(operation: str, partition: str, **condition: str) -> list[dict[str, Any]]:
+        return search(
+            dynamodb,
+            operation,
+            "Items",
+            TableName=table,
+            ConsistentRead=True,
+            ExpressionAttributeNames={"#c": "cluster", "#i": "item"},
+            ExpressionAttributeValues={":c": {"S": partition}},
+            ProjectionExpression="#c, #i",
+            **condition,
+        )
+
+    first = keys("query", cluster, KeyConditionExpression="#c = :c")
+    return first + keys("scan", f"{cluster}#", FilterExpression="begins_with(#c, :c)")
 
 
-def _keys_of_later_generations(client: Any, table: str, cluster: str) -> list[dict[str, Any]]:
-    pages = client.get_paginator("scan").paginate(
-        TableName=table,
-        ConsistentRead=True,
-        FilterExpression="begins_with(#c, :c)",
-        ExpressionAttributeNames={"#c": "cluster", "#i": "item"},
-        ExpressionAttributeValues={":c": {"S": f"{cluster}#"}},
-        ProjectionExpression="#c, #i",
-    )
-    return [item for page in pages for item in page["Items"]]
+def main(region: str, table: str, cluster: str) -> dict[str, object]:
+    return forget(aws.clients(aws.session(region)), table, Owner(cluster, region))
 
 
 if __name__ == "__main__":
-    region, table_name, cluster_name = sys.argv[1:]
-    leaving = Owner(cluster_name, region)
-    print(json.dumps(forget(clients(leaving), table_name, leaving)))
+    program.run(main)

@@ -1,20 +1,17 @@
-"""Look up what instance types support, and the AMI for each.
-
-Usage: images.py REGION TYPE…. Prints {type: {"architecture", "lacks_nvme"}}; the architecture of an unknown
-type is empty.
-"""
+"""Look up what instance types support, and the AMI for each."""
 
 from __future__ import annotations
 
 import functools
-import json
 import re
-import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
-import boto3
 from botocore.exceptions import ClientError
+
+from primacy.common.errors import Failure
+from primacy.controller import aws, program
+from primacy.controller.aws import code_of, unless
 
 PLACEHOLDER = "{arch}"
 DEBIAN_NAMES = {"x86_64": "amd64", "arm64": "arm64"}  # by EC2's names
@@ -28,13 +25,8 @@ OTHER_SYSTEMS = re.compile(
 @functools.cache
 def described(ec2: Any, instance_type: str) -> dict[str, Any]:
     """Return EC2's description of the type, which is empty if the region has no such type."""
-    try:
-        found = ec2.describe_instance_types(InstanceTypes=[instance_type])["InstanceTypes"]
-    except ClientError as error:
-        if error.response["Error"]["Code"] != "InvalidInstanceType":
-            raise
-        return {}
-    return dict(found[0]) if found else {}
+    found = unless(lambda: ec2.describe_instance_types(InstanceTypes=[instance_type]), "InvalidInstanceType")
+    return dict(found["InstanceTypes"][0]) if found and found["InstanceTypes"] else {}
 
 
 def architecture(ec2: Any, instance_type: str) -> str:
@@ -57,7 +49,7 @@ def by_id(ec2: Any, image_id: str) -> dict[str, Any]:
     try:
         found = ec2.describe_images(ImageIds=[image_id])["Images"]
     except ClientError as error:
-        if not error.response["Error"]["Code"].startswith("InvalidAMIID"):
+        if not code_of(error).startswith("InvalidAMIID"):
             raise
         return {}
     return next((dict(one) for one in found if one["State"] == "available"), {})
@@ -65,9 +57,9 @@ def by_id(ec2: Any, image_id: str) -> dict[str, Any]:
 
 def other_system(image: Mapping[str, Any]) -> str:
     """Return the operating system that an AMI names instead of Debian. Many name none; the host tells."""
-    words = f"{image.get('Name', '')} {image.get('Description', '')}"
+    text = f"{image.get('Name', '')} {image.get('Description', '')}"
     billed = f"{image.get('PlatformDetails', '')} {image.get('Platform', '')}"
-    found = OTHER_SYSTEMS.search(billed if "debian" in words.lower() else f"{billed} {words}")
+    found = OTHER_SYSTEMS.search(billed if "debian" in text.lower() else f"{billed} {text}")
     return found[0] if found else ""
 
 
@@ -95,35 +87,39 @@ def newest(ec2: Any, owner: str, name: str) -> dict[str, str]:
 
 
 def choose(ec2: Any, owner: str, name: str, instance_type: str, image_id: str = "") -> str:
-    """Return `image_id`, or else the ID of the newest AMI that the type can run. Exits if there is none."""
+    """Return `image_id`, or else the ID of the newest AMI that the type can run. Raises Failure."""
     wanted = architecture(ec2, instance_type)
     if not wanted:
-        raise SystemExit(
-            f"InstanceTypeMissing: this region has no x86_64 or arm64 instance type {instance_type}."
-            " HINT: change primacy_instance_types."
+        raise Failure(
+            "InstanceTypeMissing",
+            f"this region has no x86_64 or arm64 instance type {instance_type}.",
+            "change primacy_instance_types.",
         )
     if image_id:
         if by_id(ec2, image_id).get("Architecture") != wanted:
-            raise SystemExit(
-                f"ImageMissing: primacy_image_id is {image_id}, but {instance_type} needs an {wanted} image"
-                f" that this account may launch here. HINT: aws ec2 describe-images --image-ids {image_id}"
+            raise Failure(
+                "ImageMissing",
+                f"primacy_image_id is {image_id}, but {instance_type} needs an {wanted} image that this"
+                " account may launch here.",
+                f"aws ec2 describe-images --image-ids {image_id}",
             )
         return image_id
     found = newest(ec2, owner, pattern(name, wanted))
     if wanted not in found:
-        raise SystemExit(
-            f"ImageMissing: account {owner} has no {wanted} image {pattern(name, wanted)}, which"
-            f" {instance_type} needs. HINT: in provision_image_name, {PLACEHOLDER} stands for amd64 or arm64."
+        raise Failure(
+            "ImageMissing",
+            f"account {owner} has no {wanted} image {pattern(name, wanted)}, which {instance_type} needs.",
+            f"in provision_image_name, {PLACEHOLDER} stands for amd64 or arm64.",
         )
     return found[wanted]
 
 
-def main(region: str, *types: str) -> dict[str, dict[str, object]]:
-    ec2 = boto3.client("ec2", region_name=region)
+def main(region: str, types: Sequence[str]) -> dict[str, dict[str, object]]:
+    ec2 = aws.client("ec2", region)
     return {
         name: {"architecture": architecture(ec2, name), "lacks_nvme": lacks_nvme(ec2, name)} for name in types
     }
 
 
 if __name__ == "__main__":
-    print(json.dumps(main(*sys.argv[1:])))
+    program.run(main)

@@ -1,33 +1,21 @@
 """Launch an instance with tags on it, its volumes and its network interface, all in the creating call.
 
-As a program, it launches the instance of prove_backup.yml: it reads that request as JSON from standard input,
-and prints {"id", "address"}. amazon.aws.ec2_instance would leave the interface without tags.
+amazon.aws.ec2_instance would leave the interface without tags. The program serves prove_backup.yml.
 """
 
 from __future__ import annotations
 
-import json
-import re
-import sys
-import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-import boto3
-from botocore.exceptions import BotoCoreError, ClientError
-
+from primacy.common.errors import Failure
 from primacy.common.ownership import Tags, tag_list
-from primacy.controller import images
-from primacy.controller.read_cluster import DATA_DEVICE, PATIENT
+from primacy.controller import aws, images, program
+from primacy.controller.aws import once_visible
+from primacy.controller.read_cluster import DATA_DEVICE
 
 METADATA = {"HttpTokens": "required", "HttpPutResponseHopLimit": 1}
-KNOWN_WITHIN_S = 120.0  # EC2 learns of a new instance, security group or instance profile after a delay
-# Errors by code, and then those that only their message tells from lasting ones.
-_EARLY = re.compile(
-    r"\((\w+\.NotFound|Incorrect(Instance)?State)\)|Invalid IAM Instance Profile|has no associated IAM Roles"
-    r"|(role with name|Instance Profile) \S+ cannot be found"
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +38,7 @@ def launch(ec2: Any, one: Launch) -> dict[str, Any]:
     """Return EC2's description of the new instance, which is still pending."""
     image_id = images.choose(ec2, one.image["owner"], one.image["name"], one.instance_type, one.image["id"])
     tags = {"instance": {**one.tags, **one.instance_tags}, "volume": one.tags, "network-interface": one.tags}
-    answer = patiently(
+    answer = once_visible(
         ec2.run_instances,
         ImageId=image_id,
         InstanceType=one.instance_type,
@@ -86,18 +74,6 @@ def _volumes(image: Mapping[str, Any], one: Launch) -> list[dict[str, Any]]:
     return [{"DeviceName": device, "Ebs": slowest | each} for device, each in volumes.items()]
 
 
-def patiently(call: Callable[..., Any], **request: Any) -> Any:
-    """Repeat a call for as long as EC2 or IAM may not be ready for a resource that was just created."""
-    deadline = time.monotonic() + KNOWN_WITHIN_S
-    while True:
-        try:
-            return call(**request)
-        except ClientError as error:
-            if not _EARLY.search(str(error)) or time.monotonic() > deadline:
-                raise
-        time.sleep(2)  # EC2 sends no notification
-
-
 def profile_arn(iam: Any, name: str) -> str:
     return str(iam.get_instance_profile(InstanceProfileName=name)["InstanceProfile"]["Arn"])
 
@@ -108,24 +84,19 @@ def launch_named(ec2: Any, iam: Any, request: dict[str, Any]) -> dict[str, str]:
     filters = [{"Name": name, "Values": [value]} for name, value in named.items()]
     groups = [one["GroupId"] for one in ec2.describe_security_groups(Filters=filters)["SecurityGroups"]]
     if not groups:
-        sys.exit(f"NotLaunched: there is no security group {named['group-name']}. HINT: run site.yml.")
+        raise Failure("NotLaunched", f"there is no security group {named['group-name']}.", "run site.yml.")
     request["group_ids"] = [*groups, *request["group_ids"]]
-    made = launch(ec2, Launch(profile_arn=profile_arn(iam, request.pop("profile")), **request))
+    instance = launch(ec2, Launch(profile_arn=profile_arn(iam, request.pop("profile")), **request))
     ec2.get_waiter("instance_running").wait(
-        InstanceIds=[made["InstanceId"]], WaiterConfig={"Delay": 2, "MaxAttempts": 300}
+        InstanceIds=[instance["InstanceId"]], WaiterConfig={"Delay": 2, "MaxAttempts": 300}
     )
-    return {"id": made["InstanceId"], "address": made["PrivateIpAddress"]}
+    return {"id": instance["InstanceId"], "address": instance["PrivateIpAddress"]}
 
 
-def main() -> None:
-    request = json.load(sys.stdin)
-    session = boto3.session.Session(region_name=request.pop("region"))
-    ec2, iam = session.client("ec2", config=PATIENT), session.client("iam", config=PATIENT)
-    try:
-        print(json.dumps(launch_named(ec2, iam, request)))
-    except (ClientError, BotoCoreError) as error:
-        sys.exit(f"NotLaunched: {error}. HINT: compare your permissions with `primacy iam-policy`.")
+@aws.failing_as("NotLaunched", "compare your permissions with `primacy iam-policy`.")
+def main(region: str, **request: Any) -> dict[str, str]:
+    return launch_named(aws.client("ec2", region), aws.client("iam", region), request)
 
 
 if __name__ == "__main__":
-    main()
+    program.run(main)

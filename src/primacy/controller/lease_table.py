@@ -1,30 +1,22 @@
 """Create the lease table with CloudFormation, or record the cluster as one more of its users.
 
-Usage: lease_table apply|check REGION TABLE CLUSTER, with the template on standard input. Prints {"changed"}.
 The clusters of a region share table and stack. The table's tags and its items say which clusters use it.
 """
 
 from __future__ import annotations
 
-import json
-import sys
-import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
-from botocore.exceptions import BotoCoreError, ClientError
+from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
-from primacy.controller.ownership.guard import (
-    SOME_USER,
-    Client,
-    Taken,
-    clients,
-    complete_tags,
-    refuse_foreign,
-    unless,
-)
+from primacy.common.wait import call_with_retry
+from primacy.controller import aws, program
+from primacy.controller.aws import Client, code_of, search, unless
+from primacy.controller.ownership.guard import SOME_USER, complete_tags, refuse_foreign
 
 MARK = {"primacy": "store"}  # on the stack of every release; CloudFormation copies it to the table
 WITHOUT_TABLE = ("CREATE_FAILED", "ROLLBACK_IN_PROGRESS", "ROLLBACK_FAILED", "ROLLBACK_COMPLETE")
@@ -45,18 +37,14 @@ def table_tags(dynamodb: Any, name: str) -> tuple[str, Tags]:
     if found is None:
         return "", {}
     arn = found["Table"]["TableArn"]
-    pages = dynamodb.get_paginator("list_tags_of_resource").paginate(ResourceArn=arn)
-    return arn, tags_from(unless(lambda: list(pages.search("Tags[]")), "ResourceNotFoundException"))
+    list_tags = partial(search, dynamodb, "list_tags_of_resource", "Tags[]", ResourceArn=arn)
+    return arn, tags_from(unless(list_tags, "ResourceNotFoundException"))
 
 
 def once_idle(call: Callable[..., Any], **parameters: object) -> Any:
     """Repeat a change of a table's tags. DynamoDB refuses it while it applies an earlier change."""
-    deadline = time.monotonic() + PATIENCE_S
-    while time.monotonic() < deadline:
-        if (answer := unless(lambda: call(**parameters), *BUSY)) is not None:
-            return answer
-        time.sleep(STEP_S)
-    return call(**parameters)
+    change = partial(call, **parameters)
+    return call_with_retry(change, lambda error: code_of(error) in BUSY, PATIENCE_S, STEP_S)
 
 
 def find(client: Client, name: str) -> tuple[Resource | None, Resource | None]:
@@ -144,20 +132,16 @@ def _wait(stacks: Any, change: str, table: str) -> None:
     stacks.get_waiter(f"stack_{change}_complete").wait(StackName=stack_name(table), WaiterConfig=EVERY_2_S)
 
 
-def main(mode: str, region: str, table: str, cluster: str) -> None:
+def main(region: str, table: str, cluster: str, template: str, check: bool) -> dict[str, object]:
     owner = Owner.from_environment(cluster, region)
-    try:
-        changed = list(settle(clients(owner), owner, table, sys.stdin.read(), check=mode == "check"))
-    except Taken as taken:
-        sys.exit(str(taken))
-    except (BotoCoreError, ClientError) as error:
-        sys.exit(
-            f"LeaseTableUnavailable: cannot set up the table {table}: {error}. HINT: compare your permissions"
-            f" with `primacy iam-policy`. `aws cloudformation describe-stack-events --region {region}"
-            f" --stack-name {stack_name(table)}` shows why a stack failed."
-        )
-    print(json.dumps({"changed": changed}))
+    hint = (
+        "compare your permissions with `primacy iam-policy`. `aws cloudformation describe-stack-events"
+        f" --region {region} --stack-name {stack_name(table)}` shows why a stack failed."
+    )
+    with aws.failing_as("LeaseTableUnavailable", hint, f"cannot set up the table {table}"):
+        client = aws.clients(aws.session(region))
+        return {"changed": list(settle(client, owner, table, template, check=check))}
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    program.run(main)

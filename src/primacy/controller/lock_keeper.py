@@ -17,17 +17,13 @@ import sys
 import time
 from dataclasses import dataclass
 
-import boto3
-from botocore.config import Config
-from botocore.exceptions import BotoCoreError, ClientError
-
-from primacy.controller import processes
+from primacy.controller import aws, processes
+from primacy.controller.aws import code_of
 from primacy.controller.playbook_lock import TTL_S, Lock, Run, Seen
 
 RENEW_S = TTL_S / 4
 RETRY_S = 2
 POLL_S = 0.25
-BRIEF = Config(connect_timeout=5, read_timeout=10, retries={"total_max_attempts": 3, "mode": "standard"})
 # A table with other keys is foreign, which the role `ownership` refuses.
 NO_TABLE = ("ResourceNotFoundException", "ValidationException")
 
@@ -47,10 +43,10 @@ def take(lock: Lock) -> tuple[str, str]:
     """Return the state (held, taken, no-table, denied or unavailable) and a message for the user."""
     try:
         other = lock.take()
-    except (ClientError, BotoCoreError) as error:
-        if _code(error) in NO_TABLE:
+    except aws.ERRORS as error:
+        if code_of(error) in NO_TABLE:
             return "no-table", ""
-        if _code(error).startswith("AccessDenied"):
+        if code_of(error).startswith("AccessDenied"):
             return "denied", (
                 f"LockDenied: this run continues without the playbook lock of '{lock.cluster}', so another"
                 f" run is not kept out: {error}. HINT: allow dynamodb:GetItem, UpdateItem and DeleteItem on"
@@ -83,8 +79,8 @@ def keep(lock: Lock, request: Request) -> None:
         tried = time.time()
         try:
             instead = lock.renew()
-        except (ClientError, BotoCoreError) as error:
-            if request.deletes_lock and _code(error) in NO_TABLE:
+        except aws.ERRORS as error:
+            if request.deletes_lock and code_of(error) in NO_TABLE:
                 return
             wait_s = min(RETRY_S, request.renew_s)
             if tried - renewed > TTL_S and not has_warned:
@@ -121,10 +117,6 @@ def _holder(seen: Seen) -> str:
     return f"{run.playbook} ({run.user}@{run.host}, process {processes.pid_of(run.process)}, since {since})"
 
 
-def _code(error: Exception) -> str:
-    return error.response["Error"].get("Code", "") if isinstance(error, ClientError) else ""
-
-
 def _user() -> str:
     try:
         return getpass.getuser()
@@ -135,7 +127,7 @@ def _user() -> str:
 def main() -> None:
     request = Request(**json.loads(sys.argv[1]))
     run = Run(_user(), socket.gethostname(), request.playbook, processes.scope(), request.process)
-    dynamodb = boto3.client("dynamodb", region_name=request.region, config=BRIEF)
+    dynamodb = aws.client("dynamodb", request.region, aws.profile(5, 10, attempts=3))  # less than the TTL
     lock = Lock(dynamodb, request.table, request.cluster, run)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     state, message = take(lock)
@@ -147,7 +139,7 @@ def main() -> None:
             keep(lock, request)
     finally:
         if state == "held":
-            with contextlib.suppress(ClientError, BotoCoreError):  # then the lock expires
+            with contextlib.suppress(*aws.ERRORS):  # then the lock expires
                 lock.release()
 
 

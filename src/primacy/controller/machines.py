@@ -1,37 +1,36 @@
 """Import the key pair, launch the cluster's missing instances, and bring the others in line.
 
-Reads JSON with the fields of `Wish` from standard input. Prints {"changed": [text…]}.
 No instance is ever started or stopped, so a fenced node stays down. An instance keeps its type and its image,
 and any security group or instance profile that someone else gave it.
 """
 
 from __future__ import annotations
 
-import json
-import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-import boto3
-from botocore.exceptions import BotoCoreError, ClientError
+from botocore.exceptions import ClientError
 
-from primacy.common.ownership import Owner, Standing, Tags, tag_list, tags_from
-from primacy.controller import data_volumes, protection, read_cluster
+from primacy.common.errors import Failure
+from primacy.common.ownership import Owner, Standing, Tags, tag_list, tag_of, tags_from
+from primacy.controller import aws, data_volumes, program, protection, read_cluster
+from primacy.controller.aws import once_visible
 from primacy.controller.iam_roles import Change
-from primacy.controller.launch import METADATA, Launch, launch, patiently, profile_arn
+from primacy.controller.launch import METADATA, Launch, launch, profile_arn
 from primacy.controller.ownership import attached
 from primacy.controller.ownership.iam import REMEDY
 
 ATTACHED = "primacy:security-groups"
 # NAT instances forward other hosts' packets, and nodes hold virtual IPs that their interfaces do not own.
 FORWARDING = ("db", "nat")
+HINT = "remove the cause, and run this playbook again."
 Machine = Mapping[str, str]  # name, role, az
 
 
 @dataclass(frozen=True, slots=True)
-class Wish:
+class Request:
     cluster: str
     region: str
     vpc_id: str
@@ -53,24 +52,20 @@ class Wish:
     check_mode: bool = False
 
 
-class NotInLine(Exception):
-    """Some instances differ from the inventory. The others have been launched or changed."""
-
-
 @dataclass(frozen=True, slots=True)
 class Machines:
     ec2: Any
     iam: Any
     owner: Owner
-    wish: Wish
+    request: Request
 
     def apply(self) -> list[str]:
-        """Return what was changed. Raises NotInLine."""
+        """Return what was changed. An instance that fails stops no other."""
         changed, refused = self._make(self._key_pair()), []
-        members = read_cluster.instances(self.ec2, self.wish.cluster)
-        here = [one for one in members if one.get("VpcId") == self.wish.vpc_id]
-        for machine in self.wish.machines:
-            named = [one for one in here if read_cluster.tag(one, "Name") == machine["name"]]
+        members = read_cluster.instances(self.ec2, self.request.cluster)
+        here = [one for one in members if one.get("VpcId") == self.request.vpc_id]
+        for machine in self.request.machines:
+            named = [one for one in here if tag_of(one, "Name") == machine["name"]]
             try:
                 for instance in named:
                     changed += self._make(self._differences(machine, instance))
@@ -79,30 +74,30 @@ class Machines:
             except ClientError as error:
                 refused.append(f"{machine['name']}: {error}")
         if refused:
-            raise NotInLine("; ".join(refused))
+            raise Failure("MachinesRefused", f"{'; '.join(refused)}.", HINT)
         return changed
 
     def _make(self, changes: Iterator[Change]) -> list[str]:
         found = list(changes)
-        for _, make in () if self.wish.check_mode else found:
+        for _, make in () if self.request.check_mode else found:
             make()
         return [text for text, _ in found]
 
     def _key_pair(self) -> Iterator[Change]:
         """amazon.aws.ec2_key would compare keys by importing one without tags, which a tag policy denies."""
-        name = self.wish.prefix
+        name = self.request.prefix
         by_name = [{"Name": "key-name", "Values": [name]}]
         for key in self.ec2.describe_key_pairs(Filters=by_name, IncludePublicKey=True)["KeyPairs"]:
             if self.owner.standing(tags_from(key.get("Tags"))) is not Standing.OURS:
                 remedy = REMEDY.format(cluster=self.owner.cluster, region=self.owner.region)
-                sys.exit(
-                    f"ResourceTaken: the key pair {name} does not belong to this cluster. HINT: {remedy}"
+                raise Failure(
+                    "ResourceTaken", f"the key pair {name} does not belong to this cluster.", f"{remedy}"
                 )
-            if key["PublicKey"].split()[:2] == self.wish.public_key.split()[:2]:  # the rest is a comment
+            if key["PublicKey"].split()[:2] == self.request.public_key.split()[:2]:  # the rest is a comment
                 return
             yield "without the old key pair", partial(self.ec2.delete_key_pair, KeyName=name)
         tags = [{"ResourceType": "key-pair", "Tags": tag_list(self.owner.tags())}]
-        material = self.wish.public_key.encode()
+        material = self.request.public_key.encode()
         yield (
             "key pair",
             partial(
@@ -112,50 +107,50 @@ class Machines:
 
     def _tags(self, machine: Machine) -> dict[str, str]:
         own = {**self.owner.tags(), "Name": machine["name"], "primacy:role": machine["role"]}
-        return {**own, **self.wish.node_tags} if machine["role"] == "db" else own
+        return {**own, **self.request.node_tags} if machine["role"] == "db" else own
 
     def _profile(self, machine: Machine, prefix: str) -> str:
         return f"{prefix}-{machine['role'] if machine['role'] in ('db', 'mon') else 'host'}"
 
     def _has_profile(self, machine: Machine) -> bool:
-        return machine["role"] in ("db", "mon") or self.wish.all_have_roles
+        return machine["role"] in ("db", "mon") or self.request.all_have_roles
 
     def _launch(self, machine: Machine) -> None:
-        wish, role = self.wish, machine["role"]
-        is_protected = role == "db" and wish.protects_nodes
+        request, role = self.request, machine["role"]
+        is_protected = role == "db" and request.protects_nodes
         marks = {
-            read_cluster.PREFIX: wish.prefix if wish.prefix != wish.cluster else "",
+            read_cluster.PREFIX: request.prefix if request.prefix != request.cluster else "",
             protection.TAG: "true" if is_protected else "",
-            ATTACHED: attached.plan(wish.further_groups, [wish.groups[role]], "").after,
+            ATTACHED: attached.plan(request.further_groups, [request.groups[role]], "").after,
         }
-        profile = self._profile(machine, wish.prefix)
+        profile = self._profile(machine, request.prefix)
         one = Launch(
-            image=wish.image,
-            instance_type=wish.types[role],
-            key_name=wish.prefix,
-            subnet_id=wish.subnets[f"{'public' if role == 'nat' else 'private'}-{machine['az']}"],
-            group_ids=list(dict.fromkeys([wish.groups[role], *wish.further_groups])),
+            image=request.image,
+            instance_type=request.types[role],
+            key_name=request.prefix,
+            subnet_id=request.subnets[f"{'public' if role == 'nat' else 'private'}-{machine['az']}"],
+            group_ids=list(dict.fromkeys([request.groups[role], *request.further_groups])),
             profile_arn=profile_arn(self.iam, profile) if self._has_profile(machine) else "",
             tags=self._tags(machine),
-            root_gib=wish.root_gib,
-            kms_key=wish.kms_key,
+            root_gib=request.root_gib,
+            kms_key=request.kms_key,
             data_volume=self._data_volume() if role == "db" else {},
             instance_tags={key: value for key, value in marks.items() if value},
             options={"DisableApiTermination": True} if is_protected else {},
         )
         instance_id = launch(self.ec2, one)["InstanceId"]
         if role in FORWARDING:
-            patiently(
+            once_visible(
                 self.ec2.modify_instance_attribute, InstanceId=instance_id, SourceDestCheck={"Value": False}
             )
-        if is_protected and not patiently(protection.is_on, ec2=self.ec2, instance_id=instance_id):
+        if is_protected and not once_visible(protection.is_on, ec2=self.ec2, instance_id=instance_id):
             protection.switch(self.ec2, instance_id, on=True)
 
     def _data_volume(self) -> dict[str, int]:
         """The volumes may have grown, and a new node must hold a copy of their data."""
-        clusters = filter(None, (self.wish.cluster, self.wish.source_cluster))
+        clusters = filter(None, (self.request.cluster, self.request.source_cluster))
         sizes = [volume["Size"] for _, volume in data_volumes.of_nodes(self.ec2, *clusters)]
-        wanted = {key: value for key, value in self.wish.data_volume.items() if value}
+        wanted = {key: value for key, value in self.request.data_volume.items() if value}
         return wanted | {"VolumeSize": max([wanted["VolumeSize"], *sizes])}
 
     def _differences(self, machine: Machine, instance: Mapping[str, Any]) -> Iterator[Change]:
@@ -171,7 +166,7 @@ class Machines:
         yield from self._groups(machine, instance)
         yield from self._association(machine, instance)
         if machine["role"] == "db":
-            on, is_marked = self.wish.protects_nodes, tags.get(protection.TAG) == "true"
+            on, is_marked = self.request.protects_nodes, tags.get(protection.TAG) == "true"
             if on != is_marked or (on and not protection.is_on(self.ec2, instance_id)):
                 yield (
                     f"{name}: termination protection",
@@ -181,10 +176,10 @@ class Machines:
     def _groups(self, machine: Machine, instance: Mapping[str, Any]) -> Iterator[Change]:
         if len(instance["NetworkInterfaces"]) > 1:
             return  # EC2 would not know which interface is meant
-        name, instance_id, own = machine["name"], instance["InstanceId"], self.wish.groups[machine["role"]]
+        name, instance_id, own = machine["name"], instance["InstanceId"], self.request.groups[machine["role"]]
         present = {group["GroupId"] for group in instance["SecurityGroups"]}
-        record = read_cluster.tag(instance, ATTACHED)
-        plan = attached.plan(self.wish.further_groups, present | {own}, record)
+        record = tag_of(instance, ATTACHED)
+        plan = attached.plan(self.request.further_groups, present | {own}, record)
         if plan.attach:
             yield f"{name}: tags", partial(self._tag, instance_id, {ATTACHED: plan.during})
         if (groups := {*present, own, *plan.attach}.difference(plan.detach)) != present:
@@ -199,17 +194,17 @@ class Machines:
         """The prefix differs only if the user has allowed that with check_may_differ."""
         name, instance_id = machine["name"], instance["InstanceId"]
         has = instance.get("IamInstanceProfile", {}).get("Arn", "").rpartition("/")[2]
-        before = read_cluster.prefix_of(instance, self.wish.cluster)
-        has_moved = before not in ("", self.wish.prefix)
+        before = read_cluster.prefix_of(instance, self.request.cluster)
+        has_moved = before not in ("", self.request.prefix)
         if self._has_profile(machine) and (not has or (has_moved and has == self._profile(machine, before))):
             yield f"{name}: instance profile", partial(self._associate, machine, instance)
         if has_moved:
-            yield f"{name}: tags", partial(self._tag, instance_id, {read_cluster.PREFIX: self.wish.prefix})
+            yield f"{name}: tags", partial(self._tag, instance_id, {read_cluster.PREFIX: self.request.prefix})
 
     def _associate(self, machine: Machine, instance: Mapping[str, Any]) -> None:
         """EC2 replaces the profile only of a running instance."""
         ec2, instance_id = self.ec2, instance["InstanceId"]
-        profile = {"Arn": profile_arn(self.iam, self._profile(machine, self.wish.prefix))}
+        profile = {"Arn": profile_arn(self.iam, self._profile(machine, self.request.prefix))}
         of_instance = [{"Name": "instance-id", "Values": [instance_id]}]
         found = ec2.describe_iam_instance_profile_associations(Filters=of_instance)
         for one in found["IamInstanceProfileAssociations"]:
@@ -217,26 +212,24 @@ class Machines:
                 continue
             if instance["State"]["Name"] in ("pending", "running"):
                 replace = ec2.replace_iam_instance_profile_association
-                patiently(replace, AssociationId=one["AssociationId"], IamInstanceProfile=profile)
+                once_visible(replace, AssociationId=one["AssociationId"], IamInstanceProfile=profile)
                 return
             ec2.disassociate_iam_instance_profile(AssociationId=one["AssociationId"])
-        patiently(ec2.associate_iam_instance_profile, InstanceId=instance_id, IamInstanceProfile=profile)
+        once_visible(ec2.associate_iam_instance_profile, InstanceId=instance_id, IamInstanceProfile=profile)
 
     def _tag(self, instance_id: str, tags: Tags) -> None:
         self.ec2.create_tags(Resources=[instance_id], Tags=tag_list(tags))
 
 
-def main() -> None:
-    wish = Wish(**json.load(sys.stdin))
-    session = boto3.session.Session(region_name=wish.region)
-    ec2 = session.client("ec2", config=read_cluster.PATIENT)
-    iam = session.client("iam", config=read_cluster.PATIENT)
-    try:
-        changed = Machines(ec2, iam, Owner.from_environment(wish.cluster, wish.region), wish).apply()
-    except (NotInLine, ClientError, BotoCoreError) as error:
-        sys.exit(f"MachinesRefused: {error}. HINT: remove the cause, and run this playbook again.")
-    print(json.dumps({"changed": changed}))
+@aws.failing_as("MachinesRefused", HINT)
+def main(**fields: Any) -> dict[str, object]:
+    request = Request(**fields)
+    client = aws.clients(
+        aws.session(request.region), aws.profile(10, 60, attempts=8)
+    )  # EC2 throttles launches
+    owner = Owner.from_environment(request.cluster, request.region)
+    return {"changed": Machines(client("ec2"), client("iam"), owner, request).apply()}
 
 
 if __name__ == "__main__":
-    main()
+    program.run(main)

@@ -9,11 +9,11 @@ from __future__ import annotations
 import time
 from dataclasses import asdict, dataclass, fields
 from email.utils import parsedate_to_datetime
+from functools import partial
 from typing import Any
 
-from botocore.exceptions import ClientError
-
 from primacy.controller import processes
+from primacy.controller.aws import unless
 
 TTL_S = 60
 
@@ -107,13 +107,8 @@ class Lock:
         }
         if new:
             request["UpdateExpression"] = "SET " + ", ".join(f"#{name} = :{name}" for name in new)
-        try:
-            call(TableName=self.table, Key=self._key(), **request)
-        except ClientError as error:
-            if error.response["Error"]["Code"] == "ConditionalCheckFailedException":
-                return False
-            raise
-        return True
+        write = partial(call, TableName=self.table, Key=self._key(), **request)
+        return unless(write, "ConditionalCheckFailedException") is not None
 
     def _key(self) -> dict[str, dict[str, str]]:
         return {"cluster": {"S": f"{self.cluster}#playbook"}, "item": {"S": "lock"}}

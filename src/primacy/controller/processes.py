@@ -60,4 +60,4 @@ def _has_proc() -> bool:
 
 def _output(*argv: str) -> str:
     environment = os.environ | {"LC_ALL": "C", "TZ": "UTC"}  # a start time must read the same everywhere
-    return subprocess.run(argv, env=environment, capture_output=True, text=True).stdout.strip()
+    return subprocess.run(argv, env=environment, capture_output=True, text=True, timeout=60).stdout.strip()

@@ -1,20 +1,16 @@
 """Switch termination protection, and find the instances that keep a cluster from being torn down.
 
-Usage: protection.py REGION CLUSTER IAM_PREFIX. Prints {"problems": [text…]}, and changes nothing.
 A tag marks the protection that `primacy_deletion_protection` has set; any other is never lifted.
 """
 
 from __future__ import annotations
 
-import json
-import sys
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-import boto3
-from botocore.exceptions import BotoCoreError, ClientError
-
-from primacy.controller.read_cluster import PATIENT, instances, prefix_of, tag
+from primacy.common.ownership import tag_of
+from primacy.controller import aws, program
+from primacy.controller.read_cluster import instances, prefix_of
 
 TAG = "primacy:deletion-protection"
 
@@ -35,9 +31,8 @@ def switch(ec2: Any, instance_id: str, *, on: bool) -> None:
 
 def lift(ec2: Any, instance_ids: Sequence[str]) -> None:
     """Lift our protection of instances whose termination the user has confirmed."""
-    pages = ec2.get_paginator("describe_instances").paginate(InstanceIds=instance_ids)
-    for one in pages.search("Reservations[].Instances[]"):
-        if tag(one, TAG) == "true":
+    for one in aws.instances(ec2, InstanceIds=instance_ids):
+        if tag_of(one, TAG) == "true":
             switch(ec2, one["InstanceId"], on=False)
 
 
@@ -45,7 +40,7 @@ def teardown_problems(ec2: Any, cluster: str, prefix: str) -> Iterator[str]:
     members = instances(ec2, cluster)
     protected = [one for one in members if is_on(ec2, one["InstanceId"])]
     if protected:
-        names = ", ".join(f"{tag(one, 'Name')} ({one['InstanceId']})" for one in protected)
+        names = ", ".join(f"{tag_of(one, 'Name')} ({one['InstanceId']})" for one in protected)
         yield (
             f"DeletionProtected: termination protection is on for {names}. HINT: site.yml with"
             " primacy_deletion_protection: false lifts what that setting has set on the inventory's nodes."
@@ -60,10 +55,10 @@ def teardown_problems(ec2: Any, cluster: str, prefix: str) -> Iterator[str]:
         )
 
 
+@aws.failing_as("ClusterUnreadable", "check that your credentials allow ec2:Describe*.")
+def main(region: str, cluster: str, iam_prefix: str) -> dict[str, object]:
+    return {"problems": list(teardown_problems(aws.client("ec2", region), cluster, iam_prefix))}
+
+
 if __name__ == "__main__":
-    region, *names = sys.argv[1:]
-    try:
-        problems = list(teardown_problems(boto3.client("ec2", region_name=region, config=PATIENT), *names))
-    except (ClientError, BotoCoreError) as error:
-        sys.exit(f"ClusterUnreadable: {error}. HINT: check that your credentials allow ec2:Describe*.")
-    print(json.dumps({"problems": problems}))
+    program.run(main)

@@ -1,34 +1,24 @@
 """Create, update or delete the Network Load Balancer that spreads a cluster's reading sessions.
 
-Usage: reader_balancer VERB REGION CLUSTER SECRETS_DIR …
-
-    create VPC_ID PORT CHECK_PORT SUBNET_ID…   also corrects its settings
-    register INSTANCE_ID…                      deregisters all others, and waits for the health checks
-    deregister INSTANCE_ID…
-    delete
-
-Prints {"changed": […]}. The file `reader-balancer` in SECRETS_DIR exists for as long as any part of the
-balancer may, and holds its DNS name.
+The file `reader-balancer` in the secrets directory exists for as long as any part of the balancer may, and
+holds its DNS name.
 """
 
 from __future__ import annotations
 
 import hashlib
-import json
 import re
-import sys
-import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-import boto3
-from botocore.config import Config
-from botocore.exceptions import ClientError
-
+from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Resource, tag_list, tags_from
-from primacy.controller.ownership.guard import is_foreign, is_ours, objection, unless
+from primacy.common.wait import poll
+from primacy.controller import aws, program
+from primacy.controller.aws import unless
+from primacy.controller.ownership.guard import is_foreign, is_ours, objection
 from primacy.controller.secret_store.directory import write
 
 STEP_S, PATIENCE_S = 2.0, 600.0
@@ -108,10 +98,10 @@ class ReaderBalancer:
         if group is None:
             # Not `ip`: AWS skips stopped instances, even when no target is healthy and all get connections.
             traffic = {"Protocol": "TCP", "Port": int(port), "VpcId": vpc_id, "TargetType": "instance"}
-            made = self._change(
+            created = self._change(
                 elb.create_target_group, **named, **traffic, **check, Matcher={"HttpCode": "200"}
             )
-            group = made["TargetGroups"][0]
+            group = created["TargetGroups"][0]
         of_group = {"TargetGroupArn": group["TargetGroupArn"]}
         if any(group.get(key) != value for key, value in check.items()):
             self._change(elb.modify_target_group, **of_group, **check)
@@ -137,7 +127,7 @@ class ReaderBalancer:
         """Make these instances the targets. A stopped one stays registered, but AWS cannot add it."""
         group = self._find("TargetGroup")
         if group is None:
-            raise SystemExit(f"BalancerMissing: there is no target group {self._name}. HINT: run site.yml.")
+            raise Failure("BalancerMissing", f"there is no target group {self._name}.", "run site.yml.")
         self.deregister(*(self._states(group).keys() - set(instances)))
         running = [{"Name": "instance-state-name", "Values": ["running"]}]
         found = self._ec2.describe_instances(InstanceIds=instances, Filters=running)["Reservations"]
@@ -180,10 +170,10 @@ class ReaderBalancer:
         self._record.unlink(missing_ok=True)
 
     def _find(self, kind: str) -> dict[str, Any] | None:
-        """Return the LoadBalancer or TargetGroup, if it exists. Exits if it is foreign."""
+        """Return the LoadBalancer or TargetGroup, if it exists. Raises Failure if it is foreign."""
         found, resource = _look_up(self._elb, kind, self._name)
         if resource and is_foreign(resource, self._owner):
-            raise SystemExit("BalancerNameTaken: {} HINT: {}".format(*objection(resource, self._owner)))
+            raise Failure("BalancerNameTaken", *objection(resource, self._owner))
         return found
 
     def _states(self, group: Mapping[str, Any]) -> dict[str, str]:
@@ -203,33 +193,29 @@ class ReaderBalancer:
         return call(**parameters)
 
     def _wait(self, awaited: Callable[[], str], remedy: str) -> None:
-        deadline = time.monotonic() + PATIENCE_S
-        while why := awaited():
-            if time.monotonic() > deadline:
-                raise SystemExit(
-                    f"BalancerNotReady: waited {PATIENCE_S:g} s for the balancer {self._name}, but {why}."
-                    f" HINT: {remedy} this playbook again."
-                )
-            time.sleep(STEP_S)  # AWS sends no notification
+        for _ in poll(PATIENCE_S, STEP_S):
+            if not (why := awaited()):
+                return
+        message = f"waited {PATIENCE_S:g} s for the balancer {self._name}, but {why}."
+        raise Failure("BalancerNotReady", message, f"{remedy} this playbook again.")
 
 
 def _targets(group: Mapping[str, Any], instances: set[str]) -> dict[str, object]:
     return {"TargetGroupArn": group["TargetGroupArn"], "Targets": [{"Id": one} for one in sorted(instances)]}
 
 
-def main(verb: str, region: str, cluster: str, secrets_dir: str, *words: str) -> str:
-    session, config = boto3.session.Session(region_name=region), Config(retries={"mode": "standard"})
-    elb, ec2 = session.client("elbv2", config=config), session.client("ec2", config=config)
+@aws.failing_as(
+    "BalancerRefused",
+    "docs/reference/iam-ports-costs.md lists the permissions, and each subnet needs 8 free addresses. Then"
+    " run this playbook again.",
+)
+def main(step: str, region: str, cluster: str, secrets_dir: str, args: list[str]) -> dict[str, object]:
+    """Call the method `step` of ReaderBalancer."""
+    elb, ec2 = aws.client("elbv2", region), aws.client("ec2", region)
     balancer = ReaderBalancer(elb, ec2, cluster, Path(secrets_dir))
-    try:
-        getattr(balancer, verb)(*words)
-    except ClientError as error:
-        raise SystemExit(
-            f"BalancerRefused: {error} HINT: docs/reference/iam-ports-costs.md lists the permissions, and"
-            " each subnet needs 8 free addresses. Then run this playbook again."
-        ) from error
-    return json.dumps({"changed": balancer.changed})
+    getattr(balancer, step)(*args)
+    return {"changed": balancer.changed}
 
 
 if __name__ == "__main__":
-    print(main(*sys.argv[1:]))
+    program.run(main)

@@ -1,21 +1,19 @@
 """Keep the read replicas running while a playbook configures them, and hand them back to the autoscaler.
 
-Usage: replicas.py hold REGION TABLE CLUSTER NAME=INSTANCE…, which prints {"skipped": {name: why}}, or
-replicas.py release REGION TABLE CLUSTER [CONFIGURED_NAME…].
 The item is that of primacy.node.monitor.replicas.item.
 """
 
 from __future__ import annotations
 
 import json
-import sys
 import time
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-import boto3
 from botocore.exceptions import ClientError
+
+from primacy.controller import aws, program
 
 KEY = "replicas"
 HOLD_S = 6 * 3600  # ends the hold of a playbook that failed
@@ -102,16 +100,15 @@ def _states(ec2: Any, instances: Mapping[str, str]) -> dict[str, str]:
     return {names[one["InstanceId"]]: one["State"]["Name"] for r in found for one in r["Instances"]}
 
 
+@aws.failing_as("ReplicasRefused", "see docs/reference/iam-ports-costs.md for the permissions.")
+def main(step: str, store: Mapping[str, str], replicas: Any) -> dict[str, object]:
+    """`hold` takes {name: instance ID}, and `release` the configured names and the `store` of the hold."""
+    item = Item(aws.client("dynamodb", store["region"]), store["table"], store["cluster"])
+    if step == "hold":
+        return {"store": store, "skipped": hold(item, aws.client("ec2", store["region"]), replicas)}
+    release(item, replicas)
+    return {}
+
+
 if __name__ == "__main__":
-    verb, region, table, cluster, *replicas = sys.argv[1:]
-    ours = Item(boto3.client("dynamodb", region_name=region), table, cluster)
-    try:
-        if verb == "hold":
-            named = dict(pair.split("=") for pair in replicas)
-            print(json.dumps({"skipped": hold(ours, boto3.client("ec2", region_name=region), named)}))
-        else:
-            release(ours, replicas)
-    except ClientError as error:
-        sys.exit(
-            f"ReplicasRefused: {error}. HINT: see docs/reference/iam-ports-costs.md for the permissions."
-        )
+    program.run(main)

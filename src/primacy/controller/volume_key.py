@@ -1,20 +1,12 @@
-"""Create the KMS key for a cluster's volumes, or make it usable again. Its policy is never replaced.
-
-Usage: volume_key apply|check REGION CLUSTER, with a new key's policy on standard input. Prints {"changed",
-"key_arn"}.
-"""
+"""Create the KMS key for a cluster's volumes, or make it usable again. Its policy is never replaced."""
 
 from __future__ import annotations
 
-import json
-import sys
 from typing import Any
 
-from botocore.exceptions import BotoCoreError, ClientError
-
 from primacy.common.ownership import Owner
+from primacy.controller import aws, program
 from primacy.controller.ownership import keys
-from primacy.controller.ownership.guard import Taken, clients
 
 
 def settle(kms: Any, owner: Owner, policy: str, *, check: bool = False) -> dict[str, object]:
@@ -33,18 +25,11 @@ def settle(kms: Any, owner: Owner, policy: str, *, check: bool = False) -> dict[
     return {"changed": bool(repairs), "key_arn": found["Arn"]}
 
 
-def main(mode: str, region: str, cluster: str) -> None:
-    owner = Owner.from_environment(cluster, region)
-    try:
-        print(json.dumps(settle(clients(owner)("kms"), owner, sys.stdin.read(), check=mode == "check")))
-    except Taken as taken:
-        sys.exit(str(taken))
-    except (BotoCoreError, ClientError) as error:
-        sys.exit(
-            f"KmsKeyUnavailable: cannot set up {keys.for_volumes(cluster).alias}: {error}. HINT: compare your"
-            " permissions with `primacy iam-policy`, and run this playbook again."
-        )
+def main(region: str, cluster: str, policy: str, check: bool) -> dict[str, object]:
+    hint = "compare your permissions with `primacy iam-policy`, and run this playbook again."
+    with aws.failing_as("KmsKeyUnavailable", hint, f"cannot set up {keys.for_volumes(cluster).alias}"):
+        return settle(aws.client("kms", region), Owner.from_environment(cluster, region), policy, check=check)
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    program.run(main)

@@ -49,8 +49,8 @@ class Account:
         return self.lab.client("iam")
 
     @cached_property
-    def wish(self) -> machines.Wish:
-        return machines.Wish(
+    def wish(self) -> machines.Request:
+        return machines.Request(
             cluster="shop",
             region=REGION,
             vpc_id=self.lab.vpc,
@@ -88,7 +88,7 @@ class Account:
         inline = {"failover-agent": allowing(f"arn:aws:dynamodb:{owner.region}:*:table/primacy")}
         roles = {name: {"description": name, "inline": inline} for name in names or ("shop-db",)}
         return iam_roles.apply(
-            self.iam, owner, iam_roles.Wish(owner.cluster, owner.region, TRUST, roles, **settings)
+            self.iam, owner, iam_roles.Request(owner.cluster, owner.region, TRUST, roles, **settings)
         )
 
     def machines(self, **changes: Any) -> list[str]:

@@ -6,8 +6,8 @@ import json
 
 import pytest
 
+from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Standing, tag_list, tags_from
-from primacy.controller.iam_roles import RoleRefused
 from tests.contract.provisioning.governed import SHOP, TRUST, Account, account, allowing, public_key
 
 __all__ = ["account"]
@@ -39,9 +39,9 @@ def test_a_foreign_role_profile_and_key_pair_are_found_with_the_remedy(account: 
     assert {one.standing(SHOP) for one in found} == {Standing.FOREIGN}
     assert all("primacy_iam_prefix" in one.remedy for one in found)
     assert account.found(prefix="shop-eu") == []
-    with pytest.raises(RoleRefused):
+    with pytest.raises(Failure, match="ResourceTaken"):
         account.roles()
-    with pytest.raises(SystemExit, match="ResourceTaken"):
+    with pytest.raises(Failure, match="ResourceTaken"):
         account.machines()
     assert account.calls("DeleteKeyPair") == account.calls("PutRolePolicy") == []
 
@@ -69,7 +69,7 @@ def test_the_same_name_in_a_second_region_needs_a_prefix(account: Account) -> No
     account.roles()
     before = account.iam.get_role_policy(RoleName="shop-db", PolicyName="failover-agent")["PolicyDocument"]
 
-    with pytest.raises(RoleRefused):
+    with pytest.raises(Failure, match="ResourceTaken"):
         account.roles(owner=IRELAND)
     account.roles("shop-ie-db", owner=IRELAND)
 
@@ -94,7 +94,7 @@ def test_tags_path_and_boundary_are_in_the_creating_calls(account: Account) -> N
     assert role["PermissionsBoundary"]["PermissionsBoundaryArn"] == settings["boundary"]
     assert account.calls("TagRole") == account.calls("PutRolePermissionsBoundary") == []
     assert account.roles(**settings) == []
-    with pytest.raises(RoleRefused, match="ChangeRefused"):
+    with pytest.raises(Failure, match="ChangeRefused"):
         account.roles(path="/")
 
 

@@ -7,8 +7,9 @@ from typing import Any
 
 import pytest
 
+from primacy.common.errors import Failure
 from primacy.common.ownership import Owner
-from primacy.controller import images, machines, protection, read_cluster
+from primacy.controller import images, protection, read_cluster
 from primacy.controller.preflight import governance
 from primacy.controller.preflight.findings import Problem
 from primacy.controller.preflight.instances import Instances
@@ -95,7 +96,7 @@ def test_existing_hosts_get_a_role_with_further_policies(account: Account) -> No
 def test_an_instance_that_ec2_refuses_does_not_keep_the_others_from_launching(account: Account) -> None:
     account.roles()
 
-    with pytest.raises(machines.NotInLine):
+    with pytest.raises(Failure, match="MachinesRefused"):
         account.machines(
             groups={**account.wish.groups, "mon": account.wish.groups["app"]},
             machines=[{**DB1, "role": "mon", "name": "mon1"}, DB1],

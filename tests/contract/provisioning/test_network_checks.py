@@ -22,7 +22,7 @@ ISSUER = "a1b2.tokens.sts.global.api.aws"
 def look(cluster: Cluster, **needs: Any) -> list[Finding]:
     network = {**cluster.named, "cidr": CIDR, "way_out": cluster.way_out}
     wish = {"cluster": cluster.name, "region": HOME, "network": network, "needs": needs}
-    return SharedNetwork(cluster.ec2, cluster.lab.client("service-quotas"), wish).look()
+    return SharedNetwork(cluster.ec2, cluster.lab.client("service-quotas"), wish).check()
 
 
 def errors(cluster: Cluster, **needs: Any) -> list[str]:

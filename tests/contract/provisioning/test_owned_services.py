@@ -21,7 +21,7 @@ from primacy.controller import (
     lease_table,
     volume_key,
 )
-from primacy.controller.cloudwatch import CloudWatch, Wish
+from primacy.controller.cloudwatch import CloudWatch, Request
 from primacy.controller.cloudwatch_layout import alarms, dashboard
 from primacy.controller.forget_cluster import forget
 from primacy.controller.ownership import keys, services
@@ -97,7 +97,7 @@ class Cluster:
         return sorted(one["Path"] + one["PolicyName"] for one in found if self.name in one["Arn"])
 
     def cloudwatch(self, **more):
-        return CloudWatch(Wish(HERE, self.name, within_s=0, **more), self("cloudwatch"), self("logs"))
+        return CloudWatch(Request(HERE, self.name, within_s=0, **more), self("cloudwatch"), self("logs"))
 
 
 @pytest.fixture
@@ -185,8 +185,8 @@ def test_a_bucket_created_without_tags_gets_them_although_it_is_not_visible_at_o
 
 
 @pytest.mark.parametrize("outage", [EndpointConnectionError(endpoint_url="s3"), (503, "503")])
-def test_a_run_does_without_the_copys_region_only_once_the_copy_is_set_up(shop, outage, monkeypatch, capsys):
-    monkeypatch.setattr(backup_copy, "clients", lambda _owner: shop)
+def test_a_run_does_without_the_copys_region_only_once_the_copy_is_set_up(shop, outage, monkeypatch):
+    monkeypatch.setattr(backup_copy.aws, "clients", lambda _session: shop)
     request = {"bucket": True, "copy_region": COPIES}
     answering(shop("s3", COPIES), "HeadBucket", outage)
     with pytest.raises((EndpointConnectionError, ClientError)):
@@ -196,9 +196,8 @@ def test_a_run_does_without_the_copys_region_only_once_the_copy_is_set_up(shop, 
     answering(shop("s3", COPIES), "HeadBucket", outage, outage)
 
     assert [one.kind for one in shop.found(**request)] == ["bucket", "IAM role"]
-    backup_copy.main(HERE, shop.bucket, shop.name, json.dumps({"region": COPIES}))
-    printed = json.loads(capsys.readouterr().out)
-    assert (printed["changed"], len(printed["notes"])) == ([], 1)
+    result = backup_copy.main(HERE, shop.bucket, shop.name, {"region": COPIES})
+    assert (result["changed"], len(result["notes"])) == ([], 1)
 
 
 @pytest.mark.parametrize("name", ["shop", "a-name-of-twenty-one1"])
@@ -300,7 +299,7 @@ def test_a_foreign_alias_is_refused(shop, use):
 
 @pytest.mark.parametrize("use", KEYS)
 def test_a_new_key_is_awaited_and_a_crash_before_its_alias_leaves_no_second_one(shop, use, monkeypatch):
-    monkeypatch.setattr(keys, "STEP_S", 0.01)
+    monkeypatch.setattr("primacy.controller.aws.STEP_S", 0.01)
     (key, settle), kms = KEYS[use], shop("kms")
     missing = (SimpleNamespace(status_code=400), {"Error": {"Code": "NotFoundException"}})
     answers = {"EnableKeyRotation": [missing, missing], "CreateAlias": [KeyboardInterrupt, missing]}

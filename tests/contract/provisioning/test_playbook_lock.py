@@ -168,10 +168,11 @@ def delete_items(region: Region) -> None:
 def test_teardown_deletes_lock_and_table_and_continues(region: Region, start: Start) -> None:
     run, keeper = start(deletes_lock=True)
 
-    forget = (sys.executable, "-m", "primacy.controller.forget_cluster", "eu-central-1", TABLE, "shop")
-    said = subprocess.run(forget, env=region.environment(), check=True, capture_output=True).stdout
+    forget = (sys.executable, "-m", "primacy.controller.forget_cluster")
+    request = json.dumps({"region": "eu-central-1", "table": TABLE, "cluster": "shop"})
+    output = subprocess.check_output(forget, input=request, env=region.environment(), text=True)
 
-    assert json.loads(said)["table"] == "gone"
+    assert json.loads(output)["table"] == "gone"
     assert keeper.wait(30) == 0
     assert run.poll() is None
 
@@ -183,7 +184,7 @@ def test_agents_and_retire_lease_do_not_see_it(region: Region) -> None:
     lock_of(region, ELSEWHERE).take()
 
     assert (store.read(), store.notes("")) == (None, {})
-    assert retire_lease.look(client, TABLE, "shop")["exists"] is False
+    assert retire_lease.read(client, TABLE, "shop")["exists"] is False
 
 
 def test_a_table_with_other_keys_is_not_written(region: Region) -> None:

@@ -11,7 +11,7 @@ import uuid
 import pytest
 
 from primacy.common.ownership import Owner, tag_list, tags_from
-from primacy.controller import partner
+from primacy.controller import aws, partner
 from primacy.controller.ownership import services
 from primacy.controller.ownership.guard import Taken, is_foreign
 from primacy.controller.partner import network, witness
@@ -24,7 +24,7 @@ NAME = "shop.db.internal"
 @pytest.fixture(autouse=True)
 def _few_clients(monkeypatch):
     """Building a client costs more than a call."""
-    monkeypatch.setattr(partner.boto3, "client", functools.cache(partner.boto3.client))
+    monkeypatch.setattr(aws.boto3, "client", functools.cache(aws.boto3.client))
 
 
 def beside(lab, first, name):

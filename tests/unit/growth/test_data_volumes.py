@@ -11,10 +11,11 @@ from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 from tests.unit.ec2_lab.test_api_volumes import disk
 
 from ec2_lab.api import moto_volumes
-from primacy.controller.data_volumes import NotModified, Wish, apply, of_nodes
+from primacy.common.errors import Failure
+from primacy.controller.data_volumes import Request, apply, of_nodes
 from primacy.inventory import Refused, storage
 
-WISH = Wish("blue", size_gib=10, iops=4000, autoscaling=True)
+REQUEST = Request("blue", size_gib=10, iops=4000, autoscaling=True)
 
 
 @pytest.fixture
@@ -40,26 +41,26 @@ def found(lab: Lab, cluster: str = "blue") -> dict[str, tuple[int, int, bool]]:
 
 
 def test_the_size_is_a_floor_for_running_and_stopped_nodes_and_a_second_run_changes_nothing(lab: Lab) -> None:
-    assert apply(lab.client("ec2"), WISH)["changed"]
+    assert apply(lab.client("ec2"), REQUEST)["changed"]
 
     assert found(lab) == {"db1": (10, 4000, True), "db2": (20, 4000, True)}
     assert found(lab, "green") == {"db1": (8, 3000, False)}
-    assert apply(lab.client("ec2"), WISH)["changed"] == []
-    assert apply(lab.client("ec2"), Wish("blue", size_gib=5))["changed"] == []
+    assert apply(lab.client("ec2"), REQUEST)["changed"] == []
+    assert apply(lab.client("ec2"), Request("blue", size_gib=5))["changed"] == []
 
 
 def test_check_mode_reports_and_changes_nothing(lab: Lab) -> None:
     before = found(lab)
 
-    assert apply(lab.client("ec2"), replace(WISH, check_mode=True))["changed"]
+    assert apply(lab.client("ec2"), replace(REQUEST, check_mode=True))["changed"]
     assert found(lab) == before
 
 
 def test_a_volume_that_ebs_refuses_is_named_and_the_others_grow(lab: Lab) -> None:
-    apply(lab.client("ec2"), Wish("blue", size_gib=9))
+    apply(lab.client("ec2"), Request("blue", size_gib=9))
 
-    with pytest.raises(NotModified, match=r"of db1: .*IncorrectModificationState"):
-        apply(lab.client("ec2"), Wish("blue", size_gib=30))
+    with pytest.raises(Failure, match=r"of db1: .*IncorrectModificationState"):
+        apply(lab.client("ec2"), Request("blue", size_gib=30))
     assert {node: values[0] for node, values in found(lab).items()} == {"db1": 9, "db2": 30}
 
 

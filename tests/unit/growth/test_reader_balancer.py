@@ -11,6 +11,7 @@ from tests.unit.ec2_lab.api_lab import Lab, fresh_lab
 from tests.unit.ec2_lab.test_api_rights import refusal
 
 from ec2_lab.api import balancers, moto_state, seed, view
+from primacy.common.errors import Failure
 from primacy.controller import reader_balancer
 from primacy.controller.reader_balancer import ReaderBalancer, name_of
 
@@ -136,7 +137,7 @@ def test_a_balancer_without_a_healthy_target_is_an_error(
     account.lab.wires.states[node] = "unhealthy"
     account.create()
 
-    with pytest.raises(SystemExit, match=f"BalancerNotReady.*{node}.*8010/reader"):
+    with pytest.raises(Failure, match=f"BalancerNotReady.*{node}.*8010/reader"):
         account.run("register", node)
 
 
@@ -176,7 +177,7 @@ def test_a_balancer_of_the_same_name_without_the_tag_is_left_alone(account: Acco
         Name=name_of("shop"), Type="network", Scheme="internal", Subnets=account.subnets
     )
 
-    with pytest.raises(SystemExit, match="BalancerNameTaken"):
+    with pytest.raises(Failure, match="BalancerNameTaken"):
         account.create()
 
     assert (account.run("delete"), len(account.elb.describe_load_balancers()["LoadBalancers"])) == ([], 1)

@@ -124,7 +124,10 @@ def test_verify_account_says_how_to_install_pyjwt() -> None:
     hidden = "import runpy, sys; sys.modules['jwt'] = None; runpy.run_module(sys.argv[1], None, '__main__')"
 
     done = subprocess.run(
-        [sys.executable, "-c", hidden, "primacy.controller.verify_account"], capture_output=True, text=True
+        [sys.executable, "-c", hidden, "primacy.controller.verify_account"],
+        input="{}",
+        capture_output=True,
+        text=True,
     )
 
     assert done.stderr.startswith("PackageMissing")

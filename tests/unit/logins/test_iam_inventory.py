@@ -10,7 +10,6 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-import boto3
 import pytest
 from botocore.stub import Stubber
 from click.testing import CliRunner
@@ -18,6 +17,8 @@ from tests.support.iam_tokens import ACCOUNT, PRINCIPAL
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
 from primacy.cli.main import main
+from primacy.common.errors import Failure
+from primacy.controller import aws
 from primacy.controller.iam_issuers import issuers
 from primacy.controller.verify_account import iam_tokens
 from primacy.inventory import iam_logins, pooler_hba, variables
@@ -101,17 +102,17 @@ def test_the_controllers_programs_need_federation(tmp_path: Path, monkeypatch: p
         monkeypatch.setenv("AWS_ENDPOINT_URL", f"http://127.0.0.1:{lab.port}")
         monkeypatch.setenv("AWS_ACCESS_KEY_ID", "AKIACONTROLLER")
         monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "x")
-        session, own = boto3.Session(region_name="eu-central-1"), SimpleNamespace(client=lab.client)
-        with pytest.raises(SystemExit, match="FederationDisabled"):
-            issuers(own, {"orders": [PRINCIPAL]}, {})
-        with pytest.raises(SystemExit, match="IssuerUnknown"):
-            issuers(own, {"orders": ["arn:aws:iam::210987654321:role/a"]}, {})
-        assert [one["as_assumed"] for one in iam_tokens.look(session)] == [None]
+        client = aws.clients(aws.session("eu-central-1"))
+        with pytest.raises(Failure, match="FederationDisabled"):
+            issuers(lab.client, {"orders": [PRINCIPAL]}, {})
+        with pytest.raises(Failure, match="IssuerUnknown"):
+            issuers(lab.client, {"orders": ["arn:aws:iam::210987654321:role/a"]}, {})
+        assert [one["as_assumed"] for one in iam_tokens.run_tests(client)] == [None]
         assert "enable-outbound" in CliRunner().invoke(main, command).output
 
         url = lab.client("iam").enable_outbound_web_identity_federation()["IssuerIdentifier"]
 
-        assert issuers(own, {"orders": [PRINCIPAL]}, {}) == {url: ACCOUNT}
+        assert issuers(lab.client, {"orders": [PRINCIPAL]}, {}) == {url: ACCOUNT}
         assert CliRunner().invoke(main, command).output.count(".") == 2
-        assert [one["as_assumed"] for one in iam_tokens.look(session)] == [True, True]
+        assert [one["as_assumed"] for one in iam_tokens.run_tests(client)] == [True, True]
         assert lab.client("iam").list_roles()["Roles"] == []

@@ -10,7 +10,8 @@ import pytest
 from botocore.exceptions import ClientError
 from tests.unit.ec2_lab.api_lab import fresh_lab
 
-from primacy.controller.cloudwatch import CloudWatch, NoData, Wish
+from primacy.common.errors import Failure
+from primacy.controller.cloudwatch import CloudWatch, Request
 from primacy.controller.cloudwatch_layout import ALARMS, dashboard
 from primacy.node.monitor.alerts.metrics import parse
 from primacy.node.monitor.cloudwatch import metrics, names
@@ -35,7 +36,7 @@ def lab(tmp_path_factory):
 
 @pytest.fixture
 def settings():
-    return Wish("eu-central-1", f"c{uuid.uuid4().hex}", nodes=["db1", "db2"], running=["db1"], within_s=0)
+    return Request("eu-central-1", f"c{uuid.uuid4().hex}", nodes=["db1", "db2"], running=["db1"], within_s=0)
 
 
 def step(lab, name, settings, **changes):
@@ -105,7 +106,7 @@ def test_the_newest_values_outlast_a_refusal_unless_they_caused_it(lab, settings
 def test_no_alarm_is_created_before_a_primary_and_every_running_nodes_logs_are_reported(lab, settings, sent):
     report(lab, settings, **sent)
 
-    with pytest.raises(NoData):
+    with pytest.raises(Failure, match="CloudWatchHasNoData"):
         step(lab, "watch", settings)
     assert step(lab, "remove", settings) == []
 

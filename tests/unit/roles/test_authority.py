@@ -41,8 +41,9 @@ def issued(folder, **more):
 
 
 def take(folder, step):
-    argv = (sys.executable, "-mprimacy.controller.authority", folder, "30", step)
-    return json.loads(subprocess.run(argv, check=True, capture_output=True).stdout)
+    argv = (sys.executable, "-mprimacy.controller.authority")
+    request = json.dumps({"step": step, "directory": str(folder), "days": 30})
+    return json.loads(subprocess.check_output(argv, input=request, text=True))
 
 
 def accepts(trusted: Path, served: Path, *options: str) -> bool:

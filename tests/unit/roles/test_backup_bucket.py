@@ -58,10 +58,11 @@ def test_a_second_run_changes_nothing_and_a_policy_of_a_person_stays(s3: S3Lab, 
     own["Statement"][0]["Sid"] = "Changed"
     client.put_bucket_policy(Bucket=BUCKET, Policy=json.dumps(own))
 
-    argv = (sys.executable, "-m", "primacy.controller.backup_bucket", "eu-central-1", BUCKET, "primacy", "")
-    said = subprocess.run(argv, env=region.environment(), capture_output=True, check=True, timeout=60).stdout
+    argv = (sys.executable, "-m", "primacy.controller.backup_bucket")
+    request = json.dumps({"region": "eu-central-1", "bucket": BUCKET, "cluster": "primacy", "kms_key": ""})
+    output = subprocess.check_output(argv, input=request, env=region.environment(), text=True, timeout=60)
 
-    assert json.loads(said) == {"changed": []}
+    assert json.loads(output) == {"changed": []}
     assert json.loads(client.get_bucket_policy(Bucket=BUCKET)["Policy"]) == own
     client.put_bucket_policy(Bucket=BUCKET, Policy=before)
 

@@ -7,6 +7,7 @@ from botocore.exceptions import ClientError
 from tests.unit.ec2_lab.s3_lab import fresh_s3
 from tests.unit.ec2_lab.test_api_rights import Node, allow
 
+from primacy.common.errors import Failure
 from primacy.common.ownership import Owner
 from primacy.controller import backup_copy as program
 from rehearsal.waiting import wait_for
@@ -57,7 +58,7 @@ def test_old_and_new_objects_arrive_expired_ones_go_and_the_copy_outlives_its_re
     assert replicate(ONE, {}) == ["role deleted", "replication ended"]
     assert replicate(ONE, {}) == []
     client.put_object(Bucket=ONE, Key=INFO, Body=b"db-system-id=2\n")
-    with pytest.raises(SystemExit, match="BackupsOfAnotherCluster"):
+    with pytest.raises(Failure, match="BackupsOfAnotherCluster"):
         replicate(ONE, copy)
 
 

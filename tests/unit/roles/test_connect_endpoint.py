@@ -11,6 +11,7 @@ from tests.unit.ec2_lab.test_api_connect import states, subnet_in
 from tests.unit.roles.region import PlayFailed, Region, empty_region
 
 from ec2_lab.api import connect_endpoints
+from primacy.common.errors import Failure
 from primacy.common.ownership import Owner
 from primacy.controller import connect_endpoint
 from primacy.controller.network.__main__ import run
@@ -60,7 +61,7 @@ def full_subnet(region: Region) -> str:
 def refusals(region: Region, *, new: bool = True) -> list[str]:
     network = {"vpc_id": region.lab.vpc, "cidr": CIDR}
     wish = {"connect_endpoint": True, "cluster": "primacy", "region": "eu-central-1", "network": network}
-    return [one.error for one in ConnectEndpoint(region.ec2, wish).look(new=new) if isinstance(one, Problem)]
+    return [one.error for one in ConnectEndpoint(region.ec2, wish).check(new=new) if isinstance(one, Problem)]
 
 
 def test_our_endpoint_is_made_once_and_lets_out_nothing_but_ssh(region: Region) -> None:
@@ -92,7 +93,7 @@ def test_a_failed_endpoint_of_the_user_is_named_and_kept(region: Region) -> None
     theirs = by_hand(region, full_subnet(region))
 
     assert refusals(region, new=False) == ["ConnectEndpointUnusable"]
-    with pytest.raises(SystemExit, match=f"ConnectEndpointQuota.*{theirs}"):
+    with pytest.raises(Failure, match=f"ConnectEndpointQuota.*{theirs}"):
         create(region)
     assert states(region.ec2) == ["create-failed"]
 

@@ -10,8 +10,7 @@ import pytest
 from moto import mock_aws
 
 from primacy.common.ownership import Owner
-from primacy.controller import forget_cluster
-from primacy.controller.ownership.guard import clients
+from primacy.controller import aws, forget_cluster
 
 TABLE = "leases"
 
@@ -41,7 +40,7 @@ def client(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
 
 def forget(client: Any, cluster: str) -> dict[str, object]:
     owner = Owner(cluster, client.meta.region_name)
-    found: dict[str, object] = forget_cluster.forget(clients(owner), TABLE, owner)
+    found: dict[str, object] = forget_cluster.forget(aws.clients(aws.session(owner.region)), TABLE, owner)
     return {key: value for key, value in found.items() if key != "why"}
 
 

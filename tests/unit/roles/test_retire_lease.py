@@ -11,6 +11,7 @@ from tests.unit.ec2_lab.api_lab import fresh_lab
 
 from failover_agent.adapters.aws.lease_item import to_attributes
 from failover_agent.core.model import Holder, LeaseItem
+from primacy.common.errors import Failure
 from primacy.controller import retire_lease as program
 
 TABLE = "leases"
@@ -40,7 +41,7 @@ def keys(client: Any) -> set[str]:
 
 
 def test_the_lease_goes_and_a_note_of_the_last_primary_comes_once(client: Any) -> None:
-    assert program.look(client, TABLE, "ours") == {
+    assert program.read(client, TABLE, "ours") == {
         "changed": False,
         "removed": "",
         "exists": True,
@@ -59,7 +60,7 @@ def test_the_lease_goes_and_a_note_of_the_last_primary_comes_once(client: Any) -
 def test_a_lease_that_moved_on_stays(client: Any, holder: Holder | None) -> None:
     client.put_item(TableName=TABLE, Item=to_attributes(ITEM.but(holder=holder, epoch=8)))
 
-    with pytest.raises(program.Refused):
+    with pytest.raises(Failure, match="LeaseMovedOn"):
         program.retire(client, TABLE, "ours", "db1")
 
     assert keys(client) == {"lease"}
@@ -68,20 +69,20 @@ def test_a_lease_that_moved_on_stays(client: Any, holder: Holder | None) -> None
 def test_another_node_cannot_take_the_place_of_the_one_that_was_noted(client: Any) -> None:
     program.retire(client, TABLE, "ours", "db1")
 
-    with pytest.raises(program.Refused):
+    with pytest.raises(Failure, match="LeaseMovedOn"):
         program.retire(client, TABLE, "ours", "db2")
 
 
 def test_a_renewal_between_the_look_and_the_write_keeps_the_lease(
     client: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    look = program.look
+    read = program.read
 
-    def look_while_the_agent_renews(*args: Any) -> Any:
+    def read_while_the_agent_renews(*args: Any) -> Any:
         client.put_item(TableName=TABLE, Item=to_attributes(ITEM.but(token="t2")))
-        return look(*args)
+        return read(*args)
 
-    monkeypatch.setattr(program, "look", look_while_the_agent_renews)
+    monkeypatch.setattr(program, "read", read_while_the_agent_renews)
 
     with pytest.raises(client.exceptions.TransactionCanceledException):
         program.retire(client, TABLE, "ours", "db1")

@@ -5,11 +5,11 @@ Method: the playbook and its program against the lab's API; one of EC2's refusal
 
 from __future__ import annotations
 
+import json
 import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from types import SimpleNamespace
 from typing import cast
 
 import pytest
@@ -102,7 +102,7 @@ def test_a_foreign_role_of_the_test_roles_name_is_kept(region: Region) -> None:
     iam.enable_outbound_web_identity_federation()
     theirs = iam.create_role(**named, AssumeRolePolicyDocument=DOCUMENT)["Role"]
 
-    [told] = iam_tokens.look(SimpleNamespace(client=region.lab.client))
+    [told] = iam_tokens.run_tests(region.lab.client)
 
     assert told["as_assumed"] is None
     assert iam.get_role(**named)["Role"]["RoleId"] == theirs["RoleId"]
@@ -110,8 +110,14 @@ def test_a_foreign_role_of_the_test_roles_name_is_kept(region: Region) -> None:
 
 def test_what_a_failed_or_killed_run_made_is_removed(region: Region) -> None:
     def run(image: str) -> subprocess.Popen[str]:
-        asked = [sys.executable, *PROGRAM, "eu-central-1", "eu-central-1a", "136693071363", image]
-        return subprocess.Popen(asked, env=region.environment(), text=True, stderr=subprocess.PIPE)
+        request = {"region": "eu-central-1", "zone": "eu-central-1a", "node_type": "t3.nano"}
+        file = region.place / "request.json"
+        file.write_text(json.dumps(request | {"image": {"owner": "136693071363", "name": image, "id": ""}}))
+        with file.open() as stdin:
+            argv = [sys.executable, *PROGRAM]
+            return subprocess.Popen(
+                argv, env=region.environment(), text=True, stdin=stdin, stderr=subprocess.PIPE
+            )
 
     # Its machine never runs, so it waits until it is killed.
     region.lab.machines.hold.clear()

@@ -55,7 +55,7 @@ class Controller:
     def refusal(self, name: str, *roles: dict[str, Any]) -> str:
         with pytest.raises(Refused) as refused:
             self.step(name, *roles)
-        return refused.value.error
+        return refused.value.name
 
     def login(self, role: str, stage: str = "AWSCURRENT") -> Any:
         told = self.manager.get_secret_value(SecretId=f"primacy/main/roles/{role}", VersionStage=stage)

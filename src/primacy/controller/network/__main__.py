@@ -1,29 +1,17 @@
-"""Run one step on a cluster's network, and print its result as JSON.
-
-Usage: python -m primacy.controller.network STEP, with {"cluster", "region", "vpc_id", "check", …} on standard
-input.
-With `check`, nothing is changed.
-"""
+"""Run one step on a cluster's network. With `check` in the request, nothing is changed."""
 
 from __future__ import annotations
 
-import json
-import sys
 from collections.abc import Callable, Iterable
-from functools import partial
 from typing import Any
 
-import boto3
-from botocore.config import Config
-from botocore.exceptions import BotoCoreError, ClientError
-
 from primacy.common.ownership import Owner
+from primacy.controller import aws, program
 from primacy.controller.network import endpoints, groups, issuer_zones, removal, routes
 from primacy.controller.network.dependents import Dependents
 from primacy.controller.network.vpc import VPC, Vpc
 
 STEPS = ("groups", "gateway-endpoints", "interface-endpoints", "cut-off", "routes", "remove")
-PATIENT = Config(connect_timeout=10, retries={"total_max_attempts": 10, "mode": "standard"})
 
 
 def run(client: Callable[[str], Any], owner: Owner, step: str, request: dict[str, Any]) -> dict[str, Any]:
@@ -61,18 +49,13 @@ def _apply(changes: Iterable[endpoints.Change], *, check: bool) -> dict[str, Any
     return {"changed": bool(services), "services": services}
 
 
-def main() -> None:
-    step, request = sys.argv[1], json.load(sys.stdin)
+def main(step: str, **request: Any) -> dict[str, Any]:
     owner = Owner.from_environment(request["cluster"], request["region"])
-    client: Callable[[str], Any] = partial(boto3.client, region_name=owner.region, config=PATIENT)
-    try:
-        json.dump(run(client, owner, step, request), sys.stdout)
-    except (ClientError, BotoCoreError) as error:
-        sys.exit(
-            f"NetworkStepFailed: the step '{step}' failed in {request['vpc_id']}: {error} HINT: remove the"
-            " cause, and run this playbook again. `primacy iam-policy` prints the permissions that it needs."
-        )
+    config = aws.profile(10, 60, attempts=10)  # EC2 throttles changes
+    hint = "remove the cause, and run this playbook again. `primacy iam-policy` prints the permissions."
+    with aws.failing_as("NetworkStepFailed", hint, f"the step '{step}' failed in {request['vpc_id']}"):
+        return run(aws.clients(aws.session(owner.region), config), owner, step, request)
 
 
 if __name__ == "__main__":
-    main()
+    program.run(main)

@@ -7,7 +7,8 @@ from functools import partial
 from typing import Any
 
 from primacy.common.ownership import Owner
-from primacy.controller.network.vpc import Part, Vpc, once_visible, tagged
+from primacy.controller.aws import once_visible
+from primacy.controller.network.vpc import Part, Vpc, tagged
 
 GATEWAY_SERVICES = ("dynamodb", "s3")
 USABLE = ("pending", "available")

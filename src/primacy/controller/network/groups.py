@@ -14,7 +14,8 @@ from typing import Any, NamedTuple
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner
-from primacy.controller.network.vpc import GROUP, Part, Vpc, code_of, contains, once_visible, tagged
+from primacy.controller.aws import code_of, once_visible, search
+from primacy.controller.network.vpc import GROUP, Part, Vpc, contains, tagged
 
 WHOLE_VPC = "vpc"  # in place of a network: every CIDR block of the VPC
 ITSELF = "self"  # in place of a network: the group's own members
@@ -85,11 +86,10 @@ def _is_stale(rule: Rule, wanted: set[Rule]) -> bool:
 
 def _existing(ec2: Any, group_id: str) -> dict[Rule, Part]:
     """Return the inbound rules, except those for IPv6, which have a separate quota."""
-    pages = ec2.get_paginator("describe_security_group_rules").paginate(
-        Filters=[{"Name": "group-id", "Values": [group_id]}]
-    )
+    of_group = [{"Name": "group-id", "Values": [group_id]}]
+    rules = search(ec2, "describe_security_group_rules", "SecurityGroupRules", Filters=of_group)
     found = {}
-    for one in (one for page in pages for one in page["SecurityGroupRules"] if not one["IsEgress"]):
+    for one in (rule for rule in rules if not rule["IsEgress"]):
         source = (
             one.get("CidrIpv4")
             or one.get("PrefixListId")

@@ -7,18 +7,18 @@ the endpoint. Route 53 takes no tags in the creating call, so the caller referen
 
 from __future__ import annotations
 
-import time
 import uuid
 from collections.abc import Iterator, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
-from botocore.exceptions import ClientError
-
+from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, Standing, tag_list, tags_from
+from primacy.common.wait import wait_until
+from primacy.controller import aws
+from primacy.controller.aws import unless
 from primacy.controller.network.endpoints import usable
-from primacy.controller.network.vpc import CONSISTENT_WITHIN_S, STEP_S, Vpc, code_of
-from primacy.controller.ownership.guard import unless
+from primacy.controller.network.vpc import Vpc
 
 SERVICE = "sts-oidc"
 REFERENCE = "primacy-issuer-"
@@ -26,7 +26,7 @@ REFERENCE = "primacy-issuer-"
 
 def apply(route53: Any, vpc: Vpc, owner: Owner, issuers: Sequence[str], *, check: bool) -> list[str]:
     """Point each issuer's name to the endpoint, and return the names that changed. Others' zones stay."""
-    zones, changed = dict(_zones(route53, vpc)), []
+    zones, changed = {f"{name}.": zone for name, zone in aws.zones_of(route53, _reference_to(vpc))}, []
     for name in sorted({f"{urlsplit(issuer).hostname}." for issuer in issuers}):
         zone = _if_primacys(route53, zones[name]).get("HostedZone") if name in zones else None
         if name in zones and not zone:
@@ -56,13 +56,9 @@ def apply(route53: Any, vpc: Vpc, owner: Owner, issuers: Sequence[str], *, check
 
 def remove(route53: Any, vpc: Vpc) -> Iterator[tuple[str, bool]]:
     """Delete the zones. Yield each one's ID, and whether it is kept for others' records or VPCs."""
-    try:
-        zones = [zone for name, zone in _zones(route53, vpc) if ".tokens.sts." in name]
-    except ClientError as error:
-        if code_of(error) != "AccessDenied":  # such a controller has created none
-            raise
-        return
-    for zone_id in zones:
+    # A controller that may not list the zones has created none.
+    zones = unless(lambda: list(aws.zones_of(route53, _reference_to(vpc))), "AccessDenied") or ()
+    for zone_id in (zone for name, zone in zones if ".tokens.sts." in name):
         if not (found := _if_primacys(route53, zone_id)):
             continue
         zone = found["HostedZone"]
@@ -88,31 +84,16 @@ def _reference_to(vpc: Vpc) -> dict[str, str]:
     return {"VPCId": vpc.id, "VPCRegion": vpc.ec2.meta.region_name}
 
 
-def _zones(route53: Any, vpc: Vpc) -> Iterator[tuple[str, str]]:
-    """Yield the name and ID of each zone that the VPC uses."""
-    page: dict[str, str] = {}
-    while True:
-        found = route53.list_hosted_zones_by_vpc(**_reference_to(vpc), **page)
-        for zone in found["HostedZoneSummaries"]:
-            yield zone["Name"].rstrip(".") + ".", zone["HostedZoneId"].rpartition("/")[2]
-        if not found.get("NextToken"):
-            return
-        page = {"NextToken": found["NextToken"]}
-
-
 def _alias(vpc: Vpc) -> dict[str, Any]:
     """Return the endpoint's regional name, which EC2 lists first. A new endpoint may not have it yet."""
-    deadline = time.monotonic() + CONSISTENT_WITHIN_S
-    while not (
-        entries := [e for one in usable(vpc, "Interface", SERVICE) for e in one.fields.get("DnsEntries", ())]
-    ):
-        if time.monotonic() > deadline:
-            raise SystemExit(
-                f"EndpointNotReady: the interface endpoint for {SERVICE} in {vpc.id} has no DNS name yet."
-                " HINT: run this playbook again."
-            )
-        time.sleep(STEP_S)
-        vpc = Vpc(vpc.ec2, vpc.id)
+
+    def dns_entries() -> list[dict[str, str]]:
+        found = usable(Vpc(vpc.ec2, vpc.id), "Interface", SERVICE)
+        return [entry for one in found for entry in one.fields.get("DnsEntries", ())]
+
+    if not (entries := wait_until(dns_entries, aws.VISIBLE_WITHIN_S, aws.STEP_S)):
+        message = f"the interface endpoint for {SERVICE} in {vpc.id} has no DNS name yet."
+        raise Failure("EndpointNotReady", message, "run this playbook again.")
     name = entries[0]["DnsName"].lower().rstrip(".") + "."
     return {"DNSName": name, "HostedZoneId": entries[0]["HostedZoneId"], "EvaluateTargetHealth": False}
 

@@ -6,14 +6,17 @@ resource are written first, and the record of its use is removed last.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Collection, Iterable
+from functools import partial
 from typing import Any
 
 from botocore.exceptions import ClientError
 
+from primacy.common.errors import Failure
 from primacy.common.ownership import Owner, tag_list
-from primacy.controller import connect_endpoint
+from primacy.common.wait import poll
+from primacy.controller import aws, connect_endpoint
+from primacy.controller.aws import code_of, unless
 from primacy.controller.network import issuer_zones
 from primacy.controller.network.dependents import Dependents
 from primacy.controller.network.vpc import (
@@ -27,12 +30,10 @@ from primacy.controller.network.vpc import (
     INSTANCE,
     INTERFACE,
     NAT,
-    STEP_S,
     SUBNET,
     TABLE,
     VPC,
     Part,
-    code_of,
     listed,
     targets,
 )
@@ -55,9 +56,8 @@ def remove(found: Dependents, client: Callable[[str], Any], *, check: bool) -> d
     changed = bool(doomed)
     if not check:
         changed |= _hand_over(found)
-        if _ends_issuer_zones(
-            found, doomed
-        ):  # first, because a zone outlives its VPC and is found through it
+        # First, because a zone outlives its VPC and is found through it.
+        if _ends_issuer_zones(found, doomed):
             for zone, is_kept in issuer_zones.remove(client("route53"), found.vpc):
                 kept |= {Part(ZONE, zone, {}): ["others' records or VPCs"]} if is_kept else {}
                 changed |= not is_kept
@@ -149,8 +149,8 @@ def _delete_all(ec2: Any, doomed: list[Part]) -> dict[Part, list[str]]:
     for part in slow:
         _delete(ec2, part)
     _await_deletion(ec2, slow)
-    left, deadline = [part for part in doomed if part not in slow], time.monotonic() + RELEASED_WITHIN_S
-    while True:
+    left = [part for part in doomed if part not in slow]
+    for _ in poll(RELEASED_WITHIN_S, aws.STEP_S):
         refused = {}
         for part in left:
             try:
@@ -160,10 +160,9 @@ def _delete_all(ec2: Any, doomed: list[Part]) -> dict[Part, list[str]]:
                     refused[part] = [f"something else (EC2 says: {error.response['Error']['Message']})"]
                 elif not code_of(error).endswith(".NotFound"):
                     raise
-        if not refused or time.monotonic() > deadline:
-            return refused
-        left = list(refused)
-        time.sleep(STEP_S)  # EC2 sends no notification
+        if not (left := list(refused)):
+            break
+    return refused
 
 
 def _delete(ec2: Any, part: Part) -> None:
@@ -176,19 +175,13 @@ def _delete(ec2: Any, part: Part) -> None:
         ec2.delete_nat_gateway(NatGatewayId=part.id)
     elif part.kind == GATEWAY:
         for link in part["Attachments"]:
-            _ignoring(
-                "Gateway.NotAttached",
-                ec2.detach_internet_gateway,
-                InternetGatewayId=part.id,
-                VpcId=link["VpcId"],
-            )
+            detach = partial(ec2.detach_internet_gateway, InternetGatewayId=part.id, VpcId=link["VpcId"])
+            unless(detach, "Gateway.NotAttached")
         ec2.delete_internet_gateway(InternetGatewayId=part.id)
     elif part.kind == TABLE:
         for link in part["Associations"]:
-            association = link["RouteTableAssociationId"]
-            _ignoring(
-                "InvalidAssociationID.NotFound", ec2.disassociate_route_table, AssociationId=association
-            )
+            detach = partial(ec2.disassociate_route_table, AssociationId=link["RouteTableAssociationId"])
+            unless(detach, "InvalidAssociationID.NotFound")
         ec2.delete_route_table(RouteTableId=part.id)
     elif part.kind in _CALLS:
         call, parameter = _CALLS[part.kind]
@@ -205,23 +198,17 @@ _CALLS = {
 }
 
 
-def _ignoring(code: str, call: Callable[..., object], **parameters: str) -> None:
-    try:
-        call(**parameters)
-    except ClientError as error:
-        if code_of(error) != code:
-            raise
-
-
 def _await_deletion(ec2: Any, parts: Iterable[Part]) -> None:
-    deadline = time.monotonic() + DELETED_WITHIN_S
     for part in parts:
         here = {"vpc-id": [part["VpcId"]]}
-        while now := [one for one in listed(ec2, part.kind, here) if one == part and one.state != "failed"]:
-            if now[0].state == "delete-failed" or time.monotonic() > deadline:
-                name = "ConnectEndpointNotDeleted" if part.kind == CONNECT else "NetworkNotDeleted"
-                raise SystemExit(
-                    f"{name}: the {part.kind} {part.id} is {now[0].state}; expected it to be deleted."
-                    " The rest of the network was kept. HINT: run this playbook again."
+        for left_s in poll(DELETED_WITHIN_S, aws.STEP_S):
+            now = [one for one in listed(ec2, part.kind, here) if one == part and one.state != "failed"]
+            if not now:
+                break
+            if now[0].state == "delete-failed" or left_s <= 0:
+                raise Failure(
+                    "ConnectEndpointNotDeleted" if part.kind == CONNECT else "NetworkNotDeleted",
+                    f"the {part.kind} {part.id} is {now[0].state}; expected it to be deleted. The rest of the"
+                    " network was kept.",
+                    "run this playbook again.",
                 )
-            time.sleep(STEP_S)

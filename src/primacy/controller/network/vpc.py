@@ -3,20 +3,16 @@
 from __future__ import annotations
 
 import ipaddress
-import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
-
-from botocore.exceptions import ClientError
 
 from primacy.common.ownership import CLUSTER, REGION, USER, Owner, Standing, Tags, tag_list, tags_from
 
 EVERYWHERE = "0.0.0.0/0"
 # On a resource that its creator's teardown had to keep. The last cluster that uses it may delete it.
 ABANDONED = "primacy:abandoned"
-STEP_S, CONSISTENT_WITHIN_S = 2.0, 60.0
 
 VPC, SUBNET, TABLE, ACL, GROUP = "VPC", "subnet", "route table", "network ACL", "security group"
 GATEWAY, NAT, ADDRESS = "internet gateway", "NAT gateway", "Elastic IP address"
@@ -91,8 +87,10 @@ def listed(ec2: Any, kind: str, filters: Mapping[str, Iterable[str]]) -> list[Pa
     name, id_field = _NAMES[kind]
     call, key = f"describe_{name}", "Reservations" if kind == INSTANCE else name.title().replace("_", "")
     narrowed = [{"Name": by, "Values": list(values)} for by, values in filters.items()]
-    asked = {"Filter" if kind == NAT else "Filters": narrowed} if narrowed else {}
-    pages = ec2.get_paginator(call).paginate(**asked) if ec2.can_paginate(call) else [getattr(ec2, call)()]
+    parameters = {"Filter" if kind == NAT else "Filters": narrowed} if narrowed else {}
+    pages = (
+        ec2.get_paginator(call).paginate(**parameters) if ec2.can_paginate(call) else [getattr(ec2, call)()]
+    )
     found = [one for page in pages for one in page[key]]
     if kind == INSTANCE:
         found = [one for reservation in found for one in reservation["Instances"]]
@@ -176,21 +174,3 @@ def tagged(resource_type: str, owner: Owner, name: str = "") -> list[dict[str, A
     """Return the TagSpecifications with which a cluster creates a resource."""
     tags = {**owner.tags(), **({"Name": name} if name else {})}
     return [{"ResourceType": resource_type, "Tags": tag_list(tags)}]
-
-
-def code_of(error: ClientError) -> str:
-    return str(error.response["Error"]["Code"])
-
-
-def once_visible(call: Callable[..., Any], **parameters: object) -> Any:
-    """Repeat the call while EC2 does not yet know a resource that was just created."""
-    deadline = time.monotonic() + CONSISTENT_WITHIN_S
-    while True:
-        try:
-            return call(**parameters)
-        except ClientError as error:
-            # The spelling of the codes varies by call. A rule that is not found has been revoked.
-            is_early = code_of(error).endswith(".NotFound") and code_of(error) != "InvalidPermission.NotFound"
-            if not is_early or time.monotonic() > deadline:
-                raise
-        time.sleep(STEP_S)

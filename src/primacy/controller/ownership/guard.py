@@ -2,32 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
-
-import boto3
-from botocore.config import Config
-from botocore.exceptions import ClientError
-
+from primacy.common.errors import Failure
 from primacy.common.ownership import CLUSTER, REGION, USER, Owner, Resource, Standing
 
 # Implied by a shared resource that Primacy created, whichever clusters use it.
 SOME_USER = {USER + "*": ""}
-DENIED = ("AccessDenied", "AccessDeniedException", "UnauthorizedOperation")
-PATIENT = Config(connect_timeout=10, retries={"total_max_attempts": 6, "mode": "standard"})
-Client = Callable[..., Any]  # takes a service, and a region other than the cluster's
 
 
-class Taken(Exception):
+class Taken(Failure):
     """A resource of a wanted name is foreign."""
 
     def __init__(self, resource: Resource, owner: Owner) -> None:
-        super().__init__(refusal(resource, owner))
-        self.kind, self.name = resource.kind, resource.name
-
-
-def refusal(resource: Resource, owner: Owner) -> str:
-    return "ResourceTaken: {} HINT: {}".format(*objection(resource, owner))
+        super().__init__("ResourceTaken", *objection(resource, owner))
+        self.resource = resource
 
 
 def objection(resource: Resource, owner: Owner) -> tuple[str, str]:
@@ -65,26 +52,3 @@ def complete_tags(resource: Resource | None, owner: Owner) -> bool:
     if resource and missing:
         resource.add_tags(missing)
     return bool(missing)
-
-
-def unless(call: Callable[[], Any], *codes: str) -> Any:
-    """Return the call's result, or None if it fails with one of these error codes."""
-    try:
-        return call()
-    except ClientError as error:
-        if error.response["Error"]["Code"] not in codes:
-            raise
-        return None
-
-
-def clients(owner: Owner) -> Client:
-    """Return a factory that builds each client once."""
-    session: Any = boto3.session.Session()
-    built: dict[tuple[str, str], Any] = {}
-
-    def client(service: str, region: str = owner.region) -> Any:
-        if (service, region) not in built:
-            built[service, region] = session.client(service, region_name=region, config=PATIENT)
-        return built[service, region]
-
-    return client

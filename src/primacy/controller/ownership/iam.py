@@ -11,12 +11,13 @@ from typing import Any
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import CLUSTER, REGION, Owner, Resource, Standing, Tags, tag_list, tags_from
+from primacy.controller import aws
+from primacy.controller.aws import code_of, search, unless
 
 ROLES = ("db", "mon", "host")  # the names' suffixes; `host` serves NAT, application and quorum hosts
 REMEDY = "set primacy_iam_prefix to a name that is unique in the account, such as {cluster}-{region}."
 # Per released role: an inline policy, and the service whose ARN in it has the cluster's region.
 RELEASED_POLICIES = {"db": ("failover-agent", "dynamodb"), "mon": ("alertmanager", "sns")}
-MEMBERS = {"Name": "instance-state-name", "Values": ["pending", "running", "stopping", "stopped"]}
 
 
 def resources(client: Callable[..., Any], owner: Owner, request: dict[str, Any]) -> Iterator[Resource]:
@@ -24,21 +25,15 @@ def resources(client: Callable[..., Any], owner: Owner, request: dict[str, Any])
     remedy = REMEDY.format(cluster=owner.cluster, region=owner.region)
     yield from _roles(client("iam"), owner, request, remedy)
     ec2 = client("ec2")
-    for key in ec2.describe_key_pairs(Filters=[{"Name": "key-name", "Values": [request["prefix"]]}])[
-        "KeyPairs"
-    ]:
+    by_name = [{"Name": "key-name", "Values": [request["prefix"]]}]
+    for key in ec2.describe_key_pairs(Filters=by_name)["KeyPairs"]:
         yield _in_ec2(ec2, "key pair", key["KeyName"], key["KeyPairId"], key.get("Tags"), remedy=remedy)
     yield from _instances(ec2, owner)
 
 
 def existing(get: Callable[..., Any], **name: str) -> dict[str, Any]:
     """Return IAM's answer, which is empty if there is no such entity."""
-    try:
-        return dict(get(**name))
-    except ClientError as error:
-        if error.response["Error"]["Code"] != "NoSuchEntity":
-            raise
-        return {}
+    return dict(unless(lambda: get(**name), "NoSuchEntity") or {})
 
 
 def _roles(iam: Any, owner: Owner, request: dict[str, Any], remedy: str) -> Iterator[Resource]:
@@ -53,7 +48,7 @@ def _roles(iam: Any, owner: Owner, request: dict[str, Any], remedy: str) -> Iter
             is_named = tags.get(CLUSTER) == owner.cluster
             its = (tags.get(REGION) or region or _region_in_policy(iam, name, suffix)) if is_named else ""
         except ClientError as error:
-            if is_needed or error.response["Error"]["Code"] != "AccessDenied":
+            if is_needed or code_of(error) != "AccessDenied":
                 raise
             continue
         region, found = region or its, []
@@ -82,8 +77,7 @@ def _instances(ec2: Any, owner: Owner) -> Iterator[Resource]:
     tagged = {"Name": f"tag:{CLUSTER}", "Values": [owner.cluster]}
     remedy = f"if it belongs to this cluster, set its tag {REGION} to {owner.region}; else remove {CLUSTER}."
     interfaces = []
-    pages = ec2.get_paginator("describe_instances").paginate(Filters=[tagged, MEMBERS])
-    for one in pages.search("Reservations[].Instances[]"):
+    for one in aws.instances(ec2, Filters=[tagged, aws.NOT_TERMINATED]):
         instance = _in_ec2(ec2, "instance", one["InstanceId"], one["InstanceId"], one["Tags"], remedy=remedy)
         yield instance
         if instance.standing(owner) is Standing.OURS:
@@ -93,13 +87,12 @@ def _instances(ec2: Any, owner: Owner) -> Iterator[Resource]:
             ]
     found = [
         _in_ec2(ec2, "volume", one["VolumeId"], one["VolumeId"], one["Tags"])
-        for one in ec2.get_paginator("describe_volumes").paginate(Filters=[tagged]).search("Volumes[]")
+        for one in search(ec2, "describe_volumes", "Volumes", Filters=[tagged])
         if one["State"] not in ("deleting", "deleted")
     ]
     if interfaces:  # releases did not tag them
         by_id = [{"Name": "network-interface-id", "Values": interfaces}]
-        pages = ec2.get_paginator("describe_network_interfaces").paginate(Filters=by_id)
-        for one in pages.search("NetworkInterfaces[]"):
+        for one in search(ec2, "describe_network_interfaces", "NetworkInterfaces", Filters=by_id):
             name, implied = one["NetworkInterfaceId"], {CLUSTER: owner.cluster}
             found.append(
                 _in_ec2(ec2, "network interface", name, name, one.get("TagSet"), implied_tags=implied)

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
 from primacy.common.ownership import Owner, Resource, Tags, tag_list, tags_from
-from primacy.controller.ownership.guard import DENIED, is_ours, refuse_foreign, unless
+from primacy.controller.aws import DENIED, once_visible, search, unless
+from primacy.controller.ownership.guard import is_ours, refuse_foreign
 
 MISSING = "NotFoundException"
-STEP_S, PATIENCE_S = 1.0, 120.0  # KMS is eventually consistent
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,27 +45,17 @@ def create(kms: Any, owner: Owner, key: Key, policy: str) -> dict[str, Any]:
     The alias comes last, so it marks a complete key.
     """
     tags = tag_list(owner.tags(), "TagKey", "TagValue")
-    made = (
+    created = (
         _unfinished(kms, owner, key)
         or kms.create_key(Description=key.description, Policy=policy, Tags=tags)["KeyMetadata"]
     )
-    once_visible(partial(kms.enable_key_rotation, KeyId=made["KeyId"]))
-    name_it = partial(kms.create_alias, AliasName=key.alias, TargetKeyId=made["KeyId"])
+    once_visible(kms.enable_key_rotation, KeyId=created["KeyId"])
+    name_it = partial(kms.create_alias, AliasName=key.alias, TargetKeyId=created["KeyId"])
     once_visible(partial(unless, name_it, "AlreadyExistsException"))
-    named: dict[str, Any] = once_visible(partial(kms.describe_key, KeyId=key.alias))["KeyMetadata"]
-    if named["Arn"] != made["Arn"]:
+    named: dict[str, Any] = once_visible(kms.describe_key, KeyId=key.alias)["KeyMetadata"]
+    if named["Arn"] != created["Arn"]:
         refuse_foreign(owner, _resource(kms, key, named))
     return named
-
-
-def once_visible(call: Callable[[], Any]) -> Any:
-    """Repeat a call for as long as KMS does not know a new key or alias."""
-    deadline = time.monotonic() + PATIENCE_S
-    while time.monotonic() < deadline:
-        if answer := unless(lambda: [call()], MISSING):
-            return answer[0]
-        time.sleep(STEP_S)
-    return call()
 
 
 def _describe(kms: Any, name: str, *hidden_by: str) -> dict[str, Any] | None:
@@ -76,8 +64,8 @@ def _describe(kms: Any, name: str, *hidden_by: str) -> dict[str, Any] | None:
 
 
 def _resource(kms: Any, key: Key, found: dict[str, Any]) -> Resource:
-    pages = kms.get_paginator("list_resource_tags").paginate(KeyId=found["KeyId"])
-    tags = tags_from(once_visible(lambda: list(pages.search("Tags[]"))), "TagKey", "TagValue")
+    listed = once_visible(lambda: search(kms, "list_resource_tags", "Tags[]", KeyId=found["KeyId"]))
+    tags = tags_from(listed, "TagKey", "TagValue")
 
     def add_tags(missing: Tags) -> None:
         # KMS refuses it while a deletion is pending, and the run must go on to cancel that.
@@ -89,8 +77,7 @@ def _resource(kms: Any, key: Key, found: dict[str, Any]) -> Resource:
 
 def _unfinished(kms: Any, owner: Owner, key: Key) -> dict[str, Any] | None:
     """Other people's keys may refuse to be described, and a policy may not allow the listing."""
-    pages = kms.get_paginator("list_keys").paginate()
-    for key_id in unless(lambda: list(pages.search("Keys[].KeyId")), *DENIED) or ():
+    for key_id in unless(lambda: search(kms, "list_keys", "Keys[].KeyId"), *DENIED) or ():
         found = _describe(kms, key_id, *DENIED) or {}
         is_alike = (found.get("Description"), found.get("KeyState")) == (key.description, "Enabled")
         if is_alike and is_ours(_resource(kms, key, found), owner):

@@ -10,13 +10,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from botocore.exceptions import BotoCoreError, ClientError
-
 from primacy.common.ownership import CLUSTER, Owner, Resource
-from primacy.controller import backup_bucket, backup_role, cloudwatch, lease_table, reader_balancer
+from primacy.controller import aws, backup_bucket, backup_role, cloudwatch, lease_table, reader_balancer
+from primacy.controller.aws import Client
 from primacy.controller.backup_copy import excusing_outage, find_copy
 from primacy.controller.ownership import keys
-from primacy.controller.ownership.guard import Client
 from primacy.controller.partner import shared_secrets, writer_dns
 from primacy.controller.secret_store import published
 from primacy.controller.secret_store.account import find_secret
@@ -65,8 +63,8 @@ def _secrets(client: Client, owner: Owner, request: Request) -> Found:
 
 
 def _cloudwatch(client: Client, owner: Owner, _request: Request) -> Found:
-    wish = cloudwatch.Wish(owner.region, owner.cluster)
-    yield from cloudwatch.CloudWatch(wish, client("cloudwatch"), client("logs")).resources()
+    names = cloudwatch.Request(owner.region, owner.cluster)
+    yield from cloudwatch.CloudWatch(names, client("cloudwatch"), client("logs")).resources()
 
 
 def _balancer(client: Client, owner: Owner, _request: Request) -> Found:
@@ -84,7 +82,7 @@ def _zone(client: Client, owner: Owner, request: Request) -> Found:
     zones = writer_dns.Zones(client("route53"), ec2, owner, root, partner)
     try:
         zone = zones.find(name, vpc_id)
-    except (BotoCoreError, ClientError):
+    except aws.ERRORS:
         if zones.recorded.get("name") != name:
             raise
     else:

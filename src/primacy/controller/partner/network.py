@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from ipaddress import ip_network
 from typing import Any
 
 from botocore.exceptions import ClientError
 
-from primacy.common.ownership import tag_list
+from primacy.common.ownership import tag_list, tag_of
+from primacy.common.wait import poll
+from primacy.controller.aws import code_of
 from primacy.controller.partner import Refused, peering
 from primacy.controller.partner.description import Description
 from primacy.controller.partner.peering import Json, Side
-from primacy.controller.read_cluster import instances, tag
+from primacy.controller.read_cluster import instances
 
 ALIVE = ["initiating-request", "pending-acceptance", "provisioning", "active"]
 ACTIVE_WITHIN_S = 120
@@ -25,11 +26,11 @@ def nodes(ec2: Any, cluster: str) -> dict[str, Any]:
     found = [
         one
         for one in instances(ec2, cluster)
-        if tag(one, "primacy:role") == "db" and not tag(one, "Name").startswith("read")
+        if tag_of(one, "primacy:role") == "db" and not tag_of(one, "Name").startswith("read")
     ]
     members = [
         {
-            "name": tag(one, "Name"),
+            "name": tag_of(one, "Name"),
             "address": one["PrivateIpAddress"],
             "az": one["Placement"]["AvailabilityZone"],
             "instance_id": one["InstanceId"],
@@ -58,16 +59,15 @@ def named_tables(ec2: Any, named: Sequence[str]) -> list[Json]:
     """Return these route tables, and those that these subnets use."""
 
     def tables(**filters: list[str]) -> list[Json]:
-        asked = [{"Name": name, "Values": values} for name, values in filters.items()]
-        return list(ec2.describe_route_tables(Filters=asked)["RouteTables"])
+        narrowed = [{"Name": name, "Values": values} for name, values in filters.items()]
+        return list(ec2.describe_route_tables(Filters=narrowed)["RouteTables"])
 
     subnets, ids = ([one for one in named if one.startswith(kind)] for kind in ("subnet-", "rtb-"))
     found = tables(**{"route-table-id": ids}) if ids else []
     found += tables(**{"association.subnet-id": subnets}) if subnets else []
     if rest := set(subnets) - {one.get("SubnetId") for table in found for one in table["Associations"]}:
-        for subnet in ec2.describe_subnets(Filters=[{"Name": "subnet-id", "Values": sorted(rest)}])[
-            "Subnets"
-        ][:1]:
+        by_id = [{"Name": "subnet-id", "Values": sorted(rest)}]
+        for subnet in ec2.describe_subnets(Filters=by_id)["Subnets"][:1]:
             found += tables(**{"vpc-id": [subnet["VpcId"]], "association.main": ["true"]})
     return found
 
@@ -148,23 +148,23 @@ def _peer(near: Side, far: Side, found: Json | None) -> str:
     )
     name, status = str(found["VpcPeeringConnectionId"]), found["Status"]
     accepter = ec2 if found["AccepterVpcInfo"]["VpcId"] == near.vpc_id else far.ec2
-    deadline = time.monotonic() + ACTIVE_WITHIN_S
-    while status["Code"] != "active":
-        if status["Code"] not in ALIVE or time.monotonic() > deadline:
-            raise Refused(
-                f"the peering connection {name} is {status['Code']}: {status.get('Message', '')}",
-                "check that no CIDR block of one VPC overlaps one of the other, and run this again",
-            )
+    for _ in poll(ACTIVE_WITHIN_S, 1):
         try:
             if status["Code"] == "pending-acceptance":
                 accepter.accept_vpc_peering_connection(VpcPeeringConnectionId=name)
-            told = ec2.describe_vpc_peering_connections(VpcPeeringConnectionIds=[name])
-            status = told["VpcPeeringConnections"][0]["Status"]
+            response = ec2.describe_vpc_peering_connections(VpcPeeringConnectionIds=[name])
+            status = response["VpcPeeringConnections"][0]["Status"]
         except ClientError as error:  # each region learns of a change a little later
-            if not error.response["Error"]["Code"].endswith(("NotFound", "InvalidStateTransition")):
+            if not code_of(error).endswith(("NotFound", "InvalidStateTransition")):
                 raise
-        time.sleep(0 if status["Code"] == "active" else 1)
-    return name
+        if status["Code"] == "active":
+            return name
+        if status["Code"] not in ALIVE:
+            break
+    raise Refused(
+        f"the peering connection {name} is {status['Code']}: {status.get('Message', '')}",
+        "check that no CIDR block of one VPC overlaps one of the other, and run this again",
+    )
 
 
 def revoke(near: Side, own: Description, cidr: str, client_cidrs: Sequence[str]) -> list[str]:

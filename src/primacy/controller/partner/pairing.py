@@ -16,17 +16,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from botocore.exceptions import BotoCoreError, ClientError
-
-from failover_agent.errors import AgentError
-from primacy.controller import data_volumes
-from primacy.controller.partner import BRIEF, PATIENT, Refused, client, description, network, shared_secrets
+from primacy.controller import aws, data_volumes
+from primacy.controller.aws import BRIEF, client
+from primacy.controller.partner import Refused, description, network, shared_secrets
 from primacy.controller.partner.description import Description
 from primacy.controller.partner.shared_secrets import RECORD, Files
 from primacy.node.backup.restore.preview import existing_systems
 
-Wish = Mapping[str, Any]  # `partner__wish` in roles/partner/vars/main.yml
-UNANSWERED = (AgentError, BotoCoreError, ClientError, OSError)
+Request = Mapping[str, Any]  # `partner__wish` in roles/partner/vars/main.yml
+UNANSWERED = (*aws.ERRORS, OSError)
 CERTIFICATES_MARKER = "replication-by-certificate"
 
 
@@ -47,8 +45,8 @@ class Plan:
     small_volumes: str  # what to do about a standby cluster's volumes; empty if they are large enough
 
 
-def look(wish: Wish) -> Partner:
-    named, silence = wish["partner"], wish["silence"]
+def read_partner(request: Request) -> Partner:
+    named, silence = request["partner"], request["silence"]
     files: Files = {}
     nodes: Mapping[str, Any] = {"members": []}
     try:
@@ -61,14 +59,14 @@ def look(wish: Wish) -> Partner:
     return Partner(files, nodes, silence)
 
 
-def describe(wish: Wish, ours: Files) -> Description:
-    own = dict(wish["own"])
+def describe(request: Request, ours: Files) -> Description:
+    own = dict(request["own"])
     own["limits"] = description.limits(own["limits"])
     if own["backup"] and own["backup"]["bucket"] == "create":
         account = client("sts", own["region"]).get_caller_identity()["Account"]
         own["backup"] = own["backup"] | {"bucket": f"primacy-{own['cluster']}-{account}-{own['region']}"}
     own["offers_certificates"] = CERTIFICATES_MARKER in ours
-    return own | _built(client("ec2", own["region"], PATIENT), own["cluster"])
+    return own | _built(client("ec2", own["region"]), own["cluster"])
 
 
 def _built(ec2: Any, cluster: str) -> dict[str, Any]:
@@ -79,29 +77,29 @@ def _built(ec2: Any, cluster: str) -> dict[str, Any]:
 
 def plan(own: Description, named: Mapping[str, str], state: str, ours: Files, partner: Partner) -> Plan:
     """Decide what to record and to copy. Raises an ExceptionGroup or a single Refused."""
-    before, told = shared_secrets.record(ours), shared_secrets.record(partner.files)
-    known, is_new = before.get("partner"), "ca.crt" not in ours
-    if known and (known["cluster"], known["region"]) != (named["cluster"], named["region"]):
+    before, their_record = shared_secrets.record(ours), shared_secrets.record(partner.files)
+    recorded, is_new = before.get("partner"), "ca.crt" not in ours
+    if recorded and (recorded["cluster"], recorded["region"]) != (named["cluster"], named["region"]):
         raise Refused(
             f"primacy_partner names {named['cluster']} in {named['region']}, but the partner is"
-            f" {known['cluster']} in {known['region']}, and a pair takes no third cluster",
+            f" {recorded['cluster']} in {recorded['region']}, and a pair takes no third cluster",
             "detach the pair, remove primacy_partner and run site.yml before you name another",
         )
-    other = told.get("own")
+    other = their_record.get("own")
     if other:
         _check_name(other, named)
         # A partner without instances may be rebuilt, and an agent must not lose its partner meanwhile.
-        other = other | (partner.nodes if partner.nodes["members"] else _nodes_of(known or other))
+        other = other | (partner.nodes if partner.nodes["members"] else _nodes_of(recorded or other))
         if found := list(description.problems(own, other, "standby" if is_new else state)):
             raise ExceptionGroup("refused", found)
     first = _first_files(own, other, named["cluster"], partner) if is_new else {}
-    if not is_new and "ca.crt" in partner.files and (other or not known):
+    if not is_new and "ca.crt" in partner.files and (other or not recorded):
         _check_related(own, other, named["cluster"], ours, partner.files)
     theirs = partner.files if other else {}
     taken, serials = shared_secrets.merged(ours, theirs, named["cluster"], is_standby=state == "standby")
     # Until the partner has nodes, this is an ordinary cluster.
-    kept = other if other and other["members"] and (first or not is_new) else known
-    roles = {*before.get("roles", ()), *told.get("roles", ())}
+    kept = other if other and other["members"] and (first or not is_new) else recorded
+    roles = {*before.get("roles", ()), *their_record.get("roles", ())}
     if first or state == "standby":
         description.require_roles(own, roles)
     record = {
@@ -110,8 +108,8 @@ def plan(own: Description, named: Mapping[str, str], state: str, ours: Files, pa
         "passwords": serials,
         "roles": sorted({*roles, *own["service_roles"]}),
     }
-    agreed = {name: one[1] for name, one in told.get("passwords", {}).items()}
-    differs = description.as_configured(told.get("partner") or {}) != description.as_configured(own)
+    agreed = {name: one[1] for name, one in their_record.get("passwords", {}).items()}
+    differs = description.as_configured(their_record.get("partner") or {}) != description.as_configured(own)
     is_behind = differs or any(agreed.get(n) != one[1] for n, one in serials.items())
     # A writer that is built again returns as the standby cluster.
     volume_gib = kept.get("largest_volume_gib", 0) if kept and state not in ("writer", "detached") else 0

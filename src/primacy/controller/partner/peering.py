@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from botocore.exceptions import BotoCoreError, ClientError
-
-from primacy.common.ownership import CLUSTER, USER, Owner, Standing, Tags, tag_list, tags_from
+from primacy.common.ownership import CLUSTER, USER, Owner, Standing, Tags, tag_list, tag_of, tags_from
+from primacy.controller import aws
+from primacy.controller.aws import search
 
 MARK = {"primacy": "peering"}
 RELEASED_MARK = "primacy:pair"  # its value names only one of the pairs
@@ -36,7 +36,7 @@ class Side:
 
     def listed(self, kind: str, key: str) -> list[Json]:
         in_vpc = [{"Name": "vpc-id", "Values": [self.vpc_id]}]
-        return list(self.ec2.get_paginator(f"describe_{kind}").paginate(Filters=in_vpc).search(f"{key}[]"))
+        return search(self.ec2, f"describe_{kind}", key, Filters=in_vpc)
 
     def owns(self, resource: Json) -> bool:
         return self.owner.standing(tags_from(resource.get("Tags"))) is Standing.OURS
@@ -107,7 +107,7 @@ def leave(near: Side, far: Side, peering: str, cidr: str, named: Sequence[str]) 
 def _admitting(side: Side, cidr: str) -> set[str]:
     """Return the other clusters that admit the far network. A released pair left no other sign of its use."""
     return {
-        tags_from(group.get("Tags")).get(CLUSTER, "")
+        tag_of(group, CLUSTER)
         for group in side.listed("security_groups", "SecurityGroups")
         if any(one["CidrIp"] == cidr for rule in group["IpPermissions"] for one in rule["IpRanges"])
     } - {"", side.owner.cluster}
@@ -117,7 +117,7 @@ def _foreign_routes(far: Side, peering: str) -> list[str]:
     """Return the far tables that route to the peering for somebody else. A lost region has none."""
     try:
         tags, routes = far.tags(peering), far.routes_to(peering)
-    except (BotoCoreError, ClientError):
+    except aws.ERRORS:
         return []
     tables = (table for table, _ in routes if not far.owns(table))
     return [table["RouteTableId"] for table in tables if ROUTE + table["RouteTableId"] not in tags]

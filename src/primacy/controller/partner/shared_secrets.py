@@ -12,9 +12,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-import boto3
-
-from primacy.controller.partner import BRIEF, Refused
+from primacy.controller import aws
+from primacy.controller.aws import BRIEF
+from primacy.controller.partner import Refused
 from primacy.controller.secret_store import directory
 from primacy.controller.secret_store.account import Account
 
@@ -35,7 +35,7 @@ def of_partner(named: Mapping[str, str]) -> Files:
     """Return the partner's secrets, or none if there are none. Raises botocore's errors and OSError."""
     if named.get("secrets_dir"):
         return of_directory(Path(named["secrets_dir"]).expanduser())
-    account = Account(boto3.session.Session(region_name=named["region"]), named["cluster"], BRIEF)
+    account = Account(aws.session(named["region"]), named["cluster"], BRIEF)
     version = account.secret("controller").read()
     return _contents(directory.unpack(version.value)) if version else {}
 
@@ -64,12 +64,12 @@ def inherited(theirs: Files, generation: int, cluster: str) -> dict[str, bytes]:
 
 def merged(ours: Files, theirs: Files, partner: str, *, is_standby: bool) -> tuple[dict[str, bytes], Serials]:
     """Return the passwords to copy from the partner, and the serials to record. Raises Refused."""
-    known, their_known = (record(files).get("passwords", {}) for files in (ours, theirs))
+    our_serials, their_serials = (record(files).get("passwords", {}) for files in (ours, theirs))
     taken, serials = {}, {}
     for name in sorted(name for name in {*ours, *theirs} if name.startswith("passwords/")):
         mine, other = (_digest(files[name]) if name in files else "" for files in (ours, theirs))
         (serial, recorded), (their_serial, their_recorded) = (
-            k.get(name, (0, "")) for k in (known, their_known)
+            k.get(name, (0, "")) for k in (our_serials, their_serials)
         )
         is_offered = other not in ("", mine) and (other == their_recorded or not mine)
         if mine not in ("", recorded) and mine != other:  # edited or generated since the last run

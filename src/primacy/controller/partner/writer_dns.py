@@ -15,15 +15,16 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from primacy.common.ownership import CLUSTER, USER, Owner, Resource, Tags, tag_list, tags_from
-from primacy.controller.ownership.guard import SOME_USER, complete_tags, refuse_foreign, unless
+from primacy.common.ownership import CLUSTER, USER, Owner, Resource, Tags, tag_list, tag_of, tags_from
+from primacy.controller import aws
+from primacy.controller.aws import search, unless
+from primacy.controller.ownership.guard import SOME_USER, complete_tags, refuse_foreign
 from primacy.controller.partner import Refused, shared_secrets
 from primacy.controller.partner.description import Description
 
 FILE = "writer-dns.json"  # in the secrets directory: {name, zone_id, vpc}
 OURS = "primacy-"  # begins the caller reference of a zone that Primacy created
 CREATOR = re.compile(rf"{OURS}([^.]+)\.([^.]+)\.")  # cluster and region; a release wrote only a UUID
-ALIVE = ["pending", "running", "stopping", "stopped"]
 TAGS_PER_CALL = 10
 Vpc = Mapping[str, str]  # {VPCRegion, VPCId}
 
@@ -41,15 +42,7 @@ class Zone:
 
 def _zone(route53: Any, name: str, vpc: Vpc) -> str:
     """Return the ID of the zone with this name that the VPC uses, or an empty string."""
-    page: dict[str, str] = {}
-    while True:
-        found = route53.list_hosted_zones_by_vpc(**vpc, **page)
-        for zone in found["HostedZoneSummaries"]:
-            if zone["Name"].rstrip(".") == name:
-                return str(zone["HostedZoneId"]).rpartition("/")[2]
-        if not found.get("NextToken"):
-            return ""
-        page = {"NextToken": found["NextToken"]}
+    return next((zone for found, zone in aws.zones_of(route53, vpc) if found == name), "")
 
 
 def vpc_of(one: Description) -> Vpc:
@@ -97,7 +90,7 @@ class Zones:
 
     def _create(self, name: str, vpc: Vpc) -> Zone:
         owner = self._owner
-        made = self._route53.create_hosted_zone(
+        created = self._route53.create_hosted_zone(
             Name=name,
             VPC=vpc,
             CallerReference=f"{OURS}{owner.cluster}.{owner.region}.{uuid.uuid4().hex}",
@@ -106,7 +99,7 @@ class Zones:
                 "PrivateZone": True,
             },
         )
-        return self._describe(made["HostedZone"]["Id"].rpartition("/")[2])
+        return self._describe(created["HostedZone"]["Id"].rpartition("/")[2])
 
     def _describe(self, zone_id: str) -> Zone:
         route53, named = self._route53, {"ResourceType": "hostedzone", "ResourceId": zone_id}
@@ -155,21 +148,17 @@ class Zones:
 
     def _neighbours(self, vpc: Vpc, addresses: list[str] | None = None) -> list[str]:
         """Return the other clusters that have instances in the VPC, or at these addresses in it."""
-        filters = [
-            {"Name": "vpc-id", "Values": [vpc["VPCId"]]},
-            {"Name": "instance-state-name", "Values": ALIVE},
-        ]
-        pages = self._ec2.get_paginator("describe_instances").paginate(Filters=filters)
+        filters = [{"Name": "vpc-id", "Values": [vpc["VPCId"]]}, aws.NOT_TERMINATED]
         found = {
-            tags_from(one.get("Tags")).get(CLUSTER, "")
-            for one in pages.search("Reservations[].Instances[]")
+            tag_of(one, CLUSTER)
+            for one in aws.instances(self._ec2, Filters=filters)
             if addresses is None or one.get("PrivateIpAddress") in addresses
         }
         return sorted(found - {"", self._owner.cluster})
 
     def _records(self, zone_id: str) -> list[dict[str, Any]]:
-        pages = self._route53.get_paginator("list_resource_record_sets").paginate(HostedZoneId=zone_id)
-        return [one for one in pages.search("ResourceRecordSets[]") if one["Type"] not in ("NS", "SOA")]
+        found = search(self._route53, "list_resource_record_sets", "ResourceRecordSets", HostedZoneId=zone_id)
+        return [one for one in found if one["Type"] not in ("NS", "SOA")]
 
     def _release(self, zone_id: str, vpc: Vpc) -> None:
         route53, owner = self._route53, self._owner

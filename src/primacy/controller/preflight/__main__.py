@@ -1,14 +1,16 @@
 """Check that this controller and its AWS account can build the requested cluster. Changes nothing.
 
-Reads the request as JSON from standard input (see `checks.look`). Prints "problems", which must be fixed
-first, and "unknown", the checks that AWS did not answer. A missing answer never counts as a failure.
+Returns "problems", which must be fixed first, and "unknown", the checks that AWS did not answer. A missing
+answer never counts as a failure.
 """
 
 from __future__ import annotations
 
 import importlib.util
-import json
 import sys
+from typing import Any
+
+from primacy.controller import program
 
 # The packages that playbooks, inventory and modules import on the controller.
 PACKAGES = ("boto3", "botocore", "cryptography")
@@ -33,15 +35,13 @@ def missing_packages(modules: tuple[str, ...] = PACKAGES) -> list[dict[str, str]
     ]
 
 
-def main() -> None:
-    wish = json.load(sys.stdin)
-    answer: dict[str, object] = {"problems": missing_packages(), "unknown": []}
-    if not answer["problems"]:
-        from primacy.controller.preflight.checks import look
+def main(**request: Any) -> dict[str, object]:
+    if problems := missing_packages():
+        return {"problems": problems, "unknown": []}
+    from primacy.controller.preflight.checks import run_checks
 
-        answer = look(wish)
-    json.dump(answer, sys.stdout)
+    return run_checks(request)
 
 
 if __name__ == "__main__":
-    main()
+    program.run(main)

@@ -13,24 +13,24 @@ from primacy.controller.preflight.findings import Finding, Problem
 class Bucket:
     """The bucket that the inventory describes in `wish["backup"]`, which is empty if backups are off."""
 
-    def __init__(self, s3: Any, wish: dict[str, Any], account: str) -> None:
-        self._s3, self._region, self._account = s3, wish["region"], account
-        self._is_made = wish["backup"]["bucket"] == "create"
-        made = f"primacy-{wish['cluster']}-{account}-{wish['region']}"
-        self.name = made if self._is_made else wish["backup"]["bucket"]
+    def __init__(self, s3: Any, request: dict[str, Any], account: str) -> None:
+        self._s3, self._region, self._account = s3, request["region"], account
+        self._is_own = request["backup"]["bucket"] == "create"
+        own_name = f"primacy-{request['cluster']}-{account}-{request['region']}"
+        self.name = own_name if self._is_own else request["backup"]["bucket"]
 
-    def is_to_be_made(self) -> bool:
-        return self._is_made and self._head()[0] == 404
+    def is_to_be_created(self) -> bool:
+        return self._is_own and self._head()[0] == 404
 
-    def look(self) -> list[Finding]:
+    def check(self) -> list[Finding]:
         status, region = self._head()
         if status == 404:
-            return [] if self._is_made else [self._missing()]
+            return [] if self._is_own else [self._missing()]
         if region != self._region:
             return [self._elsewhere(region)]
         if status == 403:
             return [self._forbidden()]
-        if self._is_made or self._s3.get_bucket_versioning(Bucket=self.name).get("Status") == "Enabled":
+        if self._is_own or self._s3.get_bucket_versioning(Bucket=self.name).get("Status") == "Enabled":
             return []
         return [self._without_versions()]
 
@@ -38,11 +38,11 @@ class Bucket:
     def _head(self) -> tuple[int, str]:
         """Return the HTTP status and the region, which S3 also reports for other accounts' buckets."""
         try:
-            said = self._s3.head_bucket(Bucket=self.name)["ResponseMetadata"]
+            metadata = self._s3.head_bucket(Bucket=self.name)["ResponseMetadata"]
         except ClientError as error:
-            said = error.response["ResponseMetadata"]
-        region = said["HTTPHeaders"].get("x-amz-bucket-region", self._region)
-        return int(said["HTTPStatusCode"]), region
+            metadata = error.response["ResponseMetadata"]
+        region = metadata["HTTPHeaders"].get("x-amz-bucket-region", self._region)
+        return int(metadata["HTTPStatusCode"]), region
 
     def _missing(self) -> Problem:
         return self._problem(

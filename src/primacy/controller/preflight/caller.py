@@ -18,6 +18,7 @@ from typing import Any
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner, Tags, tag_list
+from primacy.controller.aws import code_of
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
 from primacy.controller.preflight.permissions import WITH_A_TUNNEL
 from primacy.controller.reader_balancer import name_of
@@ -112,36 +113,42 @@ class Said:
     lacked: set[str] = field(default_factory=set)  # tags and boundary that a policy asks about
 
 
-def rights(clients: dict[str, Any], wish: dict[str, Any], wanted: list[str]) -> list[Finding]:
+def rights(clients: dict[str, Any], request: dict[str, Any], wanted: list[str]) -> list[Finding]:
     """Check that the caller is allowed the `wanted` actions."""
     if not wanted:
         return []
     arn = clients["sts"].get_caller_identity()["Arn"]
     if arn.endswith(":root"):
         return []
-    named = (wish["cluster"], wish["region"])
-    owner = Owner(*named, wish["tags"]) if "tags" in wish else Owner.from_environment(*named)
+    named = (request["cluster"], request["region"])
+    owner = Owner(*named, request["tags"]) if "tags" in request else Owner.from_environment(*named)
     may: dict[str, bool | None] = dict.fromkeys(wanted)
     why = "the answer depends on the resource, the session or a service control policy"
-    simulation = Simulation(clients["iam"], arn, owner, wish)
+    simulation = Simulation(clients["iam"], arn, owner, request)
     try:
         may |= simulation.run(wanted)
     except ClientError as error:
         why = f"{SIMULATOR} was denied ({error.response['Error']['Code']})"
     # The simulator passes over service control policies with conditions, such as one that demands tags.
-    doubtful = [a for a, known in may.items() if known is None or (known and simulation.has_organization)]
-    may |= _tried(clients["ec2"], doubtful, owner, wish)
-    unknown = [action for action, known in may.items() if known is None]
-    denied = (action for action, known in may.items() if known is False)
-    told: list[Finding] = [_missing(action, arn, simulation.lacked.get(action, set())) for action in denied]
-    return [*told, *([Unknown(f"whether {arn} is allowed {', '.join(unknown)}", why)] if unknown else [])]
+    doubtful = [
+        a
+        for a, is_allowed in may.items()
+        if is_allowed is None or (is_allowed and simulation.has_organization)
+    ]
+    may |= _tried(clients["ec2"], doubtful, owner, request)
+    unknown = [action for action, is_allowed in may.items() if is_allowed is None]
+    denied = (action for action, is_allowed in may.items() if is_allowed is False)
+    findings: list[Finding] = [
+        _missing(action, arn, simulation.lacked.get(action, set())) for action in denied
+    ]
+    return [*findings, *([Unknown(f"whether {arn} is allowed {', '.join(unknown)}", why)] if unknown else [])]
 
 
 class Simulation:
     """Asks IAM's simulator about the calls as the playbooks will make them."""
 
-    def __init__(self, iam: Any, caller: str, owner: Owner, wish: dict[str, Any]) -> None:
-        self._iam, self._caller, self._owner, self._wish = iam, caller, owner, wish
+    def __init__(self, iam: Any, caller: str, owner: Owner, request: dict[str, Any]) -> None:
+        self._iam, self._caller, self._owner, self._request = iam, caller, owner, request
         self.lacked: dict[str, set[str]] = {}
         self.has_organization = False
 
@@ -155,12 +162,12 @@ class Simulation:
         for service, kinds in OURS.items():
             of_service = [action for action in actions if action.startswith(f"{service}:")]
             anywhere = self._ask([a for a in of_service if a not in CREATES], service, ())
-            found |= {action: _verdict(said.decisions) for action, said in anywhere.items()}
-            open_ones = [a for a, said in anywhere.items() if said.decisions == {"implicitDeny"}]
+            found |= {action: _verdict(verdict.decisions) for action, verdict in anywhere.items()}
+            open_ones = [a for a, verdict in anywhere.items() if verdict.decisions == {"implicitDeny"}]
             for action in open_ones:  # with ARNs, IAM refuses to simulate some actions together
-                said = self._ask([action], service, kinds)[action]
-                is_denied = said.decisions == {"implicitDeny"} and action not in unnamed
-                found[action] = False if is_denied else "allowed" in said.decisions or None
+                verdict = self._ask([action], service, kinds)[action]
+                is_denied = verdict.decisions == {"implicitDeny"} and action not in unnamed
+                found[action] = False if is_denied else "allowed" in verdict.decisions or None
             for action in filter(CREATES.__contains__, of_service):
                 found[action] = self._may_create(action, service)
         return found
@@ -168,16 +175,16 @@ class Simulation:
     def _may_create(self, action: str, service: str) -> bool | None:
         """Each new resource must be allowed, because a policy often demands tags only on some types."""
         kinds = [kind for kind in OURS[service] if kind.startswith(tuple(CREATES[action].split()))]
-        said = self._ask([action], service, kinds)[action]
-        self.lacked[action] = said.lacked
-        if said.decisions == {"allowed"}:
+        verdict = self._ask([action], service, kinds)[action]
+        self.lacked[action] = verdict.lacked
+        if verdict.decisions == {"allowed"}:
             return True
         # The simulator also denies an ARN of a type that it does not associate with the action.
-        is_implicit = "explicitDeny" not in said.decisions
+        is_implicit = "explicitDeny" not in verdict.decisions
         if is_implicit and self._ask([action], service, ())[action].decisions == {"allowed"}:
             return None
-        is_denied = not is_implicit or action not in WITHOUT_ARN or said.lacked
-        return False if is_denied and UNDECIDED not in said.decisions else None
+        is_denied = not is_implicit or action not in WITHOUT_ARN or verdict.lacked
+        return False if is_denied and UNDECIDED not in verdict.decisions else None
 
     def _ask(self, actions: list[str], service: str, kinds: Sequence[str]) -> dict[str, Said]:
         found = {action: Said() for action in actions}
@@ -203,18 +210,20 @@ class Simulation:
                 organizations = one.get("OrganizationsDecisionDetail", {})
                 if missing - lacked or not organizations.get("AllowedByOrganizations", True):
                     found[action].decisions.add(UNDECIDED)
-        if service == "iam" and "iam_path" not in self._wish:  # the ARNs are only a guess
-            for said in (said for said in found.values() if kinds and "implicitDeny" in said.decisions):
-                said.decisions.add(UNDECIDED)
+        if service == "iam" and "iam_path" not in self._request:  # the ARNs are only a guess
+            for verdict in (
+                verdict for verdict in found.values() if kinds and "implicitDeny" in verdict.decisions
+            ):
+                verdict.decisions.add(UNDECIDED)
         return found
 
     def _arn(self, service: str, kind: str) -> str:
         _, partition, _, _, account, _ = self._caller.split(":", 5)
-        wish, cluster = self._wish, self._owner.cluster
-        names = {"path": wish.get("iam_path", "/"), "prefix": wish.get("iam_prefix", cluster)}
-        resource = kind.format_map(wish | names | {"account": account, "balancer": name_of(cluster)})
+        request, cluster = self._request, self._owner.cluster
+        names = {"path": request.get("iam_path", "/"), "prefix": request.get("iam_prefix", cluster)}
+        resource = kind.format_map(request | names | {"account": account, "balancer": name_of(cluster)})
         where = {"s3": "s3::", "iam": f"iam::{account}"}.get(
-            service, f"{service.removesuffix('-instance-connect')}:{wish['region']}:{account}"
+            service, f"{service.removesuffix('-instance-connect')}:{request['region']}:{account}"
         )
         return f"arn:{partition}:{where}:{resource}"
 
@@ -224,8 +233,8 @@ class Simulation:
         tags = {**owner.custom_tags, "primacy": "store"} if is_shared else owner.tags()
         single = {f"aws:{'Request' if creates else 'Resource'}Tag/{key}": text for key, text in tags.items()}
         single["aws:RequestedRegion"] = IAM_REGION if service == "iam" else owner.region
-        if service == "iam" and self._wish.get("iam_boundary"):
-            single["iam:PermissionsBoundary"] = self._wish["iam_boundary"]
+        if service == "iam" and self._request.get("iam_boundary"):
+            single["iam:PermissionsBoundary"] = self._request["iam_boundary"]
         several = {"dynamodb:LeadingKeys": [owner.cluster]} if service == "dynamodb" else {}
         if creates:
             several = {"aws:TagKeys": [*tags, *["Name"] * (service == "ec2")]}
@@ -239,15 +248,15 @@ def _entries(values: Mapping[str, list[str]], kind: str = "stringList") -> list[
     ]
 
 
-def _verdict(said: set[str]) -> bool | None:
-    if "allowed" in said:
+def _verdict(decisions: set[str]) -> bool | None:
+    if "allowed" in decisions:
         return True
-    return False if "explicitDeny" in said and UNDECIDED not in said else None
+    return False if "explicitDeny" in decisions and UNDECIDED not in decisions else None
 
 
-def _tried(ec2: Any, actions: list[str], owner: Owner, wish: dict[str, Any]) -> dict[str, bool]:
+def _tried(ec2: Any, actions: list[str], owner: Owner, request: dict[str, Any]) -> dict[str, bool]:
     """Test with DryRun, which changes nothing and knows service control policies, what needs no new ID."""
-    network, name = wish["network"], owner.cluster
+    network, name = request["network"], owner.cluster
     tags: Tags = {**owner.tags(), "Name": name}
     calls = {
         "ec2:AllocateAddress": (ec2.allocate_address, {"Domain": "vpc"}),
@@ -259,13 +268,13 @@ def _tried(ec2: Any, actions: list[str], owner: Owner, wish: dict[str, Any]) -> 
         calls["ec2:CreateSecurityGroup"] = (ec2.create_security_group, group)
     found = {}
     for action in calls.keys() & set(actions):
-        call, asked = calls[action]
+        call, parameters = calls[action]
         tagged = [{"ResourceType": CREATES[action].rstrip("/"), "Tags": tag_list(tags)}]
         try:
-            call(**asked, TagSpecifications=tagged, DryRun=True)
+            call(**parameters, TagSpecifications=tagged, DryRun=True)
         except ClientError as error:
             answers = {"DryRunOperation": True, "UnauthorizedOperation": False}
-            if (code := error.response["Error"]["Code"]) in answers:
+            if (code := code_of(error)) in answers:
                 found[action] = answers[code]
     return found
 

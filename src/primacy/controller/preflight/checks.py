@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, cast
+from dataclasses import asdict
+from typing import Any
 
-import boto3
-from botocore.config import Config
-from botocore.exceptions import BotoCoreError, ClientError
-
+from primacy.controller import aws
 from primacy.controller.preflight import (
     backups,
     caller,
@@ -23,70 +21,63 @@ from primacy.controller.preflight.connect_endpoint import ConnectEndpoint
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
 from primacy.controller.preflight.shared_network import SharedNetwork
 
-CALL_TIMEOUT_S = 8
 SERVICES = ("ec2", "iam", "service-quotas", "sts")
 
 
-def look(wish: dict[str, Any]) -> dict[str, object]:
-    """Run the checks for `wish`, the request from roles/preflight/tasks/account.yml."""
-    config = Config(
-        connect_timeout=CALL_TIMEOUT_S,
-        read_timeout=CALL_TIMEOUT_S,
-        retries={"total_max_attempts": 2, "mode": "standard"},
-    )
-    session = boto3.session.Session(region_name=wish["region"])
-    # Created before the threads start: session.client is not thread-safe.
-    clients = {name: session.client(cast(Any, name), config=config) for name in SERVICES}
-    told = _asked("the caller", lambda: controller.identity(clients["sts"]))
-    told += _asked("the AWS CLI", lambda: controller.cli(wish["ssh_arguments"]))
-    if any(isinstance(one, Problem) and one.error == "CredentialsMissing" for one in told):
-        return _shown(told)
+def run_checks(request: dict[str, Any]) -> dict[str, object]:
+    """Run the checks for `request`, the request from roles/preflight/tasks/account.yml."""
+    client = aws.clients(aws.session(request["region"]), aws.BRIEF)
+    clients = {name: client(name) for name in SERVICES}  # before the threads start
+    findings = _run("the caller", lambda: controller.identity(clients["sts"]))
+    findings += _run("the AWS CLI", lambda: controller.cli(request["ssh_arguments"]))
+    if any(isinstance(one, Problem) and one.error == "CredentialsMissing" for one in findings):
+        return _result(findings)
     bucket = None
-    if wish.get("backup"):
+    if request.get("backup"):
         account = clients["sts"].get_caller_identity()["Account"]
-        bucket = backups.Bucket(session.client("s3", config=config), wish, account)
-    there = instances.Instances(clients["ec2"], wish)
-    endpoint = ConnectEndpoint(clients["ec2"], wish)
+        bucket = backups.Bucket(client("s3"), request, account)
+    hosts = instances.Instances(clients["ec2"], request)
+    endpoint = ConnectEndpoint(clients["ec2"], request)
 
     def rights() -> list[Finding]:
         wanted = permissions.wanted(
-            wish,
-            cluster=there.is_new(),
-            bucket=bool(bucket and bucket.is_to_be_made()),
-            connect_endpoint=endpoint.is_to_be_made(),
+            request,
+            cluster=hosts.is_new(),
+            bucket=bool(bucket and bucket.is_to_be_created()),
+            connect_endpoint=endpoint.is_to_be_created(),
         )
-        return caller.rights(clients, wish, wanted)
+        return caller.rights(clients, request, wanted)
 
-    looks: dict[str, Callable[[], list[Finding]]] = {
-        "DNS, endpoints and rules": SharedNetwork(clients["ec2"], clients["service-quotas"], wish).look,
-        "the VPC": network.Named(clients["ec2"], wish, there.interfaces()).look,
-        "the image": there.image,
-        "the nodes' architecture": there.architecture,
-        "the instance types": there.offerings,
-        "the nodes' instance type": there.nvme,
-        "the managed policies": lambda: governance.policies(clients["iam"], wish),
-        "the security groups": lambda: governance.security_groups(clients["ec2"], wish, there.vpcs()),
-        "the vCPU quota": lambda: there.quota(clients["service-quotas"]),
+    checks: dict[str, Callable[[], list[Finding]]] = {
+        "DNS, endpoints and rules": SharedNetwork(clients["ec2"], clients["service-quotas"], request).check,
+        "the VPC": network.Named(clients["ec2"], request, hosts.interfaces()).check,
+        "the image": hosts.image,
+        "the nodes' architecture": hosts.architecture,
+        "the instance types": hosts.offerings,
+        "the nodes' instance type": hosts.nvme,
+        "the managed policies": lambda: governance.policies(clients["iam"], request),
+        "the security groups": lambda: governance.security_groups(clients["ec2"], request, hosts.vpcs()),
+        "the vCPU quota": lambda: hosts.quota(clients["service-quotas"]),
         "the caller's permissions": rights,
-        "the Instance Connect Endpoint": lambda: endpoint.look(new=there.is_new()),
+        "the Instance Connect Endpoint": lambda: endpoint.check(new=hosts.is_new()),
     }
     if bucket:
-        looks["the backup bucket"] = bucket.look
-    with ThreadPoolExecutor(len(looks)) as threads:
-        for found in threads.map(lambda item: _asked(*item), looks.items()):
-            told += found
-    return _shown(told)
+        checks["the backup bucket"] = bucket.check
+    with ThreadPoolExecutor(len(checks)) as threads:
+        for found in threads.map(lambda item: _run(*item), checks.items()):
+            findings += found
+    return _result(findings)
 
 
-def _asked(about: str, look: Callable[[], list[Finding]]) -> list[Finding]:
+def _run(about: str, check: Callable[[], list[Finding]]) -> list[Finding]:
     try:
-        return look()
-    except (ClientError, BotoCoreError) as error:
+        return check()
+    except aws.ERRORS as error:
         return [Unknown(about, str(error))]
 
 
-def _shown(told: list[Finding]) -> dict[str, object]:
+def _result(findings: list[Finding]) -> dict[str, object]:
     return {
-        "problems": [one.fields() for one in told if isinstance(one, Problem)],
-        "unknown": [one.fields() for one in told if isinstance(one, Unknown)],
+        "problems": [asdict(one) for one in findings if isinstance(one, Problem)],
+        "unknown": [asdict(one) for one in findings if isinstance(one, Unknown)],
     }

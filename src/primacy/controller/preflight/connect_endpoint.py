@@ -28,22 +28,22 @@ SSH = 22
 class ConnectEndpoint:
     """The endpoint that the inventory's ProxyCommand needs, if any."""
 
-    def __init__(self, ec2: Any, wish: dict[str, Any]) -> None:
+    def __init__(self, ec2: Any, request: dict[str, Any]) -> None:
         self._ec2 = ec2
-        self._wish = wish
-        self._owner = Owner(wish["cluster"], wish["region"])
+        self._request = request
+        self._owner = Owner(request["cluster"], request["region"])
 
-    def is_to_be_made(self) -> bool:
-        if not self._wish.get("connect_endpoint"):
+    def is_to_be_created(self) -> bool:
+        if not self._request.get("connect_endpoint"):
             return False
         try:
             return not any(one["State"] in (*USABLE, CREATING) for one in self._in_the_vpc())
         except ClientError:
-            return False  # `look` reports it, and the other permissions can still be checked
+            return False  # `check` reports it, and the other permissions can still be checked
 
-    def look(self, *, new: bool) -> list[Finding]:
+    def check(self, *, new: bool) -> list[Finding]:
         """Run the checks. An existing cluster may have rules that its operator added for the endpoint."""
-        if not self._wish.get("connect_endpoint"):
+        if not self._request.get("connect_endpoint"):
             return []
         here = self._in_the_vpc()
         if not here:
@@ -53,7 +53,7 @@ class ConnectEndpoint:
         return [problem for one in others for problem in self._of_another(one, new=new)]
 
     def _in_the_vpc(self) -> list[Endpoint]:
-        vpcs = [self._wish["network"]["vpc_id"]]
+        vpcs = [self._request["network"]["vpc_id"]]
         if not vpcs[0]:
             vpcs = [vpc.id for vpc in created_by(self._ec2, VPC, self._owner)]
         return [one for vpc in vpcs for one in endpoints(self._ec2, vpc)]
@@ -63,7 +63,7 @@ class ConnectEndpoint:
         if len(found) >= PER_REGION:
             yield Problem(
                 "ConnectEndpointQuota",
-                f"Instance Connect Endpoints in {self._wish['region']}",
+                f"Instance Connect Endpoints in {self._request['region']}",
                 ", ".join(f"{id_of(one)} in {one['VpcId']}" for one in found),
                 f"fewer than AWS's quota of {PER_REGION}, because the cluster's VPC needs one",
                 "Delete one with `aws ec2 delete-instance-connect-endpoint`, or set primacy_vpc_id to one of"
@@ -72,7 +72,7 @@ class ConnectEndpoint:
 
     def _of_another(self, endpoint: Endpoint, *, new: bool) -> Iterator[Problem]:
         name = id_of(endpoint)
-        named = f"--region {self._wish['region']} --instance-connect-endpoint-id {name}"
+        named = f"--region {self._request['region']} --instance-connect-endpoint-id {name}"
         if endpoint["State"] not in (*USABLE, CREATING):
             remedy = f"aws ec2 delete-instance-connect-endpoint {named}"
             yield _unusable(name, endpoint["State"], "create-complete", remedy)
@@ -83,8 +83,8 @@ class ConnectEndpoint:
         elif new and not self._lets_ssh_out(endpoint):
             groups = endpoint["SecurityGroupIds"]
             remedy = (
-                f"aws ec2 authorize-security-group-egress --region {self._wish['region']} --group-id"
-                f" {groups[0]} --protocol tcp --port {SSH} --cidr {self._wish['network']['cidr']}"
+                f"aws ec2 authorize-security-group-egress --region {self._request['region']} --group-id"
+                f" {groups[0]} --protocol tcp --port {SSH} --cidr {self._request['network']['cidr']}"
             )
             yield _unusable(
                 name, f"{', '.join(groups)} allows no SSH to the nodes", "an outbound rule", remedy
@@ -94,7 +94,7 @@ class ConnectEndpoint:
         """No rule can name the cluster's security groups yet."""
         found = self._ec2.describe_security_groups(GroupIds=endpoint["SecurityGroupIds"])["SecurityGroups"]
         rules = [rule for group in found for rule in group["IpPermissionsEgress"] if admits(rule, SSH)]
-        networks = node_networks(Vpc(self._ec2, endpoint["VpcId"]), self._wish["network"])
+        networks = node_networks(Vpc(self._ec2, endpoint["VpcId"]), self._request["network"])
         return any(rule.get("PrefixListIds") for rule in rules) or not shut_out(rules, networks)
 
 

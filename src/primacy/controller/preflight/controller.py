@@ -20,30 +20,30 @@ CLI_TIMEOUT_S = 20
 
 def identity(sts: Any) -> list[Finding]:
     """Check that AWS accepts the credentials, and that the clock is close to AWS's."""
-    asked = time.time()
+    sent_at = time.time()
     try:
         answer = sts.get_caller_identity()
     except (NoCredentialsError, PartialCredentialsError) as error:
         return [_no_credentials(str(error))]
     except ClientError as error:
         headers = error.response["ResponseMetadata"]["HTTPHeaders"]
-        return _clock(headers, asked) or [_no_credentials(str(error))]
-    return _clock(answer["ResponseMetadata"]["HTTPHeaders"], asked)
+        return _clock(headers, sent_at) or [_no_credentials(str(error))]
+    return _clock(answer["ResponseMetadata"]["HTTPHeaders"], sent_at)
 
 
-def _clock(headers: dict[str, str], asked: float) -> list[Finding]:
+def _clock(headers: dict[str, str], sent_at: float) -> list[Finding]:
     """Compare the clock with the Date header, allowing for its one-second resolution and the round trip."""
     if "date" not in headers:
         return [Unknown("the controller's clock", "the response from AWS has no Date header")]
     theirs = parsedate_to_datetime(headers["date"]).timestamp()
-    apart = max(asked - (theirs + 1), theirs - time.time(), 0.0)
+    apart = max(sent_at - (theirs + 1), theirs - time.time(), 0.0)
     if apart <= CLOCKS_APART_S:
         return []
     return [
         Problem(
             "ClocksApart",
             "clock of this controller",
-            f"{apart:.0f} s {'ahead of' if asked > theirs else 'behind'} AWS's",
+            f"{apart:.0f} s {'ahead of' if sent_at > theirs else 'behind'} AWS's",
             f"at most {CLOCKS_APART_S:g} s apart",
             "Enable NTP: `timedatectl set-ntp true`. This clock dates the nodes' certificates.",
         )
@@ -67,12 +67,14 @@ def cli(ssh_arguments: str) -> list[Finding]:
     if shutil.which("aws") is None:
         return [_cli("not installed")]
     try:
-        said = subprocess.run(["aws", "--version"], capture_output=True, text=True, timeout=CLI_TIMEOUT_S)
+        process = subprocess.run(["aws", "--version"], capture_output=True, text=True, timeout=CLI_TIMEOUT_S)
     except (OSError, subprocess.TimeoutExpired) as error:
         return [Unknown("the AWS CLI", str(error))]
-    version = re.search(r"aws-cli/(\d+)\.(\d+)\.(\d+)", said.stdout + said.stderr)
+    version = re.search(r"aws-cli/(\d+)\.(\d+)\.(\d+)", process.stdout + process.stderr)
     if version is None:
-        return [Unknown("the AWS CLI", f"`aws --version` printed {(said.stdout + said.stderr).strip()!r}")]
+        return [
+            Unknown("the AWS CLI", f"`aws --version` printed {(process.stdout + process.stderr).strip()!r}")
+        ]
     return [] if tuple(map(int, version.groups())) >= CLI_OLDEST else [_cli(version[0])]
 
 

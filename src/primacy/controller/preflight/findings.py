@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
@@ -13,9 +13,6 @@ class Problem:
     expected: str
     remedy: str
 
-    def fields(self) -> dict[str, str]:
-        return asdict(self)
-
 
 @dataclass(frozen=True)
 class Unknown:
@@ -23,9 +20,6 @@ class Unknown:
 
     about: str
     why: str
-
-    def fields(self) -> dict[str, str]:
-        return asdict(self)
 
 
 Finding = Problem | Unknown

@@ -8,10 +8,10 @@ from primacy.controller.ownership.iam import existing
 from primacy.controller.preflight.findings import Finding, Problem
 
 
-def policies(iam: Any, wish: dict[str, Any]) -> list[Finding]:
-    named = dict.fromkeys(wish.get("iam_policies", ()), "primacy_iam_policies")
-    if wish.get("iam_boundary"):
-        named[wish["iam_boundary"]] = "primacy_iam_boundary"
+def policies(iam: Any, request: dict[str, Any]) -> list[Finding]:
+    named = dict.fromkeys(request.get("iam_policies", ()), "primacy_iam_policies")
+    if request.get("iam_boundary"):
+        named[request["iam_boundary"]] = "primacy_iam_boundary"
     remedy = "`aws iam list-policies` shows the ARNs, which include each policy's path."
     return [
         Problem("PolicyMissing", setting, f"{arn} does not exist", "the ARN of a managed policy", remedy)
@@ -20,11 +20,11 @@ def policies(iam: Any, wish: dict[str, Any]) -> list[Finding]:
     ]
 
 
-def security_groups(ec2: Any, wish: dict[str, Any], used_vpcs: set[str]) -> list[Finding]:
+def security_groups(ec2: Any, request: dict[str, Any], used_vpcs: set[str]) -> list[Finding]:
     """`used_vpcs` has the VPC of the cluster's instances, if there are any."""
-    if not (ids := wish.get("security_group_ids")):
+    if not (ids := request.get("security_group_ids")):
         return []
-    vpc = wish["network"]["vpc_id"] or min(used_vpcs, default="")
+    vpc = request["network"]["vpc_id"] or min(used_vpcs, default="")
     found = ec2.describe_security_groups(Filters=[{"Name": "group-id", "Values": ids}])["SecurityGroups"]
     vpcs = {group["GroupId"]: group["VpcId"] for group in found}
     return [
@@ -33,7 +33,7 @@ def security_groups(ec2: Any, wish: dict[str, Any], used_vpcs: set[str]) -> list
             "primacy_security_group_ids",
             f"{group} is in {vpcs[group]}"
             if group in vpcs
-            else f"{group} does not exist in {wish['region']}",
+            else f"{group} does not exist in {request['region']}",
             f"a security group in {vpc or 'the VPC of the cluster, which is yet to be created'}",
             "Name a group of that VPC."
             if vpc

@@ -17,22 +17,22 @@ COUNTED = ("pending", "running")
 class Instances:
     """Compares the request with the region's current state, fetching each fact once."""
 
-    def __init__(self, ec2: Any, wish: dict[str, Any]) -> None:
+    def __init__(self, ec2: Any, request: dict[str, Any]) -> None:
         self._ec2 = ec2
-        self._wish = wish
+        self._request = request
         self._found = self._instances()
         self._ours = [
             found
             for found in self._found
-            if _tags(found).get("primacy:cluster") == wish["cluster"]
+            if _tags(found).get("primacy:cluster") == request["cluster"]
             and found["State"]["Name"] not in NO_MEMBER
         ]
         names = {_tags(found).get("Name") for found in self._ours}
-        self._missing = [machine for machine in wish["machines"] if machine["name"] not in names]
+        self._missing = [machine for machine in request["machines"] if machine["name"] not in names]
 
     def is_new(self) -> bool:
         """True if none of the cluster's instances exists yet."""
-        return len(self._missing) == len(self._wish["machines"])
+        return len(self._missing) == len(self._request["machines"])
 
     def interfaces(self) -> set[str]:
         """Return the network interface IDs of the cluster's instances."""
@@ -43,16 +43,16 @@ class Instances:
 
     def image(self) -> list[Finding]:
         """Check that there is a suitable image for the architecture of each role's instance type."""
-        told: list[Finding] = []
+        findings: list[Finding] = []
         for role in sorted({machine["role"] for machine in self._missing}):
-            if wanted := images.architecture(self._ec2, self._wish["types"][role]):  # see `offerings`
-                look = self._named_image if self._wish["image"].get("id") else self._newest_image
-                told += look(role, wanted)
-        return list(dict.fromkeys(told))
+            if wanted := images.architecture(self._ec2, self._request["types"][role]):  # see `offerings`
+                check = self._named_image if self._request["image"].get("id") else self._newest_image
+                findings += check(role, wanted)
+        return list(dict.fromkeys(findings))
 
     def nvme(self) -> list[Finding]:
         """Check that a new node can find its data volume."""
-        name = self._wish["types"]["db"]
+        name = self._request["types"]["db"]
         if not any(machine["role"] == "db" for machine in self._missing) or not images.lacks_nvme(
             self._ec2, name
         ):
@@ -71,7 +71,7 @@ class Instances:
         """Check that a new node has the others' architecture, as physical replication requires."""
         if not any(machine["role"] == "db" for machine in self._missing):
             return []
-        name = self._wish["types"]["db"]
+        name = self._request["types"]["db"]
         wanted = images.architecture(self._ec2, name)
         theirs = {found["Architecture"] for found in self._ours if _tags(found).get("primacy:role") == "db"}
         if not wanted or not theirs or wanted in theirs:
@@ -119,33 +119,33 @@ class Instances:
         return [
             Problem(
                 "VcpuQuotaTooSmall",
-                f"quota {QUOTA} (vCPUs of running standard instances) in {self._wish['region']}",
+                f"quota {QUOTA} (vCPUs of running standard instances) in {self._request['region']}",
                 f"{limit:g}, of which {used} are in use",
                 f"{used + sum(cpus)}: {len(cpus)} instances will be launched, with {sum(cpus)} vCPUs",
-                f"aws service-quotas request-service-quota-increase --region {self._wish['region']}"
+                f"aws service-quotas request-service-quota-increase --region {self._request['region']}"
                 f" --service-code ec2 --quota-code {QUOTA} --desired-value {used + sum(cpus)};"
                 " or choose smaller primacy_instance_types.",
             )
         ]
 
     def _type_of(self, machine: dict[str, str]) -> str:
-        return str(self._wish["types"][machine["role"]])
+        return str(self._request["types"][machine["role"]])
 
     def _instances(self) -> list[dict[str, Any]]:
         pages = self._ec2.get_paginator("describe_instances").paginate(PaginationConfig={"PageSize": 500})
         return [i for page in pages for r in page["Reservations"] for i in r["Instances"]]
 
     def _newest_image(self, role: str, wanted: str) -> list[Problem]:
-        owner, name = self._wish["image"]["owner"], self._wish["image"]["name"]
+        owner, name = self._request["image"]["owner"], self._request["image"]["name"]
         found = images.newest(self._ec2, owner, pattern := images.pattern(name, wanted))
         if wanted in found:
             return self._unfit(images.by_id(self._ec2, found[wanted]))
         return [self._other_image(role, wanted, found) if found else self._no_image(pattern)]
 
     def _named_image(self, role: str, wanted: str) -> list[Problem]:
-        image_id = self._wish["image"]["id"]
+        image_id = self._request["image"]["id"]
         if not (image := images.by_id(self._ec2, image_id)):
-            expected = f"an available AMI in {self._wish['region']} that this account may launch"
+            expected = f"an available AMI in {self._request['region']} that this account may launch"
             remedy = (
                 "An AMI has another ID in each region. Copy it here, or have it shared with this account."
             )
@@ -157,7 +157,7 @@ class Instances:
                 "ImageArchitectureDiffers",
                 f"primacy_image_id for the role {role}",
                 f"{image_id} ({image['Architecture']})",
-                f"an {wanted} image, because primacy_instance_types.{role} is {self._wish['types'][role]}",
+                f"an {wanted} image, because primacy_instance_types.{role} is {self._request['types'][role]}",
                 f"Set primacy_instance_types.{role} to an {image['Architecture']} type: all use this AMI.",
             )
         ]
@@ -174,7 +174,7 @@ class Instances:
             return [
                 Problem("ImageUnfit", name, f"has {DATA_DEVICE}", "that device free for the data", remedy)
             ]
-        needs_gib, has_gib = sizes_gib.get(image["RootDeviceName"], 0), self._wish["image"].get("root_gib")
+        needs_gib, has_gib = sizes_gib.get(image["RootDeviceName"], 0), self._request["image"].get("root_gib")
         if has_gib and has_gib < needs_gib:
             expected = f"at most provision_root_volume_gib, which is {has_gib}"
             remedy = f"Set provision_root_volume_gib: {needs_gib}."
@@ -185,8 +185,8 @@ class Instances:
         return Problem(
             "ImageArchitectureDiffers",
             f"provision_image_name for the role {role}",
-            f"{self._wish['image']['name']} ({', '.join(sorted(found))})",
-            f"an {wanted} image, because primacy_instance_types.{role} is {self._wish['types'][role]}",
+            f"{self._request['image']['name']} ({', '.join(sorted(found))})",
+            f"an {wanted} image, because primacy_instance_types.{role} is {self._request['types'][role]}",
             f"Write {images.PLACEHOLDER} in place of amd64 or arm64 in provision_image_name, or change"
             f" primacy_instance_types.{role}.",
         )
@@ -194,7 +194,7 @@ class Instances:
     def _no_image(self, name: str) -> Problem:
         return Problem(
             "ImageMissing",
-            f"image {name} of account {self._wish['image']['owner']} in {self._wish['region']}",
+            f"image {name} of account {self._request['image']['owner']} in {self._request['region']}",
             "none is available",
             "at least one",
             "Debian publishes its images in every region that is enabled by default. Elsewhere, set"

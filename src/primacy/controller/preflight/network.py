@@ -9,6 +9,7 @@ from typing import Any
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner
+from primacy.controller.aws import code_of
 from primacy.controller.network.vpc import EVERYWHERE, Part
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
 
@@ -16,29 +17,29 @@ from primacy.controller.preflight.findings import Finding, Problem, Unknown
 class Named:
     """The resources that the inventory names by ID. `ours` holds the cluster's network interfaces."""
 
-    def __init__(self, ec2: Any, wish: dict[str, Any], ours: set[str]) -> None:
+    def __init__(self, ec2: Any, request: dict[str, Any], ours: set[str]) -> None:
         self._ec2 = ec2
-        self._owner = Owner(wish["cluster"], wish["region"])
-        self._wish = wish["network"]
+        self._owner = Owner(request["cluster"], request["region"])
+        self._request = request["network"]
         self._ours = ours
-        self._here = [{"Name": "vpc-id", "Values": [self._wish["vpc_id"]]}]
+        self._here = [{"Name": "vpc-id", "Values": [self._request["vpc_id"]]}]
         self._subnets: dict[str, Any] = {}
         self._tables: dict[str, Any] = {}
 
-    def look(self) -> list[Finding]:
+    def check(self) -> list[Finding]:
         """Run the checks. Route tables come last, because a wrong subnet can make them look wrong too."""
-        if not self._wish["vpc_id"]:
+        if not self._request["vpc_id"]:
             return []
         try:
-            vpc = self._ec2.describe_vpcs(VpcIds=[self._wish["vpc_id"]])["Vpcs"][0]
+            vpc = self._ec2.describe_vpcs(VpcIds=[self._request["vpc_id"]])["Vpcs"][0]
         except ClientError as error:
-            if not error.response["Error"]["Code"].startswith("InvalidVpc"):
+            if not code_of(error).startswith("InvalidVpc"):
                 raise
             return [self._no_vpc()]
         self._subnets = {s["SubnetId"]: s for s in self._all("describe_subnets", "Subnets")}
         self._tables = {t["RouteTableId"]: t for t in self._all("describe_route_tables", "RouteTables")}
-        told = [*self._of_the_vpc(vpc), *self._of_subnets(), *self._of_groups()]
-        return told or [*self._of_tables(), *self._of_public_subnets(), *self._of_new_subnets()]
+        findings = [*self._of_the_vpc(vpc), *self._of_subnets(), *self._of_groups()]
+        return findings or [*self._of_tables(), *self._of_public_subnets(), *self._of_new_subnets()]
 
     def _all(self, call: str, key: str) -> list[dict[str, Any]]:
         return [
@@ -48,7 +49,7 @@ class Named:
     def _no_vpc(self) -> Problem:
         return Problem(
             "VpcMissing",
-            self._wish["vpc_id"],
+            self._request["vpc_id"],
             "not in this region",
             "an existing VPC",
             "`aws ec2 describe-vpcs` lists them: set primacy_vpc_id, or primacy_region.",
@@ -60,18 +61,18 @@ class Named:
             for a in vpc["CidrBlockAssociationSet"]
             if a["CidrBlockState"]["State"] == "associated"
         ]
-        if self._wish["cidr"] not in has:
+        if self._request["cidr"] not in has:
             yield Problem(
                 "VpcNetworkDiffers",
                 "primacy_vpc_cidr",
-                self._wish["cidr"],
+                self._request["cidr"],
                 f"a CIDR block of {vpc['VpcId']}: {', '.join(has)}",
                 f"Set primacy_vpc_cidr: {has[0]}. Security groups and pg_hba.conf admit this network.",
             )
-        for endpoint in self._wish["endpoints"]:
+        for endpoint in self._request["endpoints"]:
             for cidr in has:
                 # An address inside primacy_vpc_cidr is rejected by an earlier check.
-                if _within(endpoint["vip"], cidr) and cidr != self._wish["cidr"]:
+                if _within(endpoint["vip"], cidr) and cidr != self._request["cidr"]:
                     yield Problem(
                         "VirtualIpInsideVpc",
                         f"virtual IP of '{endpoint['name']}'",
@@ -82,9 +83,9 @@ class Named:
 
     def _of_subnets(self) -> Iterator[Finding]:
         for setting in ("private", "public"):
-            for subnet_id, zone in zip(self._wish[setting], self._wish["azs"], strict=False):
+            for subnet_id, zone in zip(self._request[setting], self._request["azs"], strict=False):
                 subnet = self._subnets.get(subnet_id)
-                is_in = subnet["AvailabilityZone"] if subnet else f"not in {self._wish['vpc_id']}"
+                is_in = subnet["AvailabilityZone"] if subnet else f"not in {self._request['vpc_id']}"
                 if is_in != zone:
                     yield Problem(
                         "SubnetInOtherZone" if subnet else "SubnetMissing",
@@ -107,19 +108,21 @@ class Named:
                 )
 
     def _of_tables(self) -> Iterator[Finding]:
-        used = {self._table_of(subnet): subnet for subnet in self._wish["private"]}
-        for table_id in self._wish["shared"]:
+        used = {self._table_of(subnet): subnet for subnet in self._request["private"]}
+        for table_id in self._request["shared"]:
             if table_id not in self._tables:
                 yield Problem(
                     "RouteTableMissing",
                     f"route table {table_id} of primacy_shared_route_table_ids",
-                    f"not in {self._wish['vpc_id']}",
+                    f"not in {self._request['vpc_id']}",
                     "a route table of this VPC",
-                    f"aws ec2 describe-route-tables --filters Name=vpc-id,Values={self._wish['vpc_id']}",
+                    f"aws ec2 describe-route-tables --filters Name=vpc-id,Values={self._request['vpc_id']}",
                 )
-        for table_id in sorted(used.keys() - set(self._wish["shared"])):
+        for table_id in sorted(used.keys() - set(self._request["shared"])):
             others = [
-                s for s in self._subnets if self._table_of(s) == table_id and s not in self._wish["private"]
+                s
+                for s in self._subnets
+                if self._table_of(s) == table_id and s not in self._request["private"]
             ]
             if others:
                 yield Problem(
@@ -130,7 +133,7 @@ class Named:
                     f"Add {table_id} to primacy_shared_route_table_ids: these subnets then reach the virtual"
                     " IPs too. Or give the cluster's subnets their own route table.",
                 )
-        for table_id in sorted((used.keys() | set(self._wish["shared"])) & self._tables.keys()):
+        for table_id in sorted((used.keys() | set(self._request["shared"])) & self._tables.keys()):
             yield from self._of_routes(table_id)
         for table_id in sorted(used):
             yield from self._of_the_way_out(table_id)
@@ -138,7 +141,7 @@ class Named:
     def _of_routes(self, table_id: str) -> Iterator[Finding]:
         for route in self._tables[table_id]["Routes"]:
             to = route.get("DestinationCidrBlock", EVERYWHERE)
-            for endpoint in self._wish["endpoints"]:
+            for endpoint in self._request["endpoints"]:
                 if to == EVERYWHERE or not _within(endpoint["vip"], to) or self._is_ours(route):
                     continue
                 # A route to a stopped instance is a blackhole, but its cluster will need it again.
@@ -170,7 +173,7 @@ class Named:
                 "a working route, or none so that one is created",
                 f"aws ec2 delete-route --route-table-id {table_id} --destination-cidr-block {EVERYWHERE}",
             )
-        elif self._wish["way_out"] == "nat-instances":
+        elif self._request["way_out"] == "nat-instances":
             yield Problem(
                 "WayOutThere",
                 f"default route of {table_id}",
@@ -181,18 +184,18 @@ class Named:
 
     def _needs_public_subnets(self) -> bool:
         """True for NAT instances, and for NAT gateways if a private subnet has no default route yet."""
-        if self._wish["way_out"] != "nat-gateway":
-            return bool(self._wish["way_out"] == "nat-instances")
-        tables = [self._tables[self._table_of(subnet)] for subnet in self._wish["private"]]
+        if self._request["way_out"] != "nat-gateway":
+            return bool(self._request["way_out"] == "nat-instances")
+        tables = [self._tables[self._table_of(subnet)] for subnet in self._request["private"]]
         led = [any(r.get("DestinationCidrBlock") == EVERYWHERE for r in t["Routes"]) for t in tables]
         return not led or not all(led)
 
     def _of_new_subnets(self) -> Iterator[Finding]:
         """Check that the subnets to be created do not overlap existing ones."""
-        wanted = [] if self._wish["private"] else self._wish["private_cidrs"]
-        if self._needs_public_subnets() and not self._wish["public"]:
-            wanted = wanted + self._wish["public_cidrs"]
-            if len(self._wish["public_cidrs"]) < len(self._wish["azs"]):
+        wanted = [] if self._request["private"] else self._request["private_cidrs"]
+        if self._needs_public_subnets() and not self._request["public"]:
+            wanted = wanted + self._request["public_cidrs"]
+            if len(self._request["public_cidrs"]) < len(self._request["azs"]):
                 yield Problem(
                     "PublicSubnetsMissing",
                     "primacy_public_subnet_ids",
@@ -207,15 +210,15 @@ class Named:
                         "SubnetTaken",
                         f"CIDR block {cidr} of a new subnet",
                         f"overlaps {subnet['SubnetId']} ({subnet['CidrBlock']})",
-                        f"a free part of {self._wish['cidr']}",
+                        f"a free part of {self._request['cidr']}",
                         "Change primacy_private_cidrs or primacy_public_cidrs, or name the subnet by its ID.",
                     )
 
     def _of_public_subnets(self) -> Iterator[Finding]:
         if not self._needs_public_subnets():
             return
-        by_instances = self._wish["way_out"] == "nat-instances"
-        for subnet_id in self._wish["public"]:
+        by_instances = self._request["way_out"] == "nat-instances"
+        for subnet_id in self._request["public"]:
             routes = self._tables[self._table_of(subnet_id)]["Routes"]
             gateway = any(r.get("GatewayId", "").startswith("igw-") for r in routes if r["State"] == "active")
             public = self._subnets[subnet_id]["MapPublicIpOnLaunch"] or not by_instances

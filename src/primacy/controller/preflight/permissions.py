@@ -178,22 +178,22 @@ def for_secrets(*, parameters: bool) -> tuple[str, ...]:
     return (*WITH_SECRETS_MANAGER, *(WITH_PARAMETERS if parameters else ()))
 
 
-def wanted(wish: dict[str, Any], *, cluster: bool, bucket: bool, connect_endpoint: bool) -> list[str]:
+def wanted(request: dict[str, Any], *, cluster: bool, bucket: bool, connect_endpoint: bool) -> list[str]:
     """Return the actions for what is yet to be created. A running cluster needs fewer."""
-    network = wish["network"]
+    network = request["network"]
     cases = (
         (ALWAYS, cluster),
         (WITH_A_VPC_OF_ITS_OWN, cluster and not network["vpc_id"]),
-        (WITH_A_KEY_OF_ITS_OWN, cluster and wish["kms_key"] == "create"),
+        (WITH_A_KEY_OF_ITS_OWN, cluster and request["kms_key"] == "create"),
         (WITH_NAT_GATEWAYS, cluster and network.get("way_out") == "nat-gateway"),
-        (WITH_ISOLATION, cluster and wish.get("fencing") == "isolate"),
-        (WITH_POLICIES, cluster and wish.get("iam_policies")),
-        (WITH_A_TUNNEL, cluster and "ec2-instance-connect open-tunnel" in wish["ssh_arguments"]),
+        (WITH_ISOLATION, cluster and request.get("fencing") == "isolate"),
+        (WITH_POLICIES, cluster and request.get("iam_policies")),
+        (WITH_A_TUNNEL, cluster and "ec2-instance-connect open-tunnel" in request["ssh_arguments"]),
         (WITH_A_CONNECT_ENDPOINT, connect_endpoint),
-        (WITH_A_BALANCER, wish.get("reader_balancer")),
+        (WITH_A_BALANCER, request.get("reader_balancer")),
         (WITH_A_BUCKET, bucket),
-        (WITH_A_TAGGED_BUCKET, bucket and wish.get("tags")),
-        (WITH_CLOUDWATCH, cluster and wish.get("cloudwatch")),
-        (for_secrets(parameters=bool(wish.get("parameters"))), cluster and wish.get("secrets_manager")),
+        (WITH_A_TAGGED_BUCKET, bucket and request.get("tags")),
+        (WITH_CLOUDWATCH, cluster and request.get("cloudwatch")),
+        (for_secrets(parameters=bool(request.get("parameters"))), cluster and request.get("secrets_manager")),
     )
     return list(dict.fromkeys(action for actions, applies in cases if applies for action in actions))

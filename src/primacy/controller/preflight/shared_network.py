@@ -9,9 +9,10 @@ from typing import Any
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner
+from primacy.controller.aws import code_of
 from primacy.controller.network import groups
 from primacy.controller.network.endpoints import USABLE
-from primacy.controller.network.vpc import GROUP, INSTANCE, SUBNET, VPC, Part, Vpc, code_of, contains, listed
+from primacy.controller.network.vpc import GROUP, INSTANCE, SUBNET, VPC, Part, Vpc, contains, listed
 from primacy.controller.preflight.findings import Finding, Problem, Unknown
 
 HTTPS = 443
@@ -21,23 +22,25 @@ RULES_QUOTA, DEFAULT_RULES = "L-0EA8095F", 60  # VPC User Guide, "Amazon VPC quo
 class SharedNetwork:
     """The cluster's VPC, whether its own or a named one. `wish["needs"]` is `provision_network_needs`."""
 
-    def __init__(self, ec2: Any, quotas: Any, wish: dict[str, Any]) -> None:
+    def __init__(self, ec2: Any, quotas: Any, request: dict[str, Any]) -> None:
         self._ec2, self._quotas = ec2, quotas
-        self._owner = Owner(wish["cluster"], wish["region"])
-        self._network, self._needs = wish["network"], wish.get("needs") or {}
+        self._owner = Owner(request["cluster"], request["region"])
+        self._network, self._needs = request["network"], request.get("needs") or {}
 
-    def look(self) -> list[Finding]:
+    def check(self) -> list[Finding]:
         if not self._needs and not self._network["vpc_id"]:
             return []
         vpc = Vpc.of_cluster(self._ec2, self._owner, self._network["vpc_id"])
         if vpc and not vpc.all(VPC):
             return []  # reported as VpcMissing
-        told = [finding for group in self._needs.get("groups", ()) for finding in self._of_rules(vpc, group)]
+        findings = [
+            finding for group in self._needs.get("groups", ()) for finding in self._of_rules(vpc, group)
+        ]
         if vpc:
-            told += self._of_dns(vpc)
+            findings += self._of_dns(vpc)
             for service in self._needs.get("services", ()):
-                told += self._of_endpoints(vpc, service)
-        return told
+                findings += self._of_endpoints(vpc, service)
+        return findings
 
     def _of_rules(self, vpc: Vpc | None, group: groups.Wanted) -> Iterator[Finding]:
         name = f"security group {self._owner.cluster}-{group['name']}"

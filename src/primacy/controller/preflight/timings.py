@@ -1,13 +1,12 @@
-"""Print the errors in the timings, using the agent's own rules (L5). Usage: PROFILE OVERRIDES_AS_JSON"""
+"""Return the errors in the timings, using the agent's own rules (L5)."""
 
 from __future__ import annotations
 
-import json
-import sys
 from collections.abc import Mapping
 from dataclasses import asdict
 
 from failover_agent.core.timings import PROFILES, complaints, with_overrides
+from primacy.controller import program
 
 
 def timings_complaints(overrides: Mapping[str, object], profile: str) -> list[str]:
@@ -23,4 +22,4 @@ def timings_complaints(overrides: Mapping[str, object], profile: str) -> list[st
 
 
 if __name__ == "__main__":
-    print("; ".join(timings_complaints(json.loads(sys.argv[2]), sys.argv[1])))
+    program.run(timings_complaints)

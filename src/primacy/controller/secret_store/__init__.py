@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
+from primacy.common.errors import Failure
 
-class Refused(Exception):
-    """A step that cannot be taken. The message names the error, its object and a remedy."""
 
-    def __init__(self, error: str, what: str, hint: str) -> None:
-        super().__init__(f"{error}: {what} HINT: {hint}")
-        self.error = error
+class Refused(Failure):
+    """A step that cannot be taken."""

@@ -11,50 +11,41 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Owner, Resource, tag_list, tags_from
+from primacy.controller import aws
+from primacy.controller.aws import code_of, search, unless
 from primacy.controller.ownership import keys
-from primacy.controller.ownership.guard import is_foreign, objection, unless
+from primacy.controller.ownership.guard import is_foreign, objection
 from primacy.controller.secret_store import Refused
 
 CURRENT, PREVIOUS, PENDING = "AWSCURRENT", "AWSPREVIOUS", "AWSPENDING"
 STAGED = "PRIMACYSTAGED"  # AWSPENDING belongs to the rotation of passwords
 RECOVERY_DAYS = 30
-PATIENT = Config(connect_timeout=10, read_timeout=20, retries={"total_max_attempts": 5, "mode": "standard"})
-
-
-def code(error: ClientError) -> str:
-    return error.response["Error"]["Code"]
 
 
 def find_secret(manager: Any, name: str, owner: Owner) -> Resource | None:
     """Our own is left out while it is scheduled for deletion, because it cannot be tagged then."""
-    told = unless(lambda: manager.describe_secret(SecretId=name), "ResourceNotFoundException")
-    found = _resource(manager, told) if told else None
-    return found if told and (not told.get("DeletedDate") or is_foreign(found, owner)) else None
+    response = unless(lambda: manager.describe_secret(SecretId=name), "ResourceNotFoundException")
+    found = _resource(manager, response) if response else None
+    return found if response and (not response.get("DeletedDate") or is_foreign(found, owner)) else None
 
 
-def _resource(manager: Any, told: dict[str, Any]) -> Resource:
+def _resource(manager: Any, response: dict[str, Any]) -> Resource:
     return Resource(
         "secret",
-        told["Name"],
-        tags_from(told.get("Tags")),
-        lambda tags: manager.tag_resource(SecretId=told["ARN"], Tags=tag_list(tags)),
+        response["Name"],
+        tags_from(response.get("Tags")),
+        lambda tags: manager.tag_resource(SecretId=response["ARN"], Tags=tag_list(tags)),
     )
 
 
 class Account:
     """The AWS clients for one cluster."""
 
-    def __init__(self, session: Any, cluster: str, config: Config = PATIENT) -> None:
+    def __init__(self, session: Any, cluster: str, config: Config = aws.PATIENT) -> None:
         self.cluster, self.region = cluster, str(session.region_name)
         self.owner = Owner.from_environment(cluster, self.region)
         self.tags, self._key_arn = tag_list(self.owner.tags()), ""
-        self._session, self._config = session, config
-        self._clients: dict[str, Any] = {}
-
-    def client(self, service: str) -> Any:
-        if service not in self._clients:
-            self._clients[service] = self._session.client(service, config=self._config)
-        return self._clients[service]
+        self.client = aws.clients(session, config)
 
     def secret(self, name: str) -> Secret:
         return Secret(self, f"primacy/{self.cluster}/{name}")
@@ -62,23 +53,17 @@ class Account:
     def remains(self) -> list[str]:
         """Return the IDs of the cluster's instances and volumes. A new cluster has none."""
         ec2, ours = self.client("ec2"), {"Name": "tag:primacy:cluster", "Values": [self.cluster]}
-        alive = {"Name": "instance-state-name", "Values": ["pending", "running", "stopping", "stopped"]}
         kept = {"Name": "status", "Values": ["available"]}
-        instances = ec2.get_paginator("describe_instances").paginate(Filters=[ours, alive])
-        volumes = ec2.get_paginator("describe_volumes").paginate(Filters=[ours, kept])
-        return [
-            *instances.search("Reservations[].Instances[].InstanceId"),
-            *volumes.search("Volumes[].VolumeId"),
-        ]
+        instances = [one["InstanceId"] for one in aws.instances(ec2, Filters=[ours, aws.NOT_TERMINATED])]
+        return instances + search(ec2, "describe_volumes", "Volumes[].VolumeId", Filters=[ours, kept])
 
     def key(self) -> str:
         """Return the ARN of the secrets' KMS key, which is created if it is missing and is never deleted."""
         if not self._key_arn:
             kms, key = self.client("kms"), keys.for_secrets(self.cluster)
             found = keys.look_up(kms, self.owner, key)
-            self._key_arn = (found or keys.create(kms, self.owner, key, json.dumps(self._key_policy())))[
-                "Arn"
-            ]
+            found = found or keys.create(kms, self.owner, key, json.dumps(self._key_policy()))
+            self._key_arn = found["Arn"]
         return self._key_arn
 
     def _key_policy(self) -> dict[str, object]:
@@ -129,26 +114,28 @@ class Secret:
     def describe(self) -> Described | None:
         """Raises Refused if the secret is foreign, as does every method that would change it."""
         try:
-            told = self._client.describe_secret(SecretId=self.name)
+            response = self._client.describe_secret(SecretId=self.name)
         except self._client.exceptions.ResourceNotFoundException:
             return None
-        if is_foreign(found := _resource(self._client, told), self.account.owner):
+        if is_foreign(found := _resource(self._client, response), self.account.owner):
             raise Refused("ResourceTaken", *objection(found, self.account.owner))
-        versions = told.get("VersionIdsToStages", {})
+        versions = response.get("VersionIdsToStages", {})
         labels = {label: version for version in versions for label in versions[version]}
-        return Described(told["ARN"], bool(told.get("DeletedDate")), labels)
+        return Described(response["ARN"], bool(response.get("DeletedDate")), labels)
 
     def read(self) -> Version | None:
         """Return the current version, or None if AWS says that the secret is missing or deleted."""
         try:
-            told = self._client.get_secret_value(SecretId=self.name, VersionStage=CURRENT)
+            response = self._client.get_secret_value(SecretId=self.name, VersionStage=CURRENT)
         except ClientError as error:
-            if code(error) in ("ResourceNotFoundException", "InvalidRequestException"):
+            if code_of(error) in ("ResourceNotFoundException", "InvalidRequestException"):
                 described = self.describe()
                 if described is None or described.is_deleted:
                     return None
             raise
-        return Version(told["VersionId"], told.get("SecretBinary") or told["SecretString"].encode())
+        return Version(
+            response["VersionId"], response.get("SecretBinary") or response["SecretString"].encode()
+        )
 
     def write(self, value: str | bytes, replaces: str | None, version: str = "") -> str:
         """Make `value` current if `replaces` still is, or if None, create the secret. Returns the version."""
@@ -156,8 +143,8 @@ class Secret:
         content = {"SecretString" if isinstance(value, str) else "SecretBinary": value}
         try:
             if replaces is None:
-                made = {"Name": self.name, "KmsKeyId": self.account.key(), "Tags": self.account.tags}
-                self._client.create_secret(ClientRequestToken=version, **made, **content)
+                parameters = {"Name": self.name, "KmsKeyId": self.account.key(), "Tags": self.account.tags}
+                self._client.create_secret(ClientRequestToken=version, **parameters, **content)
             else:
                 self.describe()
                 self._client.put_secret_value(
@@ -165,7 +152,7 @@ class Secret:
                 )
                 self.move(CURRENT, replaces, version)
         except ClientError as error:
-            if code(error) not in ("ResourceExistsException", "InvalidParameterException"):
+            if code_of(error) not in ("ResourceExistsException", "InvalidParameterException"):
                 raise
             described = self.describe()
             current = described.labels.get(CURRENT) if described else None

@@ -8,7 +8,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from primacy.controller.ownership.guard import DENIED, is_ours, refuse_foreign, unless
+from primacy.controller.aws import DENIED, search, unless
+from primacy.controller.ownership.guard import is_ours, refuse_foreign
 from primacy.controller.secret_store import Refused, published
 from primacy.controller.secret_store.account import CURRENT, PENDING, PREVIOUS, Account, Secret
 from primacy.controller.secret_store.published import Policy
@@ -88,8 +89,8 @@ def withdraw(account: Account) -> bool:
             _delete_old_versions(iam, listed["Arn"])
             iam.delete_policy(PolicyArn=listed["Arn"])
             changed = True
-    secrets = manager.get_paginator("list_secrets").paginate(Filters=[{"Key": "name", "Values": [prefix]}])
-    for name in list(secrets.search("SecretList[].Name")):
+    by_prefix = [{"Key": "name", "Values": [prefix]}]
+    for name in search(manager, "list_secrets", "SecretList[].Name", Filters=by_prefix):
         changed |= name.startswith(prefix) and Secret(account, name).delete()
     return changed
 

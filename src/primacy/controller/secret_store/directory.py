@@ -11,6 +11,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
+from primacy.common.files import sync_directory
+
 STATE = "stored.json"  # not hidden, so that `rm *` removes it together with the files that it lists
 LOCAL = (STATE, ".gitignore", "cluster.json")  # each controller writes its own
 TEMPORARY = ("*.half", "*.ansible_lockfile", ".ansible_tmp*", ".*.swp")
@@ -84,11 +86,7 @@ def write(path: Path, content: bytes, mode: int = 0o600) -> None:
         os.fchmod(file.fileno(), mode)
         os.fsync(file.fileno())
     half.replace(path)
-    parent = os.open(path.parent, os.O_RDONLY)
-    try:
-        os.fsync(parent)
-    finally:
-        os.close(parent)
+    sync_directory(path.parent)
 
 
 def pack(files: Files) -> bytes:

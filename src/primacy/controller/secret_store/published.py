@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from primacy.common.ownership import CLUSTER, REGION, Owner, Resource, tag_list, tags_from
-from primacy.controller.ownership.guard import is_ours, unless
+from primacy.controller.aws import search, unless
+from primacy.controller.ownership.guard import is_ours
 
 _SECRET = re.compile(r':secretsmanager:([a-z0-9-]+):\d+:secret:(primacy/([^/"]+)/roles/([^"]+))-\?{6}"')
 
@@ -35,8 +36,8 @@ def policy_path(iam_path: str, cluster: str) -> str:
 
 def list_policies(iam: Any) -> dict[str, dict[str, Any]]:
     """Return the account's policies by lowercase name, which is unique whatever their paths."""
-    pages = iam.get_paginator("list_policies").paginate(Scope="Local", PaginationConfig={"PageSize": 1000})
-    return {policy["PolicyName"].lower(): policy for policy in pages.search("Policies[]")}
+    found = search(iam, "list_policies", "Policies", Scope="Local", PaginationConfig={"PageSize": 1000})
+    return {policy["PolicyName"].lower(): policy for policy in found}
 
 
 def find_policy(iam: Any, listed: dict[str, Any] | None) -> Policy | None:

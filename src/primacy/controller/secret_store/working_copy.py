@@ -122,10 +122,10 @@ class WorkingCopy:
 
     def _current(self) -> Version | None:
         """Read the secret. Reads are eventually consistent, and an older version would undo stored files."""
-        known = _serial(self.state.version) if self.state else 0
+        serial = _serial(self.state.version) if self.state else 0
         for pause_s in (*STALE_READ_PAUSES_S, 0):
             version = self.secret.read()
-            if version is None or not 0 < _serial(version.id) < known:
+            if version is None or not 0 < _serial(version.id) < serial:
                 return version
             time.sleep(pause_s)
         raise Refused(

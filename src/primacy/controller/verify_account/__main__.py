@@ -1,46 +1,44 @@
 """Test Primacy's assumptions about EC2 and STS on a real account, with a temporary VPC and IAM role.
 
-Usage: verify_account REGION ZONE IMAGE_OWNER IMAGE_NAME [NODE_TYPE [IMAGE_ID IAM_PATH BOUNDARY]]
-Prints [{"behaviour", "as_assumed", "found", "means"}…]; `as_assumed` is null if it was not tried.
+Returns [{"behaviour", "as_assumed", "found", "means"}…]; `as_assumed` is null if it was not tried.
 Leftovers of a killed run are removed first.
 """
 
 from __future__ import annotations
 
-import json
 import signal
 import sys
+from typing import Any
 
-import boto3
-
+from primacy.common.errors import Failure
 from primacy.common.ownership import Owner
-from primacy.controller import images
+from primacy.controller import aws, images, program
 from primacy.controller.preflight.__main__ import TO_VERIFY_ACCOUNT, missing_packages
-from primacy.controller.verify_account.behaviours import look
+from primacy.controller.verify_account.behaviours import run_tests
 from primacy.controller.verify_account.stage import Stage
 
 
-def main() -> None:
+def main(**request: Any) -> list[dict[str, object]]:
     for problem in missing_packages(TO_VERIFY_ACCOUNT):
-        sys.exit("{error}: {object}: {value}. Nothing was created. HINT: {remedy}".format_map(problem))
+        message = "{object}: {value}. Nothing was created.".format_map(problem)
+        raise Failure("PackageMissing", message, problem["remedy"])
     from primacy.controller.verify_account import iam_tokens  # imports PyJWT
 
-    region, zone, owner, image, *more = sys.argv[1:]
-    node_type, image_id, iam_path, boundary = (*more, *("t3.nano", "", "/", "")[len(more) :])
-    tags = Owner.from_environment("", region).custom_tags
+    client, image = aws.clients(aws.session(request["region"])), request["image"]
+    tags = Owner.from_environment("", request["region"]).custom_tags
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # raises, so that the cleanup runs
-    stage = Stage(boto3.client("ec2", region_name=region), tags)
+    stage = Stage(client("ec2"), tags)
     stage.clear()
     try:
-        graviton = images.architecture(stage.ec2, node_type) == "arm64"
+        graviton = images.architecture(stage.ec2, request["node_type"]) == "arm64"
         instance_type = "t4g.nano" if graviton else "t3.nano"
-        stage.build(zone, image_id or images.choose(stage.ec2, owner, image, instance_type), instance_type)
-        found = look(stage)
+        image_id = image["id"] or images.choose(stage.ec2, image["owner"], image["name"], instance_type)
+        stage.build(request["zone"], image_id, instance_type)
+        found = run_tests(stage)
     finally:
         stage.clear()
-    found += iam_tokens.look(boto3.Session(region_name=region), tags, iam_path, boundary)
-    json.dump(found, sys.stdout)
+    return found + iam_tokens.run_tests(client, tags, request["iam_path"], request["iam_boundary"])
 
 
 if __name__ == "__main__":
-    main()
+    program.run(main)

@@ -19,7 +19,7 @@ STOPPED_WITHIN_S = 60.0  # the default timeout_s of primacy_fencing
 REPORTED_WITHIN_S = 420.0  # the client boots, connects and waits; then EC2 shows its console
 
 
-def look(stage: Stage) -> list[dict[str, object]]:
+def run_tests(stage: Stage) -> list[dict[str, object]]:
     """Run the tests in order: each one sets up the next."""
     ec2 = stage.ec2
     route = {"RouteTableId": stage.table, "DestinationCidrBlock": VIP}
@@ -164,9 +164,9 @@ def _route(stage: Stage) -> dict[str, Any]:
     return next((r for r in table["Routes"] if r.get("DestinationCidrBlock") == VIP), {})
 
 
-def _answer(call: Callable[..., object], **wish: object) -> str:
+def _answer(call: Callable[..., object], **parameters: object) -> str:
     try:
-        call(**wish)
+        call(**parameters)
     except ClientError as error:
         return f"{error.response['Error']['Code']}: {error.response['Error']['Message']}"
     return "it was done"

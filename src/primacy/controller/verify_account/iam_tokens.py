@@ -7,16 +7,19 @@ import json
 import os
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import jwt
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Tags, tag_list, tags_from
+from primacy.common.wait import call_with_retry
+from primacy.controller import aws
+from primacy.controller.aws import Client, code_of, unless
 from primacy.controller.iam_issuers import ENABLE, own_issuer
 from primacy.controller.verify_account import names
 from primacy.controller.verify_account.behaviours import result
-from primacy.controller.verify_account.stage import wait
 from primacy.node.iam_login import MAX_AGE_S, audience, keys, tokens
 from primacy.node.iam_login.settings import Settings
 
@@ -36,11 +39,11 @@ MAY_ASK = {
 }
 
 
-def look(
-    session: Any, custom_tags: Tags | None = None, iam_path: str = "/", boundary: str = ""
+def run_tests(
+    client: Client, custom_tags: Tags | None = None, iam_path: str = "/", boundary: str = ""
 ) -> list[dict[str, object]]:
     """Run the tests. If the account or the caller cannot, return one result whose `as_assumed` is None."""
-    iam = session.client("iam")
+    iam = client("iam")
     try:
         if not (issuer := own_issuer(iam)):
             return _not_tried(f"outbound identity federation is disabled; {ENABLE.rstrip('.')}")
@@ -52,8 +55,8 @@ def look(
         }
         governed |= {"PermissionsBoundary": boundary} if boundary else {}
         try:
-            arn = _create_role(iam, session.client("sts").get_caller_identity()["Arn"], governed)
-            return _try_tokens(_assume(session, arn), issuer, arn, boundary)
+            arn = _create_role(iam, client("sts").get_caller_identity()["Arn"], governed)
+            return _try_tokens(_assume(client, arn), issuer, arn, boundary)
         finally:
             _clear(iam)
     except ClientError as error:
@@ -80,7 +83,11 @@ def _try_tokens(sts: Any, issuer: str, arn: str, boundary: str) -> list[dict[str
     claims = jwt.decode(token, options={"verify_signature": False})
     found = f"{refusal or 'accepted'}; {len(token)} bytes, sub {claims.get('sub')}"
     other = audience(CLUSTER, "other")
-    issued = [asked for asked in ((other,), (AUDIENCE, other)) if _is_allowed(ask, *asked)]
+    issued = [
+        requested
+        for requested in ((other,), (AUDIENCE, other))
+        if unless(partial(ask, *requested), "AccessDenied")
+    ]
     return [
         result(accepted, not refusal, found, means),
         result(
@@ -95,8 +102,10 @@ def _try_tokens(sts: Any, issuer: str, arn: str, boundary: str) -> list[dict[str
 def _refusal(token: str, issuer: str, arn: str) -> str:
     settings = Settings(CLUSTER, {issuer: arn.split(":")[4]}, {ROLE: [arn]})
     try:
-        known = keys.parse(keys.download(issuer, os.environ.get("AWS_ENDPOINT_URL", "")))
-        tokens.verify(token.encode(), ROLE, settings, lambda _issuer, name: known.get(name), time.time())
+        public_keys = keys.parse(keys.download(issuer, os.environ.get("AWS_ENDPOINT_URL", "")))
+        tokens.verify(
+            token.encode(), ROLE, settings, lambda _issuer, name: public_keys.get(name), time.time()
+        )
     except (keys.KeysUnavailable, tokens.Refused) as error:
         return str(error)
     return ""
@@ -111,10 +120,10 @@ def _create_role(iam: Any, caller: str, governed: dict[str, Any]) -> str:
     return str(role["Arn"])
 
 
-def _assume(session: Any, arn: str) -> Any:
-    sts = session.client("sts")
+def _assume(client: Client, arn: str) -> Any:
+    sts = client("sts")
     issued = _once_allowed(lambda: sts.assume_role(RoleArn=arn, RoleSessionName=NAME))["Credentials"]
-    return session.client(
+    return client(
         "sts",
         aws_access_key_id=issued["AccessKeyId"],
         aws_secret_access_key=issued["SecretAccessKey"],
@@ -139,24 +148,11 @@ def _clear(iam: Any) -> bool:
 
 def _once_allowed(call: Callable[[], Any]) -> Any:
     """Repeat a denied call, because a new role or policy takes seconds to apply."""
-    found: list[Any] = []
-    with contextlib.suppress(TimeoutError):
-        wait("IAM", lambda: _is_allowed(lambda: found.append(call())), within_s=PROPAGATED_WITHIN_S)
-    return found[0] if found else call()
+    return call_with_retry(call, _is_denied, PROPAGATED_WITHIN_S, aws.STEP_S)
 
 
-def _is_allowed(call: Callable[..., object], *arguments: str) -> bool:
-    try:
-        call(*arguments)
-    except ClientError as error:
-        if not _is_denied(error):
-            raise
-        return False
-    return True
-
-
-def _is_denied(error: ClientError) -> bool:
-    return error.response["Error"]["Code"] == "AccessDenied"
+def _is_denied(error: Exception) -> bool:
+    return code_of(error) == "AccessDenied"
 
 
 def _policy(statement: object) -> str:

@@ -9,6 +9,9 @@ from typing import Any
 from botocore.exceptions import ClientError
 
 from primacy.common.ownership import Tags, tag_list
+from primacy.common.wait import wait_until
+from primacy.controller import aws
+from primacy.controller.aws import code_of
 from primacy.controller.verify_account import volume_growth
 from primacy.controller.verify_account.connection_reset import CLIENT, ENDS, SERVER
 from primacy.controller.verify_account.names import TAG, VALUE
@@ -32,17 +35,17 @@ class Stage:
         ec2 = self.ec2
         self.vpc = ec2.create_vpc(CidrBlock=NETWORK, **self._tagged("vpc"))["Vpc"]["VpcId"]
         wait("the VPC", lambda: ec2.describe_vpcs(Filters=OURS)["Vpcs"])
-        made = ec2.create_subnet(
+        created = ec2.create_subnet(
             VpcId=self.vpc, CidrBlock=NETWORK, AvailabilityZone=zone, **self._tagged("subnet")
         )
-        self.subnet = made["Subnet"]["SubnetId"]
-        made = ec2.create_route_table(VpcId=self.vpc, **self._tagged("route-table"))
-        self.table = made["RouteTable"]["RouteTableId"]
-        made = ec2.create_internet_gateway(**self._tagged("internet-gateway"))
-        self.gateway = made["InternetGateway"]["InternetGatewayId"]
+        self.subnet = created["Subnet"]["SubnetId"]
+        created = ec2.create_route_table(VpcId=self.vpc, **self._tagged("route-table"))
+        self.table = created["RouteTable"]["RouteTableId"]
+        created = ec2.create_internet_gateway(**self._tagged("internet-gateway"))
+        self.gateway = created["InternetGateway"]["InternetGatewayId"]
         ec2.attach_internet_gateway(InternetGatewayId=self.gateway, VpcId=self.vpc)
-        made = ec2.create_network_acl(VpcId=self.vpc, **self._tagged("network-acl"))
-        self.acl = made["NetworkAcl"]["NetworkAclId"]
+        created = ec2.create_network_acl(VpcId=self.vpc, **self._tagged("network-acl"))
+        self.acl = created["NetworkAcl"]["NetworkAclId"]
         self._start(image, instance_type)
 
     def _start(self, image: str, instance_type: str) -> None:
@@ -78,13 +81,13 @@ class Stage:
             "IpRanges": [{"CidrIp": NETWORK}],
         }
         self.ec2.authorize_security_group_ingress(GroupId=server, IpPermissions=[rule])
-        made = launch(server, ENDS.vip, SERVER)
-        self.machine = made["InstanceId"]
-        self.interface = made["NetworkInterfaces"][0]["NetworkInterfaceId"]
+        created = launch(server, ENDS.vip, SERVER)
+        self.machine = created["InstanceId"]
+        self.interface = created["NetworkInterfaces"][0]["NetworkInterfaceId"]
         self.client = launch(client, ENDS.client, CLIENT)["InstanceId"]
         data = {"DeviceName": volume_growth.DEVICE, "Ebs": ebs | {"VolumeSize": volume_growth.FROM_GIB}}
-        made = launch(client, volume_growth.ADDRESS, volume_growth.USER_DATA, data)
-        self.grower = made["InstanceId"]
+        created = launch(client, volume_growth.ADDRESS, volume_growth.USER_DATA, data)
+        self.grower = created["InstanceId"]
         launched = (self.machine, self.client, self.grower)
         wait("the instances to run", lambda: all(self.state(one) == "running" for one in launched))
 
@@ -92,17 +95,16 @@ class Stage:
         return {"TagSpecifications": [{"ResourceType": kind, "Tags": self._tags} for kind in kinds]}
 
     def _group(self, name: str) -> str:
-        made = self.ec2.create_security_group(
+        created = self.ec2.create_security_group(
             GroupName=name, Description=name, VpcId=self.vpc, **self._tagged("security-group")
         )
-        by_id = [{"Name": "group-id", "Values": [made["GroupId"]]}]
+        by_id = [{"Name": "group-id", "Values": [created["GroupId"]]}]
         wait("the security group", lambda: self.ec2.describe_security_groups(Filters=by_id)["SecurityGroups"])
-        return str(made["GroupId"])
+        return str(created["GroupId"])
 
     def state(self, machine: str) -> str:
-        found = self.ec2.describe_instances(Filters=OURS)["Reservations"]
-        states = [i["State"]["Name"] for r in found for i in r["Instances"] if i["InstanceId"] == machine]
-        return str(states[0]) if states else ""
+        found = aws.instances(self.ec2, Filters=OURS)
+        return next((str(one["State"]["Name"]) for one in found if one["InstanceId"] == machine), "")
 
     def clear(self) -> None:
         """Remove the resources in dependency order, waiting while EC2 releases them."""
@@ -127,8 +129,8 @@ class Stage:
             _remove(ec2.delete_vpc, VpcId=vpc["VpcId"])
 
     def _machines(self) -> list[str]:
-        found = self.ec2.describe_instances(Filters=OURS)["Reservations"]
-        return [i["InstanceId"] for r in found for i in r["Instances"] if i["State"]["Name"] != "terminated"]
+        found = aws.instances(self.ec2, Filters=OURS)
+        return [one["InstanceId"] for one in found if one["State"]["Name"] != "terminated"]
 
 
 def wait(
@@ -136,10 +138,8 @@ def wait(
 ) -> float:
     """Poll until `fact` is true, and return the seconds it took. Raises TimeoutError."""
     began = time.monotonic()
-    while not fact():
-        if time.monotonic() - began > within_s:
-            raise TimeoutError(f"waited {within_s:g} s for {what}")
-        time.sleep(step_s)  # EC2 sends no notification
+    if not wait_until(fact, within_s, step_s):
+        raise TimeoutError(f"waited {within_s:g} s for {what}")
     return time.monotonic() - began
 
 
@@ -148,7 +148,7 @@ def _remove(call: Callable[..., object], **named: str) -> None:
         try:
             call(**named)
         except ClientError as error:
-            code = error.response["Error"]["Code"]
+            code = code_of(error)
             if code == "DependencyViolation":
                 return False
             if not code.endswith((".NotFound", ".NotAttached")):
