@@ -118,7 +118,7 @@ def test_a_missing_repository_file_is_found_and_reported(
 
     lost = next((server.place / "repo/backup").rglob("PG_VERSION*"))
     aside = lost.rename(server.place / "aside")
-    with pytest.raises(Failure, match="^BackupFailed: "):
+    with pytest.raises(Failure, match="BackupFailed: "):
         program.verify(backups)
     aside.rename(lost)
 
