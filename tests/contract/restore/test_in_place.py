@@ -157,7 +157,10 @@ def test_what_a_restore_loses_besides_commits_is_named_and_a_file_of_root_is_ref
     db1.sql("CREATE SUBSCRIPTION feed CONNECTION 'host=/nowhere' PUBLICATION news WITH (connect = false)")
     (db1.plan.data_dir / "notes.txt").touch()
 
-    assert [line.rpartition(": ")[2] for line in in_place.warnings(settings)] == ["postgres.cache", "feed"]
+    assert [line.rpartition(": ")[2] for line in in_place.warnings(settings)] == [
+        "postgres.public.cache",
+        "feed",
+    ]
     with pytest.raises(RestoreRefused, match=r"notes\.txt"):
         in_place.refuse_foreign_files(db1.plan.data_dir, USER)
 
