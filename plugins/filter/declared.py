@@ -20,16 +20,16 @@ from ansible_collections.primacy.primacy.src.primacy.inventory import (
 )
 
 
-def _named(judge: Callable[..., Any]) -> Callable[..., Any]:
+def refusing(function: Callable[..., Any]) -> Callable[..., Any]:
     """Convert Refused to AnsibleFilterError, because Ansible shows only its own errors' messages."""
 
-    def judged(*words: Any) -> Any:
+    def call(*args: Any, **kwargs: Any) -> Any:
         try:
-            return judge(*words)
+            return function(*args, **kwargs)
         except Refused as refused:
             raise AnsibleFilterError(str(refused)) from refused
 
-    return judged
+    return call
 
 
 class FilterModule:
@@ -37,17 +37,17 @@ class FilterModule:
 
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {
-            "conf_audited": _named(audit.settings),
-            "conf_lines": _named(conf.lines),
-            "conf_quoted": _named(conf.quoted),
-            "databases_declared": _named(databases.declared),
-            "databases_locales": _named(databases.locales),
-            "roles_declared": _named(roles.declared),
-            "roles_rotated": _named(rotation.rotated),
-            "hba_with_logins": _named(hba.with_logins),
+            "conf_audited": refusing(audit.settings),
+            "conf_lines": refusing(conf.lines),
+            "conf_quoted": refusing(conf.quoted),
+            "databases_declared": refusing(databases.declared),
+            "databases_locales": refusing(databases.locales),
+            "roles_declared": refusing(roles.declared),
+            "roles_rotated": refusing(rotation.rotated),
+            "hba_with_logins": refusing(hba.with_logins),
             "roles_published": secret_store.published,
             "s3_statements": aws_s3.statements,
             "pg_size": sizes.size,
-            "hba_lines": _named(hba.lines),
-            "hba_networks": _named(hba.networks),
+            "hba_lines": refusing(hba.lines),
+            "hba_networks": refusing(hba.networks),
         }

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.primacy.primacy.plugins.filter.pooling import told
+from ansible_collections.primacy.primacy.plugins.filter.declared import refusing
 from ansible_collections.primacy.primacy.src.primacy.inventory import iam_logins
 
 
@@ -14,8 +14,8 @@ class FilterModule:
 
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {
-            "iam_hba_lines": told(iam_logins.hba_lines),
-            "iam_networks": told(iam_logins.networks),
+            "iam_hba_lines": refusing(iam_logins.hba_lines),
+            "iam_networks": refusing(iam_logins.networks),
             "iam_principals": iam_logins.principals,
-            "iam_roles_rejected": told(iam_logins.for_poolers),
+            "iam_roles_rejected": refusing(iam_logins.for_poolers),
         }

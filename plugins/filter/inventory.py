@@ -30,7 +30,7 @@ ROOT = Path(__file__).resolve().parents[2]
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 # Roles whose variables are all validated. For the other roles, only names, choices, booleans and numbers are.
-JUDGED = ("primacy", "postgresql", "failover_agent", "pgpool", "pgbouncer")
+VALIDATED = ("primacy", "postgresql", "failover_agent", "pgpool", "pgbouncer")
 Variables = Mapping[str, Any]
 
 
@@ -40,7 +40,7 @@ def inventory_problems(hostvars: Variables, hosts: Iterable[str], only: str = ""
     `only` is a regular expression for the start of the names whose values are checked. Instances and secrets
     of another cluster are always refused.
     """
-    judged, _ = _specs()
+    validated, _ = _specs()
     own = _read("postgresql/vars/main.yml")["postgresql__own_settings"]
     by_host = {host: hostvars[host] for host in hosts}
     scopes = list(_scopes(by_host, hostvars))
@@ -48,8 +48,8 @@ def inventory_problems(hostvars: Variables, hosts: Iterable[str], only: str = ""
         Display().warning(sentence)
     found: dict[str, None] = {}
     for variables in scopes:
-        values = _values(variables, sorted(name for name in judged if re.match(only, name)))
-        found |= dict.fromkeys(inventory.problems(values, judged, tuple(own)))
+        values = _values(variables, sorted(name for name in validated if re.match(only, name)))
+        found |= dict.fromkeys(inventory.problems(values, validated, tuple(own)))
     return list(found) or _of_another_cluster({"localhost": hostvars["localhost"], **by_host})
 
 
@@ -87,21 +87,21 @@ def node_changes(
         different = (one for one in different if one.setting not in upgrade.SETTINGS)
     refusals = _refusals(different, may_differ, unknown)
     if "primacy_secrets_dir" not in may_differ:
-        refusals += outdated_secrets.problems(Path(secrets_dir).expanduser(), node, found)
+        refusals += map(str, outdated_secrets.problems(Path(secrets_dir).expanduser(), node, found))
     if agent.get("partner") and "primacy_partner" not in may_differ:
         pair = _values(hostvars[node], ("primacy_pair", "primacy_witness_region"))
-        refusals += partner.node_problems(pair, node, agent["partner"], found["pair_state"])
+        refusals += map(str, partner.node_problems(pair, node, agent["partner"], found["pair_state"]))
     return refusals
 
 
-def upgrade_plan(wish: Variables, nodes: Variables) -> dict[str, Any]:
+def upgrade_plan(request: Variables, nodes: Variables) -> dict[str, Any]:
     """Return the step of upgrade_postgresql.yml that is due, and one message per refusal."""
-    return dict(upgrade.plan(_evaluated(wish), _evaluated(nodes)))
+    return dict(upgrade.plan(_evaluated(request), _evaluated(nodes)))
 
 
-def generation_problems(wish: Variables) -> list[str]:
+def generation_problems(request: Variables) -> list[str]:
     """Return one message per reason against a second generation of nodes."""
-    return list(generations.problems(_evaluated(wish)))
+    return list(generations.problems(_evaluated(request)))
 
 
 def _of_another_cluster(by_host: Mapping[str, Variables]) -> list[str]:
@@ -121,9 +121,9 @@ def _unread(scopes: list[Variables]) -> list[str]:
         found += unread.keys(_values(variables, unread.KEYS))
     sources, groups = (scopes[0]["ansible_inventory_sources"], scopes[0]["groups"]) if scopes else ((), {})
     entities = {*groups, *groups.get("all", ())}
-    files, known = list(definitions.variables_files(sources)), _specs()[1]
-    found += unread.names(given, files, known, definitions.Product(ROOT))
-    return list(dict.fromkeys([*found, *unread.misplaced(files, entities, known)]))
+    files, settable = list(definitions.variables_files(sources)), _specs()[1]
+    found += unread.names(given, files, settable, definitions.Product(ROOT))
+    return list(dict.fromkeys([*found, *unread.misplaced(files, entities, settable)]))
 
 
 def _refusals(found: Iterable[Any], may_differ: str | list[str], unknown: set[str]) -> list[str]:
@@ -213,25 +213,25 @@ def _evaluated(value: Any) -> Any:
 @cache
 def _specs() -> tuple[dict[str, Any], dict[str, Any]]:
     """Return the specifications of the variables to validate, and of all variables that users can set."""
-    judged: dict[str, Any] = {}
-    known = dict(_defaults())
+    validated: dict[str, Any] = {}
+    settable = dict(_defaults())
     for path in sorted((ROOT / "roles").glob("*/meta/argument_specs.yml")):
         role = path.parent.parent.name
         entries = _read(f"{role}/meta/argument_specs.yml")["argument_specs"].values()
         options = {name: option for entry in entries for name, option in entry.get("options", {}).items()}
-        known |= options
-        judged |= {
+        settable |= options
+        validated |= {
             name: option
             for name, option in options.items()
-            if role in JUDGED
+            if role in VALIDATED
             or "choices" in option
             or option.get("type") in ("bool", "int", "float")
             or name.endswith(inventory.NETWORKS)
         }
     for name, setting in _aliases().items():
-        if name in known and {"choices", "options"} & set(judged.get(setting, ())):
-            judged[name] = judged[setting]
-    return judged, known
+        if name in settable and {"choices", "options"} & set(validated.get(setting, ())):
+            validated[name] = validated[setting]
+    return validated, settable
 
 
 @cache

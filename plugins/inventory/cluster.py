@@ -102,8 +102,8 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
             session = boto3.session.Session(region_name=region)
             if networks := self.get_option("api_networks"):
                 _check_endpoints(session, networks, path)
-            if caches and may_be_cached and (known := self.cache.get(key)) is not None:
-                return list(known)
+            if caches and may_be_cached and (cached := self.cache.get(key)) is not None:
+                return list(cached)
             found = _describe(session.client("ec2"), cluster)
         except (BotoCoreError, ClientError) as error:
             raise AnsibleParserError(

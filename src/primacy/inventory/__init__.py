@@ -6,9 +6,8 @@ packages that Ansible needs too.
 
 from __future__ import annotations
 
+from ..common.errors import Failure
 
-class Refused(ValueError):
+
+class Refused(Failure, ValueError):
     """A declared value is invalid. The message gives the variable, its value and the correction."""
-
-    def __init__(self, name: str, what: str, hint: str) -> None:
-        super().__init__(f"{name}: {what} HINT: {hint}")

@@ -10,6 +10,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from enum import Enum
 
+from ..common.errors import Failure
+
 
 class Kind(Enum):
     APPLIED = "site.yml applies a change"
@@ -200,11 +202,14 @@ def effect(name: str) -> str:
 
 def refusals(differences: Iterable[Difference], may_differ: Iterable[str] = ()) -> Iterator[str]:
     """Yield one message per setting that differs, except for those that the playbook changes."""
-    told = set(may_differ)
+    skipped = set(may_differ)
     for one in differences:
-        if one.setting not in told:
-            told.add(one.setting)
-            yield (
-                f"ChangeRefused: {one.setting} is '{one.wanted}' in the inventory, but {one.where} has"
-                f" '{one.found}'. HINT: use the cluster's value. {CHANGES[one.setting][1]}"
+        if one.setting not in skipped:
+            skipped.add(one.setting)
+            yield str(
+                Failure(
+                    "ChangeRefused",
+                    f"{one.setting} is '{one.wanted}' in the inventory, but {one.where} has '{one.found}'.",
+                    f"use the cluster's value. {CHANGES[one.setting][1]}",
+                )
             )

@@ -62,11 +62,11 @@ def check_preset(settings: Mapping[str, object] | None) -> None:
         )
 
 
-def check_placeholders(name: str, command: object, known: str) -> None:
+def check_placeholders(name: str, command: object, letters: str) -> None:
     """Raise Refused for an unknown % placeholder: PostgreSQL 16 and later do not run such a command."""
     for letter in re.findall(r"%(.?)", str(command or ""), re.DOTALL):
-        if letter != "%" and (letter not in known or not letter):
-            places = ", ".join(f"%{one}" for one in known)
+        if letter != "%" and (letter not in letters or not letter):
+            places = ", ".join(f"%{one}" for one in letters)
             hint = f"write %%{letter} for a percent sign; PostgreSQL substitutes only {places}."
             raise Refused("CommandRefused", f"{name} has %{letter}.", hint)
 

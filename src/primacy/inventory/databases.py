@@ -35,8 +35,8 @@ def locales(databases: Sequence[Mapping[str, Any]] | None) -> list[str]:
 
 def _provider(each: Mapping[str, Any]) -> str:
     """Return the locale provider. A locale implies libc, as a builtin template would ignore LC_COLLATE."""
-    said = str(each.get("locale_provider") or "").strip().lower()
-    return said or ("libc" if any(each.get(key) for key in ("locale", "lc_collate", "lc_ctype")) else "")
+    provider = str(each.get("locale_provider") or "").strip().lower()
+    return provider or ("libc" if any(each.get(key) for key in ("locale", "lc_collate", "lc_ctype")) else "")
 
 
 def _database(each: Mapping[str, Any], version: int) -> dict[str, Any]:

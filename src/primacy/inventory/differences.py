@@ -172,11 +172,11 @@ def _databases(declared: Sequence[Values], found: Values) -> Iterator[Difference
         if provider == "icu" and not re.fullmatch(r"[a-z]{2}([-_][A-Za-z]{2})?", str(each.get("locale"))):
             has["locale"] = None  # PostgreSQL stores the canonical form, which only ICU can compute
         for key, value in has.items():
-            said = each.get(key)
-            meant = found["encodings"].get(plain(said), said) if key == "encoding" else said
-            if said and value and plain(meant) != plain(value):
+            typed = each.get(key)
+            canonical = found["encodings"].get(plain(typed), typed) if key == "encoding" else typed
+            if typed and value and plain(canonical) != plain(value):
                 where = f"the database {each['name']}"
-                yield Difference("postgresql_databases", f"{key}: {said}", f"{key}: {value}", where)
+                yield Difference("postgresql_databases", f"{key}: {typed}", f"{key}: {value}", where)
 
 
 def plain(name: object) -> str:

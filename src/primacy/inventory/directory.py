@@ -73,7 +73,7 @@ def bind_files(entries: Sequence[Values] | None) -> dict[str, str]:
     """Return, by name, the files from which pg_hba.conf includes its LDAP bind passwords. Raises Refused."""
     files: dict[str, str] = {}
     for rule in hba.rules(entries, ["192.0.2.1"]):  # any address stands for the poolers
-        for file, text in _without_password(_words(rule.options))[1].items():
+        for file, text in _without_password(_fields(rule.options))[1].items():
             if files.setdefault(file, text) != text:
                 what = f"entries of postgresql_hba_entries have the same options but another {_PASSWORD}"
                 raise _refused(what, "use one password for one ldapbinddn")
@@ -89,24 +89,24 @@ def adapted_hba(pg_hba: str, principal: str | None) -> str:
     """
     realm, lines = (principal or "").partition("@")[2], []
     for line in pg_hba.split("\n"):
-        words = _words(line)
-        first = 3 if words[:1] == ["local"] else 4
-        at = next((at for at in range(first, len(words)) if words[at] in hba.METHODS), 0)
+        fields = _fields(line)
+        first = 3 if fields[:1] == ["local"] else 4
+        at = next((at for at in range(first, len(fields)) if fields[at] in hba.METHODS), 0)
         if not at:
             lines.append(line)
             continue
-        who, method, given = words[1:at], words[at], words[at + 1 :]
+        who, method, given = fields[1:at], fields[at], fields[at + 1 :]
         options = _without_password(given)[0] + (
             _for_realm(given, realm) if realm and method == "gss" else []
         )
-        lines.append(line if options == given else "  ".join([words[0], *who, method, *options]))
-        if realm and words[0] == "hostssl" and not all(map(is_reserved, words[2].split(","))):
+        lines.append(line if options == given else "  ".join([fields[0], *who, method, *options]))
+        if realm and fields[0] == "hostssl" and not all(map(is_reserved, fields[2].split(","))):
             needs_tls = method == "cert" or "clientcert" in _names(options)
             lines.append("  ".join(["hostgssenc", *who, *(["reject"] if needs_tls else [method, *options])]))
     return "\n".join(lines)
 
 
-def _words(line: str) -> list[str]:
+def _fields(line: str) -> list[str]:
     return [word for word in _TOKEN.findall(line) if not word.startswith("#")]
 
 
@@ -189,12 +189,12 @@ def _quoted(text: str) -> str:
     return '"' + text.replace('"', '""') + '"'
 
 
-def _check_keys(what: str, given: object, known: Sequence[str], required: Sequence[str]) -> None:
+def _check_keys(what: str, given: object, allowed: Sequence[str], required: Sequence[str]) -> None:
     if not isinstance(given, Mapping):
         raise _refused(f"{what} is '{given}'", f"write it with {', '.join(required)}")
     for key in given:
-        if key not in known:
-            raise _refused(f"{what} has the unknown key '{key}'", f"write one of {', '.join(known)}")
+        if key not in allowed:
+            raise _refused(f"{what} has the unknown key '{key}'", f"write one of {', '.join(allowed)}")
     for key in required:
         if not given.get(key):
             raise _refused(f"{what} has no {key}", f"write it with {', '.join(required)}")

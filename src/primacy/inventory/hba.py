@@ -134,11 +134,11 @@ def _in_quotes(text: str) -> str:
     return '"' + text.replace('"', '""') + '"'
 
 
-def _nearest(word: str, words: Sequence[str]) -> str:
+def _nearest(word: str, choices: Sequence[str]) -> str:
     # Never trust for untrusted, nor reject for accept.
-    alike = [one for one in words if one[0] == word[:1] and not word.endswith("less")]
+    alike = [one for one in choices if one[0] == word[:1] and not word.endswith("less")]
     near = difflib.get_close_matches(word, alike, 1, 0.5)
-    return near[0] if near else "one of " + ", ".join(words)
+    return near[0] if near else "one of " + ", ".join(choices)
 
 
 def _rules(entry: Entry, poolers: Sequence[str]) -> Iterator[Rule]:

@@ -47,11 +47,11 @@ def check(values: Mapping[str, Any]) -> None:
         if version < SINCE_VERSION:
             what = f"needs PostgreSQL {SINCE_VERSION}: postgresql_version {version} cuts passwords short"
             raise _refused(login.role, what, "upgrade with upgrade_postgresql.yml first, or use a password.")
-        known = {role["name"]: role for role in roles.declared(values.get("postgresql_roles"))}
+        by_name = {role["name"]: role for role in roles.declared(values.get("postgresql_roles"))}
         hint = f"declare it in postgresql_roles as {{name: {login.role}, attributes: LOGIN}}."
-        if login.role not in known or not known[login.role]["flags"]["LOGIN"]:
+        if login.role not in by_name or not by_name[login.role]["flags"]["LOGIN"]:
             raise _refused(login.role, "is not a declared role that can log in", hint)
-        if known[login.role]["password_file"] is not None:
+        if by_name[login.role]["password_file"] is not None:
             raise _refused(login.role, "has a password_file, whose password would stop working", hint)
         for rule in hba.rules(values.get("postgresql_hba_entries"), ["192.0.2.1"]):
             if rule.kind != "local" and {login.role, _quoted(login.role)} & set(rule.users):

@@ -21,14 +21,14 @@ def check(values: Mapping[str, Any]) -> None:
     # The same words as in roles/primacy/defaults/main/derived.yml.
     for word in re.findall(r"\w+", str(chosen).lower()):
         if word not in (*SYSTEMS, "none"):
-            meant = difflib.get_close_matches(word, SYSTEMS, 1)
-            hint = f"write {meant[0]}." if meant else "write [prometheus], [cloudwatch], both, or []."
+            near = difflib.get_close_matches(word, SYSTEMS, 1)
+            hint = f"write {near[0]}." if near else "write [prometheus], [cloudwatch], both, or []."
             raise Refused("MonitoringRefused", f"primacy_monitoring has the unknown value '{word}'.", hint)
     for network in values.get("primacy_prometheus_cidrs") or ():
         try:
-            meant_network = str(IPv4Network(str(network).strip(), strict=False))
+            canonical = str(IPv4Network(str(network).strip(), strict=False))
         except ValueError:
-            meant_network = ""
-        if network != meant_network:
-            hint = f"write {meant_network or 'an IPv4 network, such as 10.0.20.0/24'}."
+            canonical = ""
+        if network != canonical:
+            hint = f"write {canonical or 'an IPv4 network, such as 10.0.20.0/24'}."
             raise Refused("MonitoringRefused", f"primacy_prometheus_cidrs has '{network}'.", hint)

@@ -12,9 +12,9 @@ _KEYWORDS = ("public", "none")
 def name(value: object, what: str, error: str) -> str:
     """Return the name as a string. Raises Refused if PostgreSQL would reject or alter it."""
     if isinstance(value, bool):
-        meant = "yes, on or true" if value else "no, off or false"
+        spellings = "yes, on or true" if value else "no, off or false"
         hint = f"put it in quotes, such as '{'on' if value else 'no'}'."
-        raise Refused(error, f"a {what} has a name that YAML reads as {value} ({meant}).", hint)
+        raise Refused(error, f"a {what} has a name that YAML reads as {value} ({spellings}).", hint)
     if value is None or isinstance(value, list | dict) or not str(value).strip():
         raise Refused(error, f"a {what} has the name '{'' if value is None else value}'.", "write its name.")
     text = str(value)

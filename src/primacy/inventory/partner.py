@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from ..common.errors import Failure
 from . import Refused, replicas
 
 Values = Mapping[str, Any]
@@ -77,20 +78,24 @@ def _check_room(values: Values) -> None:
             raise _refused(what, f"raise it to {least} with update.yml before you add primacy_partner")
 
 
-def node_problems(wanted: Values, node: str, configured: Values, state: str) -> Iterator[str]:
+def node_problems(wanted: Values, node: str, configured: Values, state: str) -> Iterator[Failure]:
     """Compare with `partner` in the node's agent.yml. A node without its partner would ignore X1."""
     if state in SEPARATE:
         return
     name, is_now = configured["cluster"], f"is {state}" if state else "has an agent that does not answer"
     if wanted.get("primacy_pair", {}).get("cluster") != name:
-        yield (
-            f"StillAttached: {node} {is_now} in a pair with {name}, which primacy_partner or pair.json in the"
-            " secrets no longer names. HINT: restore them, or end the pair with `failoverctl region detach`."
+        yield Failure(
+            "StillAttached",
+            f"{node} {is_now} in a pair with {name}, which primacy_partner or pair.json in the secrets no"
+            " longer names.",
+            "restore them, or end the pair with `failoverctl region detach`.",
         )
     elif wanted["primacy_witness_region"] != (has := (configured.get("witness") or {}).get("region", "none")):
-        yield (
-            f"StillAttached: primacy_witness_region is '{wanted['primacy_witness_region']}', but {node} uses"
-            f" '{has}'. With different witnesses, both clusters could write. HINT: use the cluster's value."
+        yield Failure(
+            "StillAttached",
+            f"primacy_witness_region is '{wanted['primacy_witness_region']}', but {node} uses '{has}'. With"
+            " different witnesses, both clusters could write.",
+            "use the cluster's value.",
         )
 
 

@@ -57,9 +57,9 @@ def check(values: Mapping[str, Any], has_backups: bool) -> None:
 
 def _number(key: str, value: object) -> int:
     if key not in RANGES:
-        meant = [known for known in RANGES if known.startswith(key) or key.startswith(known)]
-        meant = meant or difflib.get_close_matches(key, RANGES, 1)
-        raise _refused(f"has the unknown key '{key}'", f"use {meant[0] if meant else ', '.join(RANGES)}")
+        near = [name for name in RANGES if name.startswith(key) or key.startswith(name)]
+        near = near or difflib.get_close_matches(key, RANGES, 1)
+        raise _refused(f"has the unknown key '{key}'", f"use {near[0] if near else ', '.join(RANGES)}")
     low, high = RANGES[key]
     digits = re.fullmatch(r"\s*(\d+)(\.0*)?\s*" + "%?" * key.endswith("percent"), str(value))
     if not digits or not low <= int(digits[1]) <= high:

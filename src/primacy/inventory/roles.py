@@ -44,8 +44,8 @@ def _role(role: Mapping[str, Any]) -> dict[str, Any]:
             hint = f"write {near[0] if near else 'one of ' + ', '.join(KEYS)}."
             raise Refused("RoleRefused", f"the role '{text}' has the unknown key '{key}'.", hint)
     password = role.get("password_file")
-    said = _attributes(text, role.get("attributes"))
-    if said["password_null"] and password is not None:
+    attributes = _attributes(text, role.get("attributes"))
+    if attributes["password_null"] and password is not None:
         what = f"the role '{text}' has both PASSWORD NULL and a password_file."
         raise Refused("RoleRefused", what, "remove one of them.")
     login = {"LOGIN": password is not None}
@@ -55,10 +55,10 @@ def _role(role: Mapping[str, Any]) -> dict[str, Any]:
     return {
         "name": text,
         "password_file": password,
-        "password_null": said["password_null"],
-        "flags": {**dict.fromkeys(EXACT, False), **login, **said["flags"]},
-        "connection_limit": said["connection_limit"],
-        "valid_until": said["valid_until"],
+        "password_null": attributes["password_null"],
+        "flags": {**dict.fromkeys(EXACT, False), **login, **attributes["flags"]},
+        "connection_limit": attributes["connection_limit"],
+        "valid_until": attributes["valid_until"],
         "member_of": None if groups is None else [name(group, "role", "RoleRefused") for group in groups],
         **_rotation(text, role),
     }

@@ -53,11 +53,11 @@ _WITH_PARAMETERS = ("postgresql_", "pgpool_", "pgbouncer_")
 
 
 def names(
-    given: Collection[str], files: Sequence[VariablesFile], known: Collection[str], product: Product
+    given: Collection[str], files: Sequence[VariablesFile], defined: Collection[str], product: Product
 ) -> Iterator[str]:
     """Yield a sentence for each name without an effect.
 
-    `given` are the hosts' variables, facts included. `known` are the settings, and the roles' defaults.
+    `given` are the hosts' variables, facts included. `defined` are the settings, and the roles' defaults.
     """
     written = {name for file in files for name in file.values}
     in_templates = {name for file in files for name in file.read_names}
@@ -68,84 +68,84 @@ def names(
         if file.entity == "all" and product.derived.get(name, value) != value
     }
     for name in sorted(overridden):
-        yield _internal(name, known, product)
-    unknown = {*given, *written.difference(OF_INSTANCES)} - {*known, *OF_HOSTS}
+        yield _internal(name, defined, product)
+    unknown = {*given, *written.difference(OF_INSTANCES)} - {*defined, *OF_HOSTS}
     for name in sorted(unknown):
         is_ours = _plain(name).startswith((*product.prefixes, *_OF_PLAYBOOKS))
-        if not is_ours and (name.startswith(("ansible_", "ec2_")) or not _misspelt(name, known)):
+        if not is_ours and (name.startswith(("ansible_", "ec2_")) or not _misspelt(name, defined)):
             continue  # the user's own
         if name in product.internal or (name in product.facts and name in written):
-            yield _internal(name, known, product)
+            yield _internal(name, defined, product)
         elif name not in product.facts and name not in product.arguments and name not in in_templates:
-            near = _misspelt(name, {*known, *product.arguments}.difference(product.derived))
-            hint = f"did you mean {near}?" if near else _hint(name, known, product)
+            near = _misspelt(name, {*defined, *product.arguments}.difference(product.derived))
+            hint = f"did you mean {near}?" if near else _hint(name, defined, product)
             yield f"Nothing reads the variable {name}. HINT: {hint}"
 
 
 def keys(values: Mapping[str, Any]) -> Iterator[str]:
     """Yield a sentence for each unknown key in the variables of KEYS."""
     for name, value in values.items():
-        known = KEYS[name].split()
+        defined = KEYS[name].split()
         for entry in value if isinstance(value, list) else [value]:
             for key in entry if isinstance(entry, Mapping) else ():
-                if key not in known:
-                    near = difflib.get_close_matches(str(key).lower(), known, 1)
-                    hint = f"did you mean {near[0]}?" if near else f"the keys are {', '.join(known)}."
+                if key not in defined:
+                    near = difflib.get_close_matches(str(key).lower(), defined, 1)
+                    hint = f"did you mean {near[0]}?" if near else f"the keys are {', '.join(defined)}."
                     yield f"Nothing reads the key {key} of {name}. HINT: {hint}"
 
 
 def misplaced(
-    files: Iterable[VariablesFile], entities: Collection[str], known: Collection[str]
+    files: Iterable[VariablesFile], entities: Collection[str], defined: Collection[str]
 ) -> Iterator[str]:
     """Yield a sentence for each file of settings that applies to no host, now or later."""
     for file in files:
         is_unused = file.entity not in entities and not PLANNED.fullmatch(file.entity)
-        if is_unused and any(name in known for name in file.values):
+        if is_unused and any(name in defined for name in file.values):
             yield (
                 f"Nothing reads the file {file.path}, because there is no host or group {file.entity}. HINT:"
                 " the settings of the whole cluster belong in the directory group_vars/all."
             )
 
 
-def _internal(name: str, known: Collection[str], product: Product) -> str:
-    meant = _similar(name, known, product)
-    hint = f"did you mean {' or '.join(meant)}?" if meant else "remove it."
+def _internal(name: str, defined: Collection[str], product: Product) -> str:
+    similar = _similar(name, defined, product)
+    hint = f"did you mean {' or '.join(similar)}?" if similar else "remove it."
     return f"The variable {name} is internal, and the playbooks override an inventory's value. HINT: {hint}"
 
 
-def _hint(name: str, known: Collection[str], product: Product) -> str:
+def _hint(name: str, defined: Collection[str], product: Product) -> str:
     if _NO_SUCH.fullmatch(name):
         return (
             "every new cluster has gp3 volumes with ext4, data checksums and 16 MB WAL segments."
             " postgresql_databases sets encodings and locales."
         )
-    if meant := _similar(name, known, product):
-        return f"did you mean {' or '.join(meant)}?"
+    if similar := _similar(name, defined, product):
+        return f"did you mean {' or '.join(similar)}?"
     if (prefix := _split(name, product)[0]) in _WITH_PARAMETERS:
         return f"did you mean {prefix}settings: {{{_plain(name).removeprefix(prefix)}: …}}?"
     return "docs/reference/settings.md lists all settings. Give a variable of your own another prefix."
 
 
-def _misspelt(name: str, known: Iterable[str]) -> str:
+def _misspelt(name: str, defined: Iterable[str]) -> str:
     """Return the name that differs by a few letters, also in the prefix."""
     plain = _plain(name)
-    for near in difflib.get_close_matches(plain, known, 3, 0.9):
+    for near in difflib.get_close_matches(plain, defined, 3, 0.9):
         if difflib.SequenceMatcher(None, plain.partition("_")[2], near.partition("_")[2]).ratio() >= 0.75:
             return near
     return ""
 
 
-def _similar(name: str, known: Collection[str], product: Product) -> list[str]:
+def _similar(name: str, defined: Collection[str], product: Product) -> list[str]:
     """Return up to three settings whose words contain those of `name`, or are contained in them."""
-    prefix, words = _split(name, product)
+    prefix, terms = _split(name, product)
     scores = {}
-    for setting in known:
+    for setting in defined:
         its_prefix, its = _split(setting, product)
         is_documented = setting in CHANGES or its_prefix == "primacy_"
         # postgresql_archive_mode is a parameter of PostgreSQL, and has nothing to do with primacy_mode.
-        is_related = its == words or (prefix not in _WITH_PARAMETERS and (its <= words or words <= its))
-        if is_documented and is_related and words and its and setting not in product.derived:
-            scores[setting] = (len(its & words) / len(its | words), its_prefix == prefix)
+        is_related = its == terms or (prefix not in _WITH_PARAMETERS and (its <= terms or terms <= its))
+        if is_documented and is_related and terms and its and setting not in product.derived:
+            scores[setting] = (len(its & terms) / len(its | terms), its_prefix == prefix)
     return sorted(setting for setting, score in scores.items() if score == max(scores.values()))[:3]
 
 
@@ -153,8 +153,8 @@ def _split(name: str, product: Product) -> tuple[str, set[str]]:
     """Return the role's prefix, and the other words in one spelling."""
     plain = _plain(name)
     prefix = next((one for one in product.prefixes if plain.startswith(one)), "")
-    words = (word for word in plain.removeprefix(prefix).split("_") if word and word not in _FILLERS)
-    singular = (word if word in _SYNONYMS else word.removesuffix("s") for word in words)
+    terms = (word for word in plain.removeprefix(prefix).split("_") if word and word not in _FILLERS)
+    singular = (word if word in _SYNONYMS else word.removesuffix("s") for word in terms)
     return prefix, {_SYNONYMS.get(word, word) for word in singular}
 
 

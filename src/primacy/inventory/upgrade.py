@@ -11,6 +11,8 @@ from dataclasses import asdict, dataclass
 from pathlib import PurePosixPath
 from typing import Any
 
+from ..common.errors import Failure
+
 Nodes = Mapping[str, Mapping[str, Any]]  # by name, the result of `switch_version.Node.inspect`
 SETTINGS = ("postgresql_version", "postgresql_data_dir")  # those that an upgrade changes
 PLAYBOOK = "ansible-playbook playbooks/{} -i inventory/NAME"
@@ -48,9 +50,9 @@ class Plan:
     problems: Sequence[str] = ()
 
 
-def plan(wish: Mapping[str, Any], nodes: Nodes) -> dict[str, Any]:
+def plan(fields: Mapping[str, Any], nodes: Nodes) -> dict[str, Any]:
     """Return the fields of a `Plan` for the fields of a `Request`."""
-    request = Request(**wish)
+    request = Request(**fields)
     versions = {node["version"] for node in nodes.values()}
     held = next((name for name, node in nodes.items() if _is_held(node, versions, request)), "")
     primary = next((holder for node in nodes.values() if (holder := node["status"].get("holder"))), "")
@@ -67,7 +69,7 @@ def plan(wish: Mapping[str, Any], nodes: Nodes) -> dict[str, Any]:
         problems = _upgraded(request, nodes, held)
     began = [n["plan"]["from_version"] for n in nodes.values() if n["plan"] and step != "upgrade"]
     finishes = step != "nothing" and not request.check_only
-    return asdict(Plan(step, min([*versions, *began]), primary, held, finishes, [*problems]))
+    return asdict(Plan(step, min([*versions, *began]), primary, held, finishes, [*map(str, problems)]))
 
 
 def _is_held(node: Mapping[str, Any], versions: set[int], request: Request) -> bool:
@@ -77,47 +79,52 @@ def _is_held(node: Mapping[str, Any], versions: set[int], request: Request) -> b
     return bool(request.go_back and node["plan"].get("is_fallback"))
 
 
-def _downgrade(request: Request, version: int, held: str) -> Iterator[str]:
+def _downgrade(request: Request, version: int, held: str) -> Iterator[Failure]:
     back = (
         f"to return to the data of {held}, which loses every write since the upgrade, add -e"
         f" upgrade_go_back={request.cluster}"
         if held
         else "restore a backup from before the upgrade into a new cluster (restore.yml)"
     )
-    yield (
-        f"DowngradeRefused: postgresql_version is {request.version}, but the cluster runs {version}, and"
-        f" pg_upgrade cannot downgrade. HINT: set it to {version}. Or {back}."
+    yield Failure(
+        "DowngradeRefused",
+        f"postgresql_version is {request.version}, but the cluster runs {version}, and pg_upgrade cannot"
+        " downgrade.",
+        f"set it to {version}. Or {back}.",
     )
 
 
-def _upgrading(request: Request, nodes: Nodes, primary: str, held: str) -> Iterator[str]:
+def _upgrading(request: Request, nodes: Nodes, primary: str, held: str) -> Iterator[Failure]:
     old = min(node["version"] for node in nodes.values())
     if outdated := sorted(
         name for name, node in nodes.items() if node["release"] not in ("", request.release)
     ):
-        yield (
-            f"AgentsOutdated: the agents on {', '.join(outdated)} are not of this controller's release"
-            f" {request.release}, and may not know the upgrade. HINT: first run"
-            f" `{PLAYBOOK.format('upgrade_agent.yml')} -e postgresql_version={old}`."
+        yield Failure(
+            "AgentsOutdated",
+            f"the agents on {', '.join(outdated)} are not of this controller's release {request.release},"
+            " and may not know the upgrade.",
+            f"first run `{PLAYBOOK.format('upgrade_agent.yml')} -e postgresql_version={old}`.",
         )
         return
     yield from _missing(request, nodes)
     if held or len({node["version"] for node in nodes.values()}) > 1 or request.join or request.remove_old:
-        yield (
-            f"UpgradeOutOfTurn: the nodes run {_versions(nodes)}, and postgresql_version is"
-            f" {request.version}. HINT: upgrade_join and upgrade_remove_old follow an upgrade, with the"
-            " version that it installed. A new upgrade needs the same version on all nodes."
+        yield Failure(
+            "UpgradeOutOfTurn",
+            f"the nodes run {_versions(nodes)}, and postgresql_version is {request.version}.",
+            "upgrade_join and upgrade_remove_old follow an upgrade, with the version that it installed. A"
+            " new upgrade needs the same version on all nodes.",
         )
     yield from _directories(request, nodes)
     if packages := [name for name in request.extension_packages if name.startswith(f"postgresql-{old}-")]:
-        yield (
-            f"ExtensionPackagesOutdated: postgresql_extension_packages has {', '.join(packages)}, built for"
-            f" PostgreSQL {old}. HINT: write {packages[0].replace(str(old), '{{ postgresql_version }}', 1)}."
+        yield Failure(
+            "ExtensionPackagesOutdated",
+            f"postgresql_extension_packages has {', '.join(packages)}, built for PostgreSQL {old}.",
+            f"write {packages[0].replace(str(old), '{{ postgresql_version }}', 1)}.",
         )
     yield from _fallbacks(request, nodes, primary, old)
 
 
-def _directories(request: Request, nodes: Nodes) -> Iterator[str]:
+def _directories(request: Request, nodes: Nodes) -> Iterator[Failure]:
     new = PurePosixPath(request.data_dir)
     for name, node in nodes.items():
         old = PurePosixPath(node["data_dir"])
@@ -129,90 +136,106 @@ def _directories(request: Request, nodes: Nodes) -> Iterator[str]:
             why = f"is not empty on {name}"
         else:
             continue
-        yield (
-            f"DataDirectoryRefused: the new data directory {new} {why}. pg_upgrade needs an empty directory"
-            " on the same file system. HINT: set postgresql_data_dir to one, such as"
-            f" {request.data_mount}/{request.version}/data."
+        yield Failure(
+            "DataDirectoryRefused",
+            f"the new data directory {new} {why}. pg_upgrade needs an empty directory on the same file"
+            " system.",
+            f"set postgresql_data_dir to one, such as {request.data_mount}/{request.version}/data.",
         )
         return
 
 
-def _fallbacks(request: Request, nodes: Nodes, primary: str, old: int) -> Iterator[str]:
+def _fallbacks(request: Request, nodes: Nodes, primary: str, old: int) -> Iterator[Failure]:
     if any(node["has_backups"] != request.backup for node in nodes.values()):
-        yield (
-            f"BackupsDiffer: primacy_backup is {str(request.backup).lower()}, but not on the nodes. HINT:"
-            f" first run `{PLAYBOOK.format('backup.yml')} -e postgresql_version={old}`."
+        yield Failure(
+            "BackupsDiffer",
+            f"primacy_backup is {str(request.backup).lower()}, but not on the nodes.",
+            f"first run `{PLAYBOOK.format('backup.yml')} -e postgresql_version={old}`.",
         )
     standbys = sorted(name for name in set(request.members) - {primary} if not re.fullmatch(r"read\d+", name))
     if request.hold_back and request.hold_back not in standbys:
-        yield (
-            f"HoldBackRefused: upgrade_hold_back is '{request.hold_back}', which is not a standby. HINT: the"
-            f" standbys are: {', '.join(standbys) or 'none'}."
+        yield Failure(
+            "HoldBackRefused",
+            f"upgrade_hold_back is '{request.hold_back}', which is not a standby.",
+            f"the standbys are: {', '.join(standbys) or 'none'}.",
         )
     elif request.hold_back and len(standbys) == 1 and nodes[min(nodes)]["status"].get("mode") == "strict":
-        yield (
-            f"HoldBackRefused: {request.hold_back} is the only standby, and in strict mode no commit"
-            " completes without one. HINT: add a node, or run `failoverctl config --mode quorum`."
+        yield Failure(
+            "HoldBackRefused",
+            f"{request.hold_back} is the only standby, and in strict mode no commit completes without one.",
+            "add a node, or run `failoverctl config --mode quorum`.",
         )
     if not (request.backup or request.hold_back or request.without_backup or request.check_only):
-        yield (
-            "NoFallback: the cluster has no backups, and an upgrade cannot be undone once the new version has"
-            " started. HINT: set primacy_backup and run backup.yml, or keep a standby on the old version with"
-            " -e upgrade_hold_back=NODE, or accept the risk with -e upgrade_without_backup=true."
+        yield Failure(
+            "NoFallback",
+            "the cluster has no backups, and an upgrade cannot be undone once the new version has started.",
+            "set primacy_backup and run backup.yml, or keep a standby on the old version with -e"
+            " upgrade_hold_back=NODE, or accept the risk with -e upgrade_without_backup=true.",
         )
 
 
-def _upgraded(request: Request, nodes: Nodes, held: str) -> Iterator[str]:
+def _upgraded(request: Request, nodes: Nodes, held: str) -> Iterator[Failure]:
     if any(node["version"] != request.version for name, node in nodes.items() if name != held):
-        yield (
-            f"NodesDiffer: the nodes run {_versions(nodes)}. HINT: see `journalctl -u failover-upgrade -u"
-            " failover-agent` on those with the old version, or replace them."
+        yield Failure(
+            "NodesDiffer",
+            f"the nodes run {_versions(nodes)}.",
+            "see `journalctl -u failover-upgrade -u failover-agent` on those with the old version, or"
+            " replace them.",
         )
     elif held and any(node["plan"].get("goes_back") for node in nodes.values()):
-        yield (
-            "GoingBack: an earlier run began to go back to the old version. HINT: complete it, with the old"
-            f" postgresql_version and -e upgrade_go_back={request.cluster}."
+        yield Failure(
+            "GoingBack",
+            "an earlier run began to go back to the old version.",
+            f"complete it, with the old postgresql_version and -e upgrade_go_back={request.cluster}.",
         )
     elif others := {n["data_dir"] for name, n in nodes.items() if name != held} - {request.data_dir}:
-        yield (
-            f"DataDirectoryRefused: postgresql_data_dir is {request.data_dir}, but PostgreSQL"
-            f" {request.version} runs in {min(others)}. HINT: use that value; only an upgrade changes the"
-            " directory."
+        yield Failure(
+            "DataDirectoryRefused",
+            f"postgresql_data_dir is {request.data_dir}, but PostgreSQL {request.version} runs in"
+            f" {min(others)}.",
+            "use that value; only an upgrade changes the directory.",
         )
     elif request.join and request.join != held and (held or request.join not in nodes):
-        yield f"JoinRefused: upgrade_join is '{request.join}', but {held or 'no node'} is held back."
+        yield Failure(
+            "JoinRefused", f"upgrade_join is '{request.join}', but {held or 'no node'} is held back."
+        )
     elif request.remove_old and held and not request.join:
-        yield (
-            f"StandbyHeldBack: {held} still needs the old version. HINT: to give up this fallback, add -e"
-            f" upgrade_join={held}."
+        yield Failure(
+            "StandbyHeldBack",
+            f"{held} still needs the old version.",
+            f"to give up this fallback, add -e upgrade_join={held}.",
         )
 
 
-def _going_back(request: Request, nodes: Nodes, held: str) -> Iterator[str]:
+def _going_back(request: Request, nodes: Nodes, held: str) -> Iterator[Failure]:
     yield from _missing(request, nodes)
     if request.go_back != request.cluster:
-        yield (
-            f"NotConfirmed: upgrade_go_back is '{request.go_back}', but the cluster is '{request.cluster}'."
-            " HINT: pass the cluster's name to confirm that every write since the upgrade is lost."
+        yield Failure(
+            "NotConfirmed",
+            f"upgrade_go_back is '{request.go_back}', but the cluster is '{request.cluster}'.",
+            "pass the cluster's name to confirm that every write since the upgrade is lost.",
         )
     elif not held:
-        yield (
-            f"NoFallback: no standby is held back; the nodes run {_versions(nodes)}. HINT: restore a backup"
-            " from before the upgrade into a new cluster (restore.yml)."
+        yield Failure(
+            "NoFallback",
+            f"no standby is held back; the nodes run {_versions(nodes)}.",
+            "restore a backup from before the upgrade into a new cluster (restore.yml).",
         )
     elif (request.version, request.data_dir) != (nodes[held]["version"], nodes[held]["data_dir"]):
-        yield (
-            f"InventoryDiffers: {held} has PostgreSQL {nodes[held]['version']} in {nodes[held]['data_dir']},"
-            f" but the inventory has {request.version} in {request.data_dir}. HINT: first set"
-            " postgresql_version and the settings that you changed with it back."
+        yield Failure(
+            "InventoryDiffers",
+            f"{held} has PostgreSQL {nodes[held]['version']} in {nodes[held]['data_dir']}, but the inventory"
+            f" has {request.version} in {request.data_dir}.",
+            "first set postgresql_version and the settings that you changed with it back.",
         )
 
 
-def _missing(request: Request, nodes: Nodes) -> Iterator[str]:
+def _missing(request: Request, nodes: Nodes) -> Iterator[Failure]:
     if missing := sorted(set(request.members) - set(nodes)):
-        yield (
-            f"NodesMissing: {', '.join(missing)} would miss the change of version. HINT: start these"
-            " instances in EC2, and do not use --limit."
+        yield Failure(
+            "NodesMissing",
+            f"{', '.join(missing)} would miss the change of version.",
+            "start these instances in EC2, and do not use --limit.",
         )
 
 

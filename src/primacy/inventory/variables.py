@@ -62,11 +62,14 @@ _KINDS: dict[str, tuple[type | tuple[type, ...], str]] = {
 def problems(values: Mapping[str, Any], specs: Specs, own_settings: tuple[str, ...] = ()) -> list[str]:
     """Return one message per problem, with its variable, value and remedy."""
     found = [
-        told for name, value in values.items() if name in specs for told in _wrong(name, value, specs[name])
+        problem
+        for name, value in values.items()
+        if name in specs
+        for problem in _wrong(name, value, specs[name])
     ]
     backups = is_true(values.get("primacy_backup"))
     found += [
-        _told(name, "", "is empty", "give it a value, or remove the line for the default")
+        _refusal(name, "", "is empty", "give it a value, or remove the line for the default")
         for name, value in values.items()
         if value is None
         and (_NEVER_NULL.fullmatch(name) or (backups and _NEVER_NULL_WITH_BACKUPS.fullmatch(name)))
@@ -120,11 +123,11 @@ def is_true(value: object) -> bool:
 def _wrong(name: str, value: Any, spec: Mapping[str, Any]) -> Iterator[str]:
     for text in _texts(value):
         if len(text) > 1 and text[0] in _MARKS and text[-1] in _MARKS:
-            yield _told(name, text, "has typographic quotes", f'write "{text[1:-1]}"')
+            yield _refusal(name, text, "has typographic quotes", f'write "{text[1:-1]}"')
             return
         if _INVISIBLE.search(text):
             visible = _INVISIBLE.sub(" ", text).strip()
-            yield _told(name, text, "has an invisible character", f"retype it: {visible}")
+            yield _refusal(name, text, "has an invisible character", f"retype it: {visible}")
             return
     kind = spec.get("type", "str")
     if "choices" in spec:
@@ -132,27 +135,27 @@ def _wrong(name: str, value: Any, spec: Mapping[str, Any]) -> Iterator[str]:
             yield from _not_a_choice(name, value, [str(choice) for choice in spec["choices"]])
     elif value is None:
         if kind in ("int", "float", "bool", *_KINDS) and not _MAY_BE_EMPTY.fullmatch(name):
-            yield _told(name, "", "is empty", "give it a value, or remove the line for the default")
+            yield _refusal(name, "", "is empty", "give it a value, or remove the line for the default")
     elif kind in _KINDS:
         wanted, example = _KINDS[kind]
         if value != "" and not isinstance(value, wanted):
-            yield _told(name, value, f"is not a {kind}", f"write {example.format(_items(value))}")
+            yield _refusal(name, value, f"is not a {kind}", f"write {example.format(_items(value))}")
         else:
             inside = list(_wrong_inside(name, value, spec.get("options", {})))
             yield from inside or (*_wrong_keys(name, value), *_wrong_networks(name, value))
     elif isinstance(value, list | tuple | Mapping):
         if kind not in ("raw", "any"):
-            yield _told(name, value, "has several values", "write one value, without brackets or hyphens")
+            yield _refusal(name, value, "has several values", "write one value, without brackets or hyphens")
     elif kind in ("int", "float") and not _is_number(value, kind):
-        yield _told(name, value, "is not a number", f"write {_digits(value)}")
+        yield _refusal(name, value, "is not a number", f"write {_digits(value)}")
     elif name.endswith("_port") and not re.fullmatch(r"0|[1-9]\d*", str(value)):  # written to files as it is
-        yield _told(name, value, "is not a port number", f"write {_digits(value)}")
+        yield _refusal(name, value, "is not a port number", f"write {_digits(value)}")
     elif name.endswith("_port") and int(value) > 65535:
-        yield _told(name, value, "is not a port number", "write one up to 65535")
+        yield _refusal(name, value, "is not a port number", "write one up to 65535")
     elif _SIZES.fullmatch(name) and not re.fullmatch(r"-1|\d*\.?\d+\s*([kMGT]?B)?", sizes.size(value)):
-        yield _told(name, value, "is not a size", "write a number with the unit kB, MB, GB or TB")
+        yield _refusal(name, value, "is not a size", "write a number with the unit kB, MB, GB or TB")
     elif kind == "bool" and str(value).lower() not in _YES_OR_NO:
-        yield _told(name, value, "is not a boolean", "write true or false")
+        yield _refusal(name, value, "is not a boolean", "write true or false")
 
 
 def _wrong_inside(name: str, value: Any, options: Specs) -> Iterator[str]:
@@ -167,15 +170,15 @@ def _wrong_keys(name: str, value: Any) -> Iterator[str]:
     if name not in _KEYS:
         return
     required, optional = (keys.split() for keys in _KEYS[name])
-    known = required + optional
+    allowed = required + optional
     for entry in [value] if isinstance(value, Mapping) else value:
         if not isinstance(entry, Mapping):
-            yield _told(name, entry, "is not a mapping", f"write each entry with {' and '.join(required)}")
-        elif unknown := [str(key) for key in entry if key not in known]:
-            near = difflib.get_close_matches(unknown[0], known, 1) or [f"one of {', '.join(known)}"]
-            yield _told(name, "", f"has the unknown key '{unknown[0]}'", f"write {near[0]}")
+            yield _refusal(name, entry, "is not a mapping", f"write each entry with {' and '.join(required)}")
+        elif unknown := [str(key) for key in entry if key not in allowed]:
+            near = difflib.get_close_matches(unknown[0], allowed, 1) or [f"one of {', '.join(allowed)}"]
+            yield _refusal(name, "", f"has the unknown key '{unknown[0]}'", f"write {near[0]}")
         elif missing := [key for key in required if not entry.get(key)]:
-            yield _told(name, entry.get("name", ""), f"has no {missing[0]}", f"add the key {missing[0]}")
+            yield _refusal(name, entry.get("name", ""), f"has no {missing[0]}", f"add the key {missing[0]}")
 
 
 def _wrong_networks(name: str, value: Any) -> Iterator[str]:
@@ -184,11 +187,13 @@ def _wrong_networks(name: str, value: Any) -> Iterator[str]:
         if name.startswith(("pgpool_", "pgbouncer_")) and not network[:1].isdigit():
             continue  # no security group has it, so it may be a host name or `all`
         try:
-            meant = str(ipaddress.ip_network(network.strip(), strict=False))
+            suggested = str(ipaddress.ip_network(network.strip(), strict=False))
         except ValueError:
-            meant = ""
-        if not meant or not (re.search(r"/\d+$", network) or name.startswith("nat_")):
-            yield _told(name, network, "is not a CIDR block", f"write {meant or 'one such as 10.1.0.0/16'}")
+            suggested = ""
+        if not suggested or not (re.search(r"/\d+$", network) or name.startswith("nat_")):
+            yield _refusal(
+                name, network, "is not a CIDR block", f"write {suggested or 'one such as 10.1.0.0/16'}"
+            )
 
 
 def _not_a_choice(name: str, value: Any, choices: list[str]) -> Iterator[str]:
@@ -197,7 +202,7 @@ def _not_a_choice(name: str, value: Any, choices: list[str]) -> Iterator[str]:
         return
     listed = ", ".join(choices)
     if value in (None, ""):
-        yield _told(name, "", "is empty", f"write one of {listed}, or remove the line for the default")
+        yield _refusal(name, "", "is empty", f"write one of {listed}, or remove the line for the default")
         return
     what = f"is not one of {listed}"
     plain = re.sub(r"[\s_]+", "-", str(value).strip().lower())
@@ -207,12 +212,14 @@ def _not_a_choice(name: str, value: Any, choices: list[str]) -> Iterator[str]:
     if plain in ("false", "no", "off"):
         plain = "none"
     key = name.rpartition(".")[2]
-    meant = [choice for choice in choices if choice == plain] or [c for c in choices if _is_typo(plain, c)]
+    suggested = [choice for choice in choices if choice == plain] or [
+        c for c in choices if _is_typo(plain, c)
+    ]
     if "quorum" in choices and _SYNCHRONOUS.fullmatch(plain):
-        meant = ["quorum or strict"]
+        suggested = ["quorum or strict"]
     elif "async" in choices and plain.startswith("asynch"):
-        meant = ["async"]
-    yield _told(name, value, what, f"write {key}: {meant[0]}" if meant else "write one of these")
+        suggested = ["async"]
+    yield _refusal(name, value, what, f"write {key}: {suggested[0]}" if suggested else "write one of these")
 
 
 def _is_typo(word: str, choice: str) -> bool:
@@ -253,6 +260,6 @@ def _items(value: Any) -> str:
     return ", ".join(part for part in re.split(r"[\s,;]+", str(value)) if part)
 
 
-def _told(name: str, value: Any, what: str, remedy: str) -> str:
+def _refusal(name: str, value: Any, what: str, remedy: str) -> str:
     shown = f"{name}: '{value}'" if value != "" else name
-    return f"InventoryRefused: {shown} {what}. HINT: {remedy}."
+    return str(Refused("InventoryRefused", f"{shown} {what}.", f"{remedy}."))

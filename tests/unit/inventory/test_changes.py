@@ -203,9 +203,11 @@ def test_the_clusters_key_is_unknown_where_kms_cannot_be_reached() -> None:
 def test_one_change_is_allowed_and_the_others_are_still_refused() -> None:
     both = found({"postgresql_version": 18, "postgresql_port": 5444})
 
-    (told,) = changes.refusals(both, may_differ=["postgresql_version"])
+    (message,) = changes.refusals(both, may_differ=["postgresql_version"])
 
-    assert told.startswith("ChangeRefused: postgresql_port is '5444' in the inventory, but db1 has '5432'.")
+    assert message.startswith(
+        "ChangeRefused: postgresql_port is '5444' in the inventory, but db1 has '5432'."
+    )
 
 
 def test_a_node_is_compared_only_if_it_has_data_or_its_volume_is_not_mounted(tmp_path: Path) -> None:

@@ -10,7 +10,7 @@ from primacy.inventory import variables
 
 
 def problems(text: str) -> list[str]:
-    return [told.partition(":")[0] for told in variables.problems(yaml.safe_load(text), {})]
+    return [message.partition(":")[0] for message in variables.problems(yaml.safe_load(text), {})]
 
 
 @pytest.mark.parametrize(

@@ -11,12 +11,12 @@ from primacy.inventory import Refused, hba
 NETWORK = "10.99.0.0/16"
 
 
-def entry(**said: Any) -> dict[str, Any]:
-    return {"database": "billing", "user": "app", "address": NETWORK, **said}
+def entry(**given: Any) -> dict[str, Any]:
+    return {"database": "billing", "user": "app", "address": NETWORK, **given}
 
 
-def columns(**said: Any) -> list[list[str]]:
-    return [line.split("  ") for line in hba.lines([entry(**said)])]
+def columns(**given: Any) -> list[list[str]]:
+    return [line.split("  ") for line in hba.lines([entry(**given)])]
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_a_security_group_gets_networks_alone_and_none_that_is_rejected() -> Non
 
 
 @pytest.mark.parametrize(
-    ("said", "value", "remedy"),
+    ("given", "value", "remedy"),
     [
         ({"address": "worker1.example.org/32"}, "worker1.example.org/32", "write worker1.example.org."),
         ({"address": "10.1.2.3"}, "10.1.2.3", "10.1.2.3/32"),
@@ -79,10 +79,10 @@ def test_a_security_group_gets_networks_alone_and_none_that_is_rejected() -> Non
     ],
 )
 def test_what_postgresql_could_not_parse_is_refused_with_its_value_and_a_remedy(
-    said: dict[str, Any], value: str, remedy: str
+    given: dict[str, Any], value: str, remedy: str
 ) -> None:
     with pytest.raises(Refused) as refused:
-        hba.lines([entry(**said)])
+        hba.lines([entry(**given)])
 
     what, hint = str(refused.value).split("HINT: ")
     assert what.startswith("HbaEntryRefused: ")

@@ -14,8 +14,8 @@ CLIENT, OFFICE = "10.0.13.10", "10.99.0.7"
 BOTH = pytest.mark.parametrize("pooler", ["pgpool", "pgbouncer"])
 
 
-def entry(**said: Any) -> dict[str, Any]:
-    return {"database": "all", "user": "billing", "address": "10.0.13.0/24", **said}
+def entry(**given: Any) -> dict[str, Any]:
+    return {"database": "all", "user": "billing", "address": "10.0.13.0/24", **given}
 
 
 def admits(pooler: str, entries: list[dict[str, Any]], **login: Any) -> bool:
@@ -48,7 +48,7 @@ def test_a_role_of_one_network_is_refused_from_another(pooler: str) -> None:
 
 @BOTH
 @pytest.mark.parametrize(
-    "said",
+    "given",
     [
         *({"method": method} for method in ("cert", "ldap", "gss", "ident", "pam", "radius", "oauth")),
         {"options": {"clientcert": "verify-full"}},
@@ -57,16 +57,18 @@ def test_a_role_of_one_network_is_refused_from_another(pooler: str) -> None:
     ],
     ids=str,
 )
-def test_what_a_pooler_cannot_check_refuses_only_the_entrys_roles(pooler: str, said: dict[str, Any]) -> None:
-    assert not admits(pooler, [entry(**said)])
-    assert admits(pooler, [entry(**said)], user="app")
-    assert bool(pooler_hba.warnings([entry(**said)])) == ("type" not in said)
+def test_what_a_pooler_cannot_check_refuses_only_the_entrys_roles(pooler: str, given: dict[str, Any]) -> None:
+    assert not admits(pooler, [entry(**given)])
+    assert admits(pooler, [entry(**given)], user="app")
+    assert bool(pooler_hba.warnings([entry(**given)])) == ("type" not in given)
 
 
 @BOTH
-@pytest.mark.parametrize("said", [{"type": "hostnossl"}, {"type": "hostgssenc"}, {"database": "replication"}])
-def test_entries_for_other_kinds_of_connection_do_not_apply(pooler: str, said: dict[str, Any]) -> None:
-    assert admits(pooler, [entry(method="reject", **said)])
+@pytest.mark.parametrize(
+    "given", [{"type": "hostnossl"}, {"type": "hostgssenc"}, {"database": "replication"}]
+)
+def test_entries_for_other_kinds_of_connection_do_not_apply(pooler: str, given: dict[str, Any]) -> None:
+    assert admits(pooler, [entry(method="reject", **given)])
 
 
 @BOTH
@@ -81,10 +83,10 @@ def test_postgresql_keeps_the_poolers_from_roles_that_only_it_can_recognize(pool
     assert not admits(pooler, allows, source=OFFICE)
 
 
-@pytest.mark.parametrize("said", [{"method": "trust"}, {"method": "ldap"}, {"database": "replication"}])
-def test_pgpool_does_not_pass_on_what_only_its_own_address_may_do(said: dict[str, Any]) -> None:
-    assert not admits("pgpool", [entry(address="10.0.11.0/24", **said)])
-    assert admits("pgpool", [entry(address="10.0.12.0/24", **said)])
+@pytest.mark.parametrize("given", [{"method": "trust"}, {"method": "ldap"}, {"database": "replication"}])
+def test_pgpool_does_not_pass_on_what_only_its_own_address_may_do(given: dict[str, Any]) -> None:
+    assert not admits("pgpool", [entry(address="10.0.11.0/24", **given)])
+    assert admits("pgpool", [entry(address="10.0.12.0/24", **given)])
 
 
 @pytest.mark.parametrize("database", ["billing", "sameuser"])
@@ -112,8 +114,8 @@ def test_pgpool_does_not_extend_trust_to_clients_whom_an_earlier_entry_asks_for_
     assert admits("pgpool", [entry(address=["10.0.13.0/24", "poolers"]), entries[1]])
 
 
-def ldap(**said: Any) -> dict[str, Any]:
-    return entry(**{"method": "ldap", "options": {"ldapserver": "directory"}, **said})
+def ldap(**given: Any) -> dict[str, Any]:
+    return entry(**{"method": "ldap", "options": {"ldapserver": "directory"}, **given})
 
 
 @pytest.mark.parametrize("address", ["10.0.0.0/16", ["10.0.13.0/24", "poolers"]], ids=str)

@@ -42,9 +42,9 @@ def test_attributes_may_be_a_list_or_a_text_in_any_case() -> None:
     assert others == [flags, flags]
 
 
-def making(version: int = 17, **said: Any) -> dict[str, str]:
-    (made,) = databases.declared([{"name": "shop", "owner": "app", **said}], version)
-    found: dict[str, str] = made["making"]
+def making(version: int = 17, **given: Any) -> dict[str, str]:
+    (database,) = databases.declared([{"name": "shop", "owner": "app", **given}], version)
+    found: dict[str, str] = database["making"]
     return found
 
 
@@ -69,7 +69,7 @@ def test_providers_can_be_chosen() -> None:
 
 
 @pytest.mark.parametrize(
-    ("version", "said", "value", "remedy"),
+    ("version", "given", "value", "remedy"),
     [
         (17, {"locale": "de_DE"}, "de_DE", "de_DE.UTF-8"),
         (17, {"lc_collate": "de-de"}, "de-de", "de_DE.UTF-8"),
@@ -80,10 +80,10 @@ def test_providers_can_be_chosen() -> None:
     ],
 )
 def test_a_database_that_cannot_be_is_refused(
-    version: int, said: dict[str, Any], value: str, remedy: str
+    version: int, given: dict[str, Any], value: str, remedy: str
 ) -> None:
     with pytest.raises(Refused) as refused:
-        making(version, **said)
+        making(version, **given)
 
     what, hint = str(refused.value).split("HINT: ")
     assert value in what

@@ -143,7 +143,7 @@ def test_every_endpoint_url_that_a_role_reads_is_a_known_key() -> None:
 
 
 @pytest.mark.parametrize("typed", ["sync", "Synchronous", "semi_sync", "sync-commit", "remote_apply", True])
-def test_a_wish_for_synchronous_replication_is_answered_with_both_such_modes(typed: object) -> None:
+def test_a_synonym_of_synchronous_gets_both_synchronous_modes_as_a_hint(typed: object) -> None:
     for name in ("primacy_mode", "failover_agent_mode"):
         (problem,) = problems(name, typed)
         assert problem.endswith(f"{name}: quorum or strict.")

@@ -33,7 +33,7 @@ HELD = three(18, plan=UP) | {"db3": node(plan=UP | {"hold_back": True})}
 
 
 def planned(nodes: dict[str, Any], version: int = 18, **changes: object) -> dict[str, Any]:
-    wish = {
+    arguments = {
         "cluster": "shop",
         "version": version,
         "data_dir": f"/srv/postgresql/{version}/main",
@@ -42,11 +42,11 @@ def planned(nodes: dict[str, Any], version: int = 18, **changes: object) -> dict
         "release": "now",
         "backup": True,
     }
-    return upgrade.plan(wish | changes, nodes)
+    return upgrade.plan(arguments | changes, nodes)
 
 
 @pytest.mark.parametrize(
-    ("nodes", "wish", "step", "held"),
+    ("nodes", "arguments", "step", "held"),
     [
         (three(), {}, "upgrade", ""),
         (three(15), {}, "upgrade", ""),
@@ -67,14 +67,14 @@ def planned(nodes: dict[str, Any], version: int = 18, **changes: object) -> dict
         (three(), {"version": 17, "go_back": "shop"}, "nothing", ""),
     ],
 )
-def test_the_step_follows_from_the_nodes(nodes: Any, wish: Any, step: str, held: str) -> None:
-    plan = planned(nodes, **wish)
+def test_the_step_follows_from_the_nodes(nodes: Any, arguments: Any, step: str, held: str) -> None:
+    plan = planned(nodes, **arguments)
 
     assert (plan["step"], plan["held"], plan["problems"]) == (step, held, [])
 
 
 @pytest.mark.parametrize(
-    ("nodes", "wish", "refusal"),
+    ("nodes", "arguments", "refusal"),
     [
         (three(18), {"version": 17}, "DowngradeRefused"),
         (HELD, {"version": 17}, "DowngradeRefused"),
@@ -109,8 +109,8 @@ def test_the_step_follows_from_the_nodes(nodes: Any, wish: Any, step: str, held:
         (three(18), {"version": 17, "go_back": "shop"}, "NoFallback"),
     ],
 )
-def test_what_cannot_work_is_refused(nodes: Any, wish: Any, refusal: str) -> None:
-    assert [text.split(":")[0] for text in planned(nodes, **wish)["problems"]] == [refusal]
+def test_what_cannot_work_is_refused(nodes: Any, arguments: Any, refusal: str) -> None:
+    assert [text.split(":")[0] for text in planned(nodes, **arguments)["problems"]] == [refusal]
 
 
 def test_outdated_agents_are_named_before_anything_else() -> None:

@@ -47,7 +47,7 @@ provision_interface_services: >-
   + (['sts', 'sts-oidc'] if postgresql_iam_logins | default([]) else []) + (['secretsmanager'] if primacy_rotated_roles else []) }}
 provision_endpoint_urls: "{{ primacy_endpoint_urls | default({}, true) | dict2items | selectattr('value') | map(attribute='key') | list }}"
 provision_has_issuer_zones: "{{ 'sts-oidc' in provision_interface_services and 'sts_oidc' not in provision_endpoint_urls }}"
-# For the checks before anything changes: src/primacy/controller/preflight/shared_network.py and src/primacy/controller/ownership/network.py.
+# For the checks before anything changes: preflight/shared_network.py and ownership/network.py in src/primacy/controller.
 provision_network_needs:
   groups: "{{ provision_security_groups }}"
   group_ids: "{{ primacy_security_group_ids }}"
