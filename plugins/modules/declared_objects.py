@@ -115,109 +115,110 @@ class Objects:
         self._connection = connection
         self._dry = dry
         self._away = away
-        self.made: list[str] = []
+        self.changed: list[str] = []
         self.warnings: list[str] = []
 
-    def role(self, wish: dict[str, Any], password: str | None) -> None:
+    def role(self, declared: dict[str, Any], password: str | None) -> None:
         """Create or alter one role, except for its memberships. Raises psycopg.Error."""
-        name = wish["name"]
-        rows = self._ask(ROLE, (wish["valid_until"], name))
-        seen = dict(zip((*COLUMNS, "limit", "password", "until"), rows[0], strict=True)) if rows else {}
+        name = declared["name"]
+        rows = self._query(ROLE, (declared["valid_until"], name))
+        current = dict(zip((*COLUMNS, "limit", "password", "until"), rows[0], strict=True)) if rows else {}
         options = [
             SQL(flag if wanted else f"NO{flag}")  # type: ignore[arg-type]  # a name of COLUMNS
-            for flag, wanted in wish["flags"].items()
-            if seen.get(flag) is not wanted
+            for flag, wanted in declared["flags"].items()
+            if current.get(flag) is not wanted
         ]
-        if wish["connection_limit"] not in (None, seen.get("limit")):
-            options.append(SQL("CONNECTION LIMIT {}").format(Literal(wish["connection_limit"])))
-        if wish["valid_until"] is not None and not seen.get("until"):
-            options.append(SQL("VALID UNTIL {}").format(Literal(wish["valid_until"])))
-        if password and not is_password(password, seen.get("password")):
+        if declared["connection_limit"] not in (None, current.get("limit")):
+            options.append(SQL("CONNECTION LIMIT {}").format(Literal(declared["connection_limit"])))
+        if declared["valid_until"] is not None and not current.get("until"):
+            options.append(SQL("VALID UNTIL {}").format(Literal(declared["valid_until"])))
+        if password and not is_password(password, current.get("password")):
             options.append(SQL("PASSWORD {}").format(Literal(self._hashed(password, name))))
-        if options or not seen:
-            verb = "ALTER" if seen else "CREATE"
-            self._do(
+        if options or not current:
+            verb = "ALTER" if current else "CREATE"
+            self._apply(
                 f"role {name}",
                 SQL(verb + " ROLE {} {}").format(Identifier(name), SQL(" ").join(options)),  # type: ignore[arg-type]
             )
 
-    def membership(self, wish: dict[str, Any]) -> None:
+    def membership(self, declared: dict[str, Any]) -> None:
         """Grant the role's declared memberships and revoke all others. Raises psycopg.Error."""
-        if wish["member_of"] is None or (self._dry and f"role {wish['name']}" in self.made):
+        if declared["member_of"] is None or (self._dry and f"role {declared['name']}" in self.changed):
             return
-        role = Identifier(wish["name"])
-        seen = self._ask(GROUPS, (role.as_string(self._connection),))
-        for group, grantor in seen:
-            if group not in wish["member_of"]:
+        role = Identifier(declared["name"])
+        current = self._query(GROUPS, (role.as_string(self._connection),))
+        for group, grantor in current:
+            if group not in declared["member_of"]:
                 by = SQL(" GRANTED BY {}").format(Identifier(grantor)) if self._version >= 16 else SQL("")
-                self._do(
-                    f"role {wish['name']}",
+                self._apply(
+                    f"role {declared['name']}",
                     SQL("REVOKE {} FROM {}{}").format(Identifier(group), role, by),
                 )
-        for group in wish["member_of"]:
-            if group not in {row[0] for row in seen}:
-                self._do(f"role {wish['name']}", SQL("GRANT {} TO {}").format(Identifier(group), role))
+        for group in declared["member_of"]:
+            if group not in {row[0] for row in current}:
+                self._apply(f"role {declared['name']}", SQL("GRANT {} TO {}").format(Identifier(group), role))
 
     def logins(self, wanted: Sequence[str]) -> None:
         """Let login roles log in only while their role is declared with rotate_days. Raises psycopg.Error.
 
         Without it, pg_hba.conf no longer restricts them as it does the role. Their passwords are left alone.
         """
-        for login, can_log_in in self._ask(LOGINS, ()):
+        for login, can_log_in in self._query(LOGINS, ()):
             if can_log_in != (login in wanted):
                 flag = SQL("NOLOGIN" if can_log_in else "LOGIN")
-                self._do(f"role {login}", SQL("ALTER ROLE {} {}").format(Identifier(login), flag))
+                self._apply(f"role {login}", SQL("ALTER ROLE {} {}").format(Identifier(login), flag))
 
-    def other_passwords(self, declared: Sequence[dict[str, Any]], iam_roles: Sequence[str] | None) -> None:
+    def other_passwords(self, roles: Sequence[dict[str, Any]], iam_roles: Sequence[str] | None) -> None:
         """Remove or report passwords that the inventory has not set. Raises psycopg.Error.
 
         Any role may set its own password, which works wherever pg_hba.conf asks for nothing else.
         """
-        wishes = {wish["name"]: wish for wish in declared}
-        found = self._ask(PASSWORDS, (IAM_MARK, [*wishes, *(iam_roles or ())]))
+        by_name = {role["name"]: role for role in roles}
+        found = self._query(PASSWORDS, (IAM_MARK, [*by_name, *(iam_roles or ())]))
         for name, can_log_in, has_password, was_iam in found:
-            wish, role = wishes.get(name, {}), Identifier(name)
+            declared, role = by_name.get(name, {}), Identifier(name)
             is_iam = was_iam if iam_roles is None else name in iam_roles
-            if has_password and wish.get("password_file") is None:
-                if was_iam or is_iam or wish.get("password_null"):
-                    self._do(f"role {name}", SQL("ALTER ROLE {} PASSWORD NULL").format(role))
+            if has_password and declared.get("password_file") is None:
+                if was_iam or is_iam or declared.get("password_null"):
+                    self._apply(f"role {name}", SQL("ALTER ROLE {} PASSWORD NULL").format(role))
                     self.warnings.append(
                         f"PasswordRemoved: the role '{name}' loses a password that is not in the inventory."
                         " HINT: give it a password_file if it needs one."
                     )
-                elif wish and can_log_in:
+                elif declared and can_log_in:
                     self.warnings.append(
                         f"UndeclaredPassword: the role '{name}' has a password that is not in the inventory."
                         " HINT: give it a password_file, or remove it with `attributes: LOGIN PASSWORD NULL`."
                     )
             if is_iam != was_iam:  # last, so that an interrupted run still removes the password
                 block = SQL(MARK).format(role=name, is_iam=is_iam, mark=IAM_MARK).as_string(self._connection)
-                self._do(f"role {name}", SQL("DO {}").format(block))
+                self._apply(f"role {name}", SQL("DO {}").format(block))
 
-    def database(self, wish: dict[str, Any]) -> None:
+    def database(self, declared: dict[str, Any]) -> None:
         """Create one database, or change its owner. Raises psycopg.Error."""
-        name, owner = wish["name"], Identifier(wish["owner"])
+        name, owner = declared["name"], Identifier(declared["owner"])
         provider = "datlocprovider" if self._version >= 15 else "'c'"
         query = f"SELECT pg_get_userbyid(datdba), {provider} FROM pg_database WHERE datname = %s"  # noqa: S608
-        rows = self._ask(query, (name,))
+        rows = self._query(query, (name,))
         if not rows:
-            if wish["locales"] and self._away:
+            if declared["locales"] and self._away:
+                locales, away = ", ".join(declared["locales"]), ", ".join(self._away)
                 raise Refused(
-                    f"every node needs its locale {', '.join(wish['locales'])}, and {', '.join(self._away)}"
-                    " is down. Start it and run this again, or use locale_provider: icu"
+                    f"every node needs its locale {locales}, and {away} is down. Start it and run this again,"
+                    " or use locale_provider: icu"
                 )
-            options = SQL(" ").join(_making(wish))
+            options = SQL(" ").join(_creation_options(declared))
             statement = SQL("CREATE DATABASE {} OWNER {} {}").format(Identifier(name), owner, options)
-            self._do(f"database {name}", statement)
+            self._apply(f"database {name}", statement)
             return
         ((owned_by, letter),) = rows
-        if owned_by != wish["owner"]:
+        if owned_by != declared["owner"]:
             statement = SQL("ALTER DATABASE {} OWNER TO {}").format(Identifier(name), owner)
-            self._do(f"database {name}", statement)
-        seen = PROVIDERS.get(letter, letter)
-        if wish["making"].get("LOCALE_PROVIDER", seen) != seen:
+            self._apply(f"database {name}", statement)
+        current = PROVIDERS.get(letter, letter)
+        if declared["making"].get("LOCALE_PROVIDER", current) != current:
             self.warnings.append(
-                f"The database '{name}' uses the locale provider {seen}, not the declared one. It is"
+                f"The database '{name}' uses the locale provider {current}, not the declared one. It is"
                 " fixed at creation. HINT: declare another database and copy the data with pg_dump."
             )
 
@@ -225,15 +226,15 @@ class Objects:
     def _version(self) -> int:
         return int(self._connection.info.server_version) // 10000
 
-    def _ask(self, query: str, values: Sequence[object]) -> list[tuple[Any, ...]]:
+    def _query(self, query: str, values: Sequence[object]) -> list[tuple[Any, ...]]:
         rows: list[tuple[Any, ...]] = self._connection.execute(query, values).fetchall()
         return rows
 
-    def _do(self, what: str, statement: Composable) -> None:
+    def _apply(self, what: str, statement: Composable) -> None:
         if not self._dry:
             self._connection.execute(statement)
-        if what not in self.made:
-            self.made.append(what)
+        if what not in self.changed:
+            self.changed.append(what)
 
     def _hashed(self, password: str, role: str) -> str:
         """Hash the password on the client, so that it appears in no statement or log."""
@@ -245,9 +246,9 @@ class Objects:
         return hashed.decode()
 
 
-def _making(wish: dict[str, Any]) -> Iterator[Composable]:
+def _creation_options(declared: dict[str, Any]) -> Iterator[Composable]:
     """Yield the options that only CREATE DATABASE accepts, in their declared order."""
-    for option, value in wish["making"].items():
+    for option, value in declared["making"].items():
         identifier = option in ("TEMPLATE", "LOCALE_PROVIDER")
         yield SQL(option + " {}").format(Identifier(value) if identifier else Literal(value))
 
@@ -264,16 +265,17 @@ def is_password(password: str, stored: str | None) -> bool:
     return hmac.digest(salted, b"Server Key", "sha256") == base64.b64decode(parts[4])
 
 
-def settle(objects: Objects, wish: dict[str, Any]) -> tuple[str, Exception] | None:
+def settle(objects: Objects, declared: dict[str, Any]) -> tuple[str, Exception] | None:
     """Apply roles, memberships and databases in that order. Returns the first failure and its cause."""
-    passwords, logins = wish["passwords"], [login for role in wish["roles"] for login in role["logins"]]
-    iam_roles = wish.get("iam_roles")
+    passwords = declared["passwords"]
+    logins = [login for role in declared["roles"] for login in role["logins"]]
+    iam_roles = declared.get("iam_roles")
     steps = [
-        *(("role", r, lambda r=r: objects.role(r, passwords.get(r["name"]))) for r in wish["roles"]),
-        *(("role", r, lambda r=r: objects.membership(r)) for r in wish["roles"]),
-        ("key", {"name": "password_file"}, lambda: objects.other_passwords(wish["roles"], iam_roles)),
+        *(("role", r, lambda r=r: objects.role(r, passwords.get(r["name"]))) for r in declared["roles"]),
+        *(("role", r, lambda r=r: objects.membership(r)) for r in declared["roles"]),
+        ("key", {"name": "password_file"}, lambda: objects.other_passwords(declared["roles"], iam_roles)),
         ("key", {"name": "rotate_days"}, lambda: objects.logins(logins)),
-        *(("database", d, lambda d=d: objects.database(d)) for d in wish["databases"]),
+        *(("database", d, lambda d=d: objects.database(d)) for d in declared["databases"]),
     ]
     for kind, each, step in steps:
         try:
@@ -297,16 +299,16 @@ def main() -> None:
         },
         supports_check_mode=True,
     )
-    wish = module.params
+    declared = module.params
     if psycopg is None:
         module.fail_json(msg="DeclaredRefused: python3-psycopg is missing. HINT: run playbooks/site.yml.")
-    way = {"host": wish["socket"], "port": wish["port"], "user": wish["user"], "dbname": "postgres"}
+    server = {"host": declared["socket"], "port": declared["port"], "user": declared["user"]}
     try:
-        with psycopg.connect(**way, autocommit=True, connect_timeout=10) as connection:
-            objects = Objects(connection, module.check_mode, wish["away"])
-            failed = settle(objects, wish)
+        with psycopg.connect(**server, dbname="postgres", autocommit=True, connect_timeout=10) as connection:
+            objects = Objects(connection, module.check_mode, declared["away"])
+            failed = settle(objects, declared)
     except psycopg.Error as error:
-        module.fail_json(msg=f"DeclaredRefused: cannot connect to {wish['socket']}: {error}")
+        module.fail_json(msg=f"DeclaredRefused: cannot connect to {declared['socket']}: {error}")
     for warning in objects.warnings:
         module.warn(warning)
     if failed:
@@ -314,9 +316,9 @@ def main() -> None:
         text = " ".join(str(why).split())
         module.fail_json(
             msg=f"DeclaredRefused: the {what} cannot be applied: {text}. HINT: correct it in the inventory.",
-            made=objects.made,
+            made=objects.changed,
         )
-    module.exit_json(changed=bool(objects.made), made=objects.made)
+    module.exit_json(changed=bool(objects.changed), made=objects.changed)
 
 
 if __name__ == "__main__":

@@ -173,7 +173,7 @@ class FileSet:
     def _validate(self, entry: dict[str, Any], fresh: Path) -> None:
         if not entry.get("validate"):
             return
-        command = [word.replace("%s", str(fresh)) for word in shlex.split(entry["validate"])]
+        command = [arg.replace("%s", str(fresh)) for arg in shlex.split(entry["validate"])]
         if self.dry and not os.access(command[0], os.X_OK):
             return
         done = subprocess.run(command, capture_output=True, text=True, timeout=VALIDATE_TIMEOUT_S)
@@ -181,14 +181,14 @@ class FileSet:
             raise Refused(f"failed validation by {shlex.join(command)}: {done.stdout}{done.stderr}")
 
     def _own(self, path: Path, entry: dict[str, Any], mode: int) -> None:
-        seen = path.stat()
+        current = path.stat()
         try:
             uid, gid = _ids(entry)
         except Refused:
             if not self.dry:
                 raise
             uid, gid = -1, -1  # an earlier task would have created them
-        before = (seen.st_uid, seen.st_gid, stat.S_IMODE(seen.st_mode))
+        before = (current.st_uid, current.st_gid, stat.S_IMODE(current.st_mode))
         if before == (uid, gid, mode):
             return
         self._note(path, f"{before[0]}:{before[1]} {before[2]:04o}\n", f"{uid}:{gid} {mode:04o}\n")

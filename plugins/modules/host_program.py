@@ -31,7 +31,7 @@ result: {description: The program's result. Its field `changed` is the task's., 
 error: {description: The error's name., type: str, returned: failure}
 """
 
-HINT = "mend that on this host, then run this playbook again."
+HINT = "fix that on this host, then run this playbook again."
 
 
 def programs() -> dict[str, Callable[..., Any]]:

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ansible.module_utils.basic import AnsibleModule  # type: ignore[import-untyped]  # Ansible ships no types
+from ansible_collections.primacy.primacy.plugins.module_utils.primacy.common.errors import Failure
 
 DOCUMENTATION = r"""
 module: pgdg_source
@@ -49,10 +50,6 @@ PUBLIC_KEY_PACKET = 6
 APT_TIMEOUT_S = 300
 
 
-class Refused(Exception):
-    """The repository cannot be used."""
-
-
 def checked_key(text: str, fingerprint: str) -> str:
     """Return the armored block in `text`, if it holds the key with this fingerprint and no other."""
     wanted = re.sub(r"\s|^0X", "", fingerprint.upper())
@@ -64,15 +61,17 @@ def checked_key(text: str, fingerprint: str) -> str:
     except (ValueError, IndexError, OverflowError):
         found = []
     if not block or not found:
-        raise Refused(
-            "RepositoryKeyUnreadable: the key of PostgreSQL's repository is not an ASCII-armored public key."
-            " HINT: set primacy_pgdg_key to the output of `gpg --armor --export FINGERPRINT`."
+        raise Failure(
+            "RepositoryKeyUnreadable",
+            "the key of PostgreSQL's repository is not an ASCII-armored public key.",
+            "set primacy_pgdg_key to the output of `gpg --armor --export FINGERPRINT`.",
         )
     if found != [wanted]:
-        raise Refused(
-            f"RepositoryKeyWrong: the key of PostgreSQL's repository has the fingerprint {', '.join(found)},"
-            f" expected only {wanted}. HINT: for a mirror with its own key, set both primacy_pgdg_key and"
-            " primacy_pgdg_fingerprint."
+        raise Failure(
+            "RepositoryKeyWrong",
+            f"the key of PostgreSQL's repository has the fingerprint {', '.join(found)}, expected only"
+            f" {wanted}.",
+            "for a mirror with its own key, set both primacy_pgdg_key and primacy_pgdg_fingerprint.",
         )
     return block[0] + "\n"
 
@@ -105,16 +104,15 @@ def read_key(given: str, scratch: Path) -> str:
     """Return the given key, or Debian's. Installing its package would set PostgreSQL up too early."""
     if given.startswith("/"):
         if not Path(given).is_file():
-            raise Refused(
-                f"RepositoryKeyUnreadable: primacy_pgdg_key is {given}, which this host does not have. HINT:"
-                " for a file on the controller, set it to the file's text with lookup('file', …)."
-            )
+            message = f"primacy_pgdg_key is {given}, which this host does not have."
+            hint = "for a file on the controller, set it to the file's text with lookup('file', …)."
+            raise Failure("RepositoryKeyUnreadable", message, hint)
         return Path(given).read_text(errors="replace")
     if given:
         return given
     if DEBIANS_KEY.is_file():
         return DEBIANS_KEY.read_text()
-    failure = "RepositoryKeyUnreadable: could not download Debian's postgresql-common, which has the key"
+    failure = ("RepositoryKeyUnreadable", "could not download Debian's postgresql-common, which has the key")
     hint = "check that the host reaches its Debian mirror, or set primacy_pgdg_key"
     _run(["apt-get", "update"], scratch, failure, hint)
     _run(["apt-get", "download", *PACKAGES_WITH_KEY], scratch, failure, hint)
@@ -155,27 +153,27 @@ def verify_index(url: str, codename: str, key: str, scratch: Path) -> None:
     _run(
         ["apt-get", "update", *(f"--option={name}={value}" for name, value in options.items())],
         scratch,
-        f"RepositoryUnusable: apt cannot fetch or verify {codename}-pgdg at {url}",
+        ("RepositoryUnusable", f"apt cannot fetch or verify {codename}-pgdg at {url}"),
         "check that the host reaches this URL and that the mirror is complete, or correct primacy_pgdg_url",
     )
 
 
-def _run(argv: list[str], folder: Path, failure: str, hint: str) -> None:
+def _run(argv: list[str], folder: Path, failure: tuple[str, str], hint: str) -> None:
+    """Run a program in `folder`, where `apt-get download` writes. `failure` is a name and a message."""
+    name, message = failure
     try:
         done = subprocess.run(argv, cwd=folder, capture_output=True, text=True, timeout=APT_TIMEOUT_S)
     except subprocess.TimeoutExpired:
-        raise Refused(f"{failure}: no result within {APT_TIMEOUT_S} s. HINT: {hint}.") from None
+        raise Failure(name, f"{message}: no result within {APT_TIMEOUT_S} s.", f"{hint}.") from None
     if done.returncode:
-        raise Refused(f"{failure}: {' '.join(done.stderr.split())[:800]} HINT: {hint}.")
+        raise Failure(name, f"{message}: {' '.join(done.stderr.split())[:800]}", f"{hint}.")
 
 
 def entries(url: str, given_key: str, fingerprint: str, codename: str) -> list[dict[str, str]]:
     """Return the files in an order in which apt never sees the source without its key and preferences."""
     if not re.fullmatch(r"[a-z0-9+]+:/\S+", url):
-        raise Refused(
-            f"RepositoryUnusable: primacy_pgdg_url is {url!r}, expected one URL. HINT: name the directory"
-            " that holds dists/ and pool/, such as https://apt.postgresql.org/pub/repos/apt."
-        )
+        hint = "name the directory with dists/ and pool/, such as https://apt.postgresql.org/pub/repos/apt."
+        raise Failure("RepositoryUnusable", f"primacy_pgdg_url is {url!r}, expected one URL.", hint)
     with tempfile.TemporaryDirectory() as name:
         scratch = Path(name)
         scratch.chmod(0o755)  # apt verifies as the user _apt
@@ -202,7 +200,7 @@ def main() -> None:
     codename = platform.freedesktop_os_release()["VERSION_CODENAME"]
     try:
         files = entries(given["url"], given["key"] or "", given["fingerprint"], codename)
-    except (Refused, OSError) as refused:
+    except (Failure, OSError) as refused:
         module.fail_json(msg=str(refused))
     module.exit_json(changed=False, entries=files)
 

@@ -125,13 +125,10 @@ def problems(
 
 def of_directory(request: dict[str, Any], data: dict[str, Any]) -> list[Check]:
     version = f"it is PostgreSQL {data['version']}, but the cluster uses {request['version']}"
+    upgrade = "pg_upgrade it first, or set postgresql_version"
     unread = f"run pg_controldata -D {data['path']}"
     return [
-        (
-            data["version"] != str(request["version"]),
-            version,
-            "pg_upgrade it first, or set postgresql_version",
-        ),
+        (data["version"] != str(request["version"]), version, upgrade),
         (not data["readable"], "its control file cannot be read", unread),
     ]
 

@@ -56,16 +56,16 @@ def server() -> Iterator[psycopg.Connection[Any]]:
 
 def settle(module: Any, server: psycopg.Connection[Any], dry: bool = False, **declared: Any) -> list[str]:
     objects = module.Objects(server, dry)
-    wish = {
+    declared = {
         "roles": roles.declared(declared.get("roles")),
         "databases": databases.declared(declared.get("databases"), VERSION),
         "passwords": declared.get("passwords", {}),
         "iam_roles": declared.get("iam_roles", []),
     }
-    failed = module.settle(objects, wish)
+    failed = module.settle(objects, declared)
     assert failed is None, failed
-    made: list[str] = objects.made
-    return made
+    changed: list[str] = objects.changed
+    return changed
 
 
 def one(server: psycopg.Connection[Any], query: str, *values: object) -> Any:
@@ -77,7 +77,7 @@ def one(server: psycopg.Connection[Any], query: str, *values: object) -> Any:
 def test_every_name_works_and_a_second_run_changes_nothing(
     module: Any, server: psycopg.Connection[Any], name: str
 ) -> None:
-    wish: dict[str, Any] = {
+    declared: dict[str, Any] = {
         "roles": [
             {"name": f"{name} group"},
             {"name": name, "password_file": "x", "attributes": "createdb", "member_of": [f"{name} group"]},
@@ -86,17 +86,21 @@ def test_every_name_works_and_a_second_run_changes_nothing(
         "databases": [{"name": name, "owner": name}],
     }
 
-    assert settle(module, server, dry=True, **wish) == [
+    assert settle(module, server, dry=True, **declared) == [
         f"role {name} group",
         f"role {name}",
         f"database {name}",
     ]
-    assert set(settle(module, server, **wish)) == {f"role {name} group", f"role {name}", f"database {name}"}
+    assert set(settle(module, server, **declared)) == {
+        f"role {name} group",
+        f"role {name}",
+        f"database {name}",
+    }
 
-    assert settle(module, server, **wish) == []
+    assert settle(module, server, **declared) == []
     assert one(server, "SELECT pg_has_role(%s, %s, 'member')", name, f"{name} group")
     assert one(server, "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = %s", name) == name
-    assert settle(module, server, **wish | {"passwords": {name: "another"}}) == [f"role {name}"]
+    assert settle(module, server, **declared | {"passwords": {name: "another"}}) == [f"role {name}"]
 
 
 def test_what_is_not_declared_any_more_is_taken_away(module: Any, server: psycopg.Connection[Any]) -> None:
@@ -123,13 +127,13 @@ def test_a_role_that_comes_in_without_a_password_may_log_in(
 
 
 def test_what_cannot_be_made_is_named(module: Any, server: psycopg.Connection[Any]) -> None:
-    wish = {
+    declared = {
         "roles": [],
         "passwords": {},
         "databases": databases.declared([{"name": "50%", "owner": "nobody%"}], 17),
     }
 
-    what, why = module.settle(module.Objects(server, False), wish)
+    what, why = module.settle(module.Objects(server, False), declared)
 
     assert what == "database '50%'"
     assert "nobody%" in str(why)
@@ -139,9 +143,9 @@ def test_a_locale_that_a_stopped_node_may_lack_is_refused_for_a_new_database(
     module: Any, server: psycopg.Connection[Any]
 ) -> None:
     german = [{"name": "german", "owner": USER, "lc_collate": "de_DE.UTF-8"}]
-    wish = {"roles": [], "passwords": {}, "databases": databases.declared(german, VERSION)}
+    declared = {"roles": [], "passwords": {}, "databases": databases.declared(german, VERSION)}
 
-    what, why = module.settle(module.Objects(server, False, ["db3"]), wish)
+    what, why = module.settle(module.Objects(server, False, ["db3"]), declared)
 
     assert what == "database 'german'"
     assert "db3" in str(why)
@@ -167,7 +171,7 @@ def test_a_database_sorts_as_its_language_does(module: Any, server: psycopg.Conn
     objects.database(
         databases.declared([{"name": "icu", "owner": "sorter", "lc_collate": "de_DE.UTF-8"}], VERSION)[0]
     )
-    assert objects.made == []
+    assert objects.changed == []
     assert len(objects.warnings) == 1
 
 
@@ -183,7 +187,7 @@ def test_a_password_set_by_hand_is_reported_and_removed_only_on_request(
 
     objects.other_passwords(roles.declared([role]), [])
 
-    assert ([warning.partition(":")[0] for warning in objects.warnings], objects.made) == (
+    assert ([warning.partition(":")[0] for warning in objects.warnings], objects.changed) == (
         ["UndeclaredPassword"],
         [],
     )
@@ -224,5 +228,5 @@ def test_names_and_comments_in_another_encoding_neither_stop_a_run_nor_change(
 
     runs = [settle(module, server, roles=declared, iam_roles=iam) for iam in (["sales"], ["sales"], [], [])]
 
-    assert ["role sales" in made for made in runs] == [True, False, True, False]
+    assert ["role sales" in changed for changed in runs] == [True, False, True, False]
     assert one(server, comment, "sales") == before

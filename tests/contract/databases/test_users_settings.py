@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import subprocess
 from collections.abc import Iterator
 
 import pytest
@@ -16,8 +17,10 @@ from failover_agent.adapters.postgres.rebuild import initdb_and_clone
 from failover_agent.adapters.probes.sessions import SessionProbe
 from failover_agent.core.model import ServerState
 from failover_agent.core.replication.quorum import SyncSeen, waits
+from primacy.common import session_options
 from tests.contract.namespaces import entered
 from tests.contract.postgres_nodes import Node, empty_nodes, look, taken, until
+from tests.unit.roles.programs import ROLES
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
@@ -76,6 +79,31 @@ def patience(conninfo: str) -> str:
         return (connection.exec_(b"SHOW wal_sender_timeout").get_value(0, 0) or b"").decode()
     finally:
         connection.finish()
+
+
+def test_teardown_locks_clients_out_of_a_standby_and_lets_them_in_again(pair: tuple[Node, Node]) -> None:
+    _, standby = pair
+    until(lambda: look(standby).streaming)
+    hba, sockets = standby.plan.config_file.with_name("pg_hba.conf"), standby.plan.socket_dir
+    before = hba.read_text()
+    hba.write_text(f"local all postgres peer\nhost all,replication nobody all reject\n{before}")
+    # Without these two, no psql would get a session on this server.
+    options = session_options.options({"session_preload_libraries": "", "idle_session_timeout": 0})
+
+    def clients(verb: str) -> None:
+        script = f"mount --bind {sockets} /run/postgresql && sh {ROLES}/teardown/files/clients.sh {verb}"
+        environment = {"PATH": os.environ["PATH"], "PGOPTIONS": options}
+        subprocess.run(("unshare", "--mount", "sh", "-c", script), env=environment, check=True, timeout=120)
+
+    def is_locked_out() -> bool:
+        connection = pq.PGconn.connect(f"host={sockets} user=app dbname=postgres".encode())
+        return "pg_hba.conf rejects" in connection.get_error_message()
+
+    clients("shut-out")
+    assert is_locked_out()
+    clients("let-in")
+    until(lambda: not is_locked_out())
+    hba.write_text(before)
 
 
 def test_two_nodes_are_watched_follow_are_waited_for_promoted_and_rewound(pair: tuple[Node, Node]) -> None:

@@ -39,7 +39,7 @@ def test_debians_key_has_the_pinned_fingerprint(typed: str) -> None:
 
 @pytest.mark.parametrize("typed", ["", PINNED[-16:], "0" + PINNED[1:]])
 def test_another_or_a_shortened_fingerprint_is_refused(typed: str) -> None:
-    with pytest.raises(module.Refused, match=r"^RepositoryKeyWrong"):
+    with pytest.raises(module.Failure, match=r"^RepositoryKeyWrong"):
         module.checked_key(module.DEBIANS_KEY.read_text(), typed)
 
 
@@ -47,16 +47,16 @@ def test_a_second_key_is_never_trusted(binary: bytes) -> None:
     other = binary[:20] + bytes([binary[20] ^ 1]) + binary[21:]
 
     assert module.checked_key(armored(binary) + armored(other), PINNED) == armored(binary)
-    with pytest.raises(module.Refused, match=r"^RepositoryKeyWrong"):
+    with pytest.raises(module.Failure, match=r"^RepositoryKeyWrong"):
         module.checked_key(armored(binary + other), PINNED)
 
 
 def test_what_is_no_whole_key_is_refused(binary: bytes) -> None:
     for text in ("key.asc", armored(binary[:-5]), armored(b"text")):
-        with pytest.raises(module.Refused, match=r"^RepositoryKeyUnreadable"):
+        with pytest.raises(module.Failure, match=r"^RepositoryKeyUnreadable"):
             module.checked_key(text, PINNED)
 
 
 def test_a_url_cannot_add_fields_to_the_source() -> None:
-    with pytest.raises(module.Refused, match=r"^RepositoryUnusable"):
+    with pytest.raises(module.Failure, match=r"^RepositoryUnusable"):
         module.entries("copy:/srv/mirror\nTrusted: yes", "", PINNED, "trixie")
