@@ -22,7 +22,7 @@
   gather_facts: false
   tasks:
     - name: Read the nodes, and refuse what cannot work
-      ansible.builtin.include_role: {name: upgrade, tasks_from: look}
+      ansible.builtin.include_role: {name: upgrade, tasks_from: inspect}
 
 - name: Install the new version
   hosts: ~^(db|app)$:&up

@@ -26,13 +26,13 @@
       ansible.builtin.assert:
         that:
           - (verify_made.stdout | from_json).kind == 'incremental'
-          - verify_told.backups >= 2
-          - verify_told.earliest < verify_told.latest
-          - verify_told.gaps | length == 0
+          - verify_backups.backups >= 2
+          - verify_backups.earliest < verify_backups.latest
+          - verify_backups.gaps | length == 0
         quiet: true
         fail_msg: "{{ verify_made.stdout }} {{ verify_status.stdout }}"
       vars:
-        verify_told: "{{ verify_status.stdout | from_json }}"
+        verify_backups: "{{ verify_status.stdout | from_json }}"
 
     - name: Does the timer run?
       ansible.builtin.command: systemctl is-active failover-backup.timer # noqa: command-instead-of-module

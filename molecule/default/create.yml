@@ -35,12 +35,12 @@
       ansible.builtin.copy:
         content: |
           [default]
-          region = {{ create_said.AWS_REGION }}
-          endpoint_url = {{ create_said.AWS_ENDPOINT_URL }}
-          aws_access_key_id = {{ create_said.AWS_ACCESS_KEY_ID }}
-          aws_secret_access_key = {{ create_said.AWS_SECRET_ACCESS_KEY }}
+          region = {{ create_exports.AWS_REGION }}
+          endpoint_url = {{ create_exports.AWS_ENDPOINT_URL }}
+          aws_access_key_id = {{ create_exports.AWS_ACCESS_KEY_ID }}
+          aws_secret_access_key = {{ create_exports.AWS_SECRET_ACCESS_KEY }}
         dest: "{{ lookup('ansible.builtin.env', 'AWS_CONFIG_FILE') }}"
         mode: "0600"
       no_log: true
       vars:
-        create_said: "{{ dict(create_env.stdout | regex_findall('export (\\w+)=(\\S+)')) }}"
+        create_exports: "{{ dict(create_env.stdout | regex_findall('export (\\w+)=(\\S+)')) }}"

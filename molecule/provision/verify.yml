@@ -22,13 +22,13 @@
     - name: Is it this instance, does it want a token, and has only a node a role?
       ansible.builtin.assert:
         that:
-          - verify_said.without_token == 401
-          - verify_said.instance_id == primacy_instance.id
-          - verify_said.role == ('primacy-db' if inventory_hostname in groups['db'] else '')
+          - verify_imds.without_token == 401
+          - verify_imds.instance_id == primacy_instance.id
+          - verify_imds.role == ('primacy-db' if inventory_hostname in groups['db'] else '')
         quiet: true
         fail_msg: "{{ verify_metadata.stdout }}"
       vars:
-        verify_said: "{{ verify_metadata.stdout | from_json }}"
+        verify_imds: "{{ verify_metadata.stdout | from_json }}"
 
 - name: See the data volume on the node
   hosts: db

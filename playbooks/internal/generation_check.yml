@@ -22,8 +22,8 @@
           Nothing was changed.
       run_once: true
       vars:
-        generation_problems: "{{ generation_wish | primacy.primacy.generation_problems }}"
-        generation_wish:
+        generation_problems: "{{ generation_request | primacy.primacy.generation_problems }}"
+        generation_request:
           number: "{{ generation_number | int }}"
           version: "{{ generation_version | int }}"
           current_version: "{{ postgresql_version | int }}"

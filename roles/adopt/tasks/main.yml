@@ -14,19 +14,19 @@
       stop: "{{ adopt_stop | bool }}"
   register: adopt__inspected
   check_mode: false
-  when: not adopt__known
+  when: not adopt__is_recorded
 
 - name: Refuse data that was not named for adoption
   ansible.builtin.include_tasks: refuse.yml
-  when: not adopt__known and not adopt__here
+  when: not adopt__is_recorded and not adopt__here
 
 - name: Adopt the data of this host
   ansible.builtin.include_tasks: adopt.yml
-  when: not adopt__known and adopt__here and not adopt__found.agent
+  when: not adopt__is_recorded and adopt__here and not adopt__found.agent
 
 - name: Remove the helper units of remove.yml, which the agent replaces
   ansible.builtin.command:
     argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'end_leftovers.sh') }}"]
   register: adopt__left
   changed_when: adopt__left.stdout != ''
-  when: not adopt__known and not ansible_check_mode
+  when: not adopt__is_recorded and not ansible_check_mode

@@ -5,6 +5,6 @@
     cmd: place.sh {{ adopt__path | quote }} {{ adopt_place | quote }}
     creates: "{{ adopt_place }}/PG_VERSION"
   when:
-    - adopt__here and not adopt__known and adopt__begun != ''
+    - adopt__here and not adopt__is_recorded and adopt__begun != ''
     - adopt__path != adopt_place
     - not ansible_check_mode

@@ -5,7 +5,7 @@ adopt__here: "{{ inventory_hostname == adopt_host }}"
 adopt__path: >-
   {{ adopt_place if not adopt__here or adopt_data_dir is boolean or adopt_data_dir | lower in ['true', 'yes', 'on'] else adopt_data_dir }}
 # Once the controller has recorded the cluster, nothing is adopted and existing data is expected.
-adopt__known: "{{ (adopt_secrets_dir ~ '/system-identifier') is file }}"
+adopt__is_recorded: "{{ (adopt_secrets_dir ~ '/system-identifier') is file }}"
 adopt__begun: "{{ lookup('ansible.builtin.file', adopt_secrets_dir ~ '/adopting') if (adopt_secrets_dir ~ '/adopting') is file else '' }}"
 adopt__found: "{{ adopt__inspected.result }}"
 # Set by the role postgresql or by the agent.

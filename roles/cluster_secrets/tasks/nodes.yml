@@ -4,12 +4,12 @@
 - name: Issue certificates that are missing, expire soon or are outdated
   primacy.primacy.controller:
     program: certify_nodes
-    request: "{{ cluster_secrets_wish }}"
+    request: "{{ cluster_secrets_certify_request }}"
   register: cluster_secrets_certified
   changed_when: cluster_secrets_certified.result | default([]) | length > 0
   when: not ansible_check_mode
   vars:
-    cluster_secrets_wish:
+    cluster_secrets_certify_request:
       folder: "{{ cluster_secrets_dir | expanduser | realpath }}"
       nodes: "{{ dict(primacy_members | map(attribute='name') | zip(cluster_secrets_addresses)) }}"
       poolers: "{{ cluster_secrets_poolers }}"

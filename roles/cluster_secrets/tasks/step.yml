@@ -3,7 +3,7 @@
   primacy.primacy.controller:
     program: secret_store
     step: "{{ cluster_secrets__step }}"
-    request: "{{ cluster_secrets__wish | combine(cluster_secrets__more | default({})) }}"
+    request: "{{ cluster_secrets__request | combine(cluster_secrets__more | default({})) }}"
   environment: "{{ primacy_tag_environment }}"
   run_once: true
   check_mode: false # the program changes nothing in AWS then

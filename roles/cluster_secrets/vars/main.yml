@@ -1,6 +1,6 @@
 ---
 cluster_secrets__are_stored: "{{ primacy_secrets == 'secrets-manager' }}"
-cluster_secrets__wish:
+cluster_secrets__request:
   region: "{{ primacy_region }}"
   cluster: "{{ cluster_secrets_cluster }}"
   directory: "{{ cluster_secrets_dir | expanduser | realpath }}"

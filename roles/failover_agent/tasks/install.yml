@@ -7,7 +7,7 @@
 # `.complete` is written last, so an interrupted installation starts over.
 - name: Check whether the release is installed
   ansible.builtin.command:
-    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'look.sh') }}", look.sh, "{{ failover_agent__release_dir }}"]
+    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'inspect.sh') }}", inspect.sh, "{{ failover_agent__release_dir }}"]
   register: failover_agent__there
   changed_when: false
   check_mode: false

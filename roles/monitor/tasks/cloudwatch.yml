@@ -5,7 +5,7 @@
   primacy.primacy.controller:
     program: cloudwatch
     step: "{{ monitor__step }}"
-    request: "{{ monitor__cloudwatch_wish }}"
+    request: "{{ monitor__cloudwatch_request }}"
   environment: "{{ primacy_tag_environment }}"
   register: monitor__cloudwatch
   check_mode: false # the program has its own

@@ -36,7 +36,7 @@ monitor__cloudwatch_config:
   cloudwatch:
     monitoring_endpoint_url: "{{ primacy_endpoint_urls.monitoring | default('') }}"
     logs_endpoint_url: "{{ primacy_endpoint_urls.logs | default('') }}"
-monitor__cloudwatch_wish:
+monitor__cloudwatch_request:
   region: "{{ primacy_region }}"
   cluster: "{{ primacy_cluster }}"
   check: "{{ ansible_check_mode }}"

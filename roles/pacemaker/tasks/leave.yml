@@ -2,7 +2,7 @@
 # Returns failover control to the agents and stops Pacemaker, if present. PostgreSQL keeps running. An interrupted run resumes.
 - name: Check which Pacemaker units are enabled or running
   ansible.builtin.command:
-    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'look.sh') }}"]
+    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'inspect.sh') }}"]
   register: pacemaker__here
   changed_when: false
   check_mode: false

@@ -20,7 +20,7 @@
 
 - name: Check for a quorum device client that is no longer needed
   ansible.builtin.command:
-    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'look.sh') }}"]
+    argv: [sh, -c, "{{ lookup('ansible.builtin.file', 'inspect.sh') }}"]
   register: pacemaker__here
   changed_when: false
   check_mode: false

@@ -4,7 +4,7 @@
   primacy.primacy.controller:
     program: partner
     step: "{{ partner__step }}"
-    request: "{{ partner__wish | combine(partner__more | default({})) }}"
+    request: "{{ partner__request | combine(partner__more | default({})) }}"
   environment: "{{ primacy_tag_environment }}"
   check_mode: false # the program changes nothing then
   register: partner__done

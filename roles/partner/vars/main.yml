@@ -29,7 +29,7 @@ partner__nodes: >-
   | list }}
 partner__state: >-
   {{ partner__nodes | select | map(attribute='pair_state') | select | first | default('unattached' if partner__nodes else '') }}
-partner__wish:
+partner__request:
   cluster: "{{ primacy_cluster }}"
   region: "{{ primacy_region }}"
   # The existing subnets and route tables that the inventory names.

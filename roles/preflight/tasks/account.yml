@@ -3,12 +3,12 @@
 - name: Inspect the controller and the AWS account
   primacy.primacy.controller:
     program: preflight
-    request: "{{ preflight_wish }}"
+    request: "{{ preflight_request }}"
   register: preflight_findings
   check_mode: false
   vars:
     primacy_instance: {id: i-0} # a placeholder for the inventory's ProxyCommand
-    preflight_wish:
+    preflight_request:
       region: "{{ preflight_region }}"
       cluster: "{{ preflight_cluster }}"
       table: "{{ preflight_table }}"

@@ -20,15 +20,15 @@
 
 - name: Check that the restore test passed
   ansible.builtin.assert:
-    that: prove_backup__told.wrong == ''
+    that: prove_backup__verdict.wrong == ''
     fail_msg: >-
-      ProofFailed: {{ prove_backup_cluster }} could not be restored to {{ prove_backup__asked.moment }}: {{ prove_backup__told.wrong }}.
+      ProofFailed: {{ prove_backup_cluster }} could not be restored to {{ prove_backup__target.moment }}: {{ prove_backup__verdict.wrong }}.
       HINT: run `failoverctl backup status` on a node. If the repository has lost data, take a full backup now:
       `failoverctl backup create NAME`.
     success_msg: >-
-      {{ prove_backup_cluster }} was restored to {{ prove_backup__asked.moment }} in {{ (prove_backup__told.took_s / 60) | round(1) }}
-      min, and {{ prove_backup__told.compared }} restore markers match. {{ 'Not read within the time limit: ' ~ prove_backup__copy.unread
+      {{ prove_backup_cluster }} was restored to {{ prove_backup__target.moment }} in {{ (prove_backup__verdict.took_s / 60) | round(1) }}
+      min, and {{ prove_backup__verdict.compared }} restore markers match. {{ 'Not read within the time limit: ' ~ prove_backup__copy.unread
       | join(', ') if prove_backup__copy.unread | default([]) else '' }}
   run_once: true
   vars:
-    prove_backup__told: "{{ prove_backup__judged.stdout | from_json }}"
+    prove_backup__verdict: "{{ prove_backup__judged.stdout | from_json }}"

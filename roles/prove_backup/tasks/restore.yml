@@ -42,7 +42,7 @@
         restore_generation: "{{ primacy_generation }}"
         restore_to: "{{ prove_backup__restore.to }}"
         restore__options: [--tablespace-map-all=/srv/postgresql/tablespaces]
-        restore__proof: {ledger: "{{ prove_backup__asked.ledger }}", limit_s: "{{ prove_backup_read_limit_min | int * 60 }}"}
+        restore__proof: {ledger: "{{ prove_backup__target.ledger }}", limit_s: "{{ prove_backup_read_limit_min | int * 60 }}"}
 
     - name: Record the restore's result
       ansible.builtin.set_fact:
@@ -51,12 +51,12 @@
     - name: Record why the restore failed
       ansible.builtin.set_fact:
         prove_backup__wrong: >-
-          {{ prove_backup__said or ('the test instance was lost' if prove_backup__is_lost
+          {{ prove_backup__errors or ('the test instance was lost' if prove_backup__is_lost
           else (ansible_failed_result | default({})).msg | default('the test instance was lost', true)) }}
       vars:
         # Errors from the restore program and from pgBackRest.
-        prove_backup__said: >-
-          {{ (restore__said | default({})).stdout_lines | default([]) | select('search', '^restore: | ERROR: ') | join(' ') }}
+        prove_backup__errors: >-
+          {{ (restore__log | default({})).stdout_lines | default([]) | select('search', '^restore: | ERROR: ') | join(' ') }}
         prove_backup__is_lost: >-
-          {{ [restore__run | default({}), restore__result | default({}), restore__said | default({})]
+          {{ [restore__run | default({}), restore__result | default({}), restore__log | default({})]
           | selectattr('unreachable', 'defined') | list | length > 0 }}

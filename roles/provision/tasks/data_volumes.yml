@@ -3,11 +3,11 @@
   primacy.primacy.controller:
     program: data_volumes
     step: apply
-    request: "{{ provision_wish }}"
+    request: "{{ provision_request }}"
   register: provision_data_volumes
   check_mode: false
   vars:
-    provision_wish: >-
+    provision_request: >-
       {{ {'region': provision_region, 'cluster': provision_cluster | string, 'size_gib': provision_data_volume_gib | int,
       'autoscaling': primacy_data_volume_max_gib | default(0) | int > 0, 'check_mode': ansible_check_mode}
       | combine(provision_data_volume_speed) }}

@@ -3,11 +3,11 @@
 - name: Import the SSH key, and launch the missing instances
   primacy.primacy.controller:
     program: machines
-    request: "{{ provision_wish }}"
+    request: "{{ provision_request }}"
   environment: "{{ primacy_tag_environment }}"
   check_mode: false
   vars:
-    provision_wish:
+    provision_request:
       cluster: "{{ provision_cluster | string }}"
       region: "{{ provision_region }}"
       vpc_id: "{{ provision_vpc.vpc.id }}"

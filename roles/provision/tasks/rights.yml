@@ -10,11 +10,11 @@
 - name: Create the IAM roles, their policies and their instance profiles
   primacy.primacy.controller:
     program: iam_roles
-    request: "{{ provision_wish }}"
+    request: "{{ provision_request }}"
   environment: "{{ primacy_tag_environment }}"
   check_mode: false
   vars:
-    provision_wish:
+    provision_request:
       cluster: "{{ provision_cluster | string }}"
       region: "{{ provision_region }}"
       trust: "{{ lookup('ansible.builtin.file', 'assume-role.json') | from_json }}"

@@ -32,7 +32,7 @@
       primacy/archive/{{ provision_stanza_name }}/ in the bucket; this keeps its named backups.
   vars:
     provision_found: "{{ provision_stanza.result.answer }}"
-    provision_restored: "{{ restore__told.result.answer if restore__told is defined else {} }}"
+    provision_restored: "{{ restore__preview.result.answer if restore__preview is defined else {} }}"
     provision_begun: "{{ groups['db'] | default([]) | length > 0 }}"
     # A restored cluster may continue only the repository that it reads: in any other, the same timeline IDs mean different WAL.
     provision_own: >-

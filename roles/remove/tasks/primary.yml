@@ -10,7 +10,7 @@
     | selectattr('leads_to', 'equalto', 'reader') | rejectattr('target', 'equalto', inventory_hostname) | length == 0
   when:
     - remove_vip == 'keep'
-    - (remove__looked.stdout | from_json).agent_runs
+    - (remove__inspection.stdout | from_json).agent_runs
 
 # All other agents are stopped. After a crash following the first step, the gate closes when the lease expires, leaving no writer. After
 # the second step, no node can claim the lease. Only then is the gate removed and PostgreSQL allowed to start as a primary.
@@ -19,7 +19,7 @@
     name: failover-agent.service
     state: stopped
     enabled: false
-  when: (remove__looked.stdout | from_json).agent
+  when: (remove__inspection.stdout | from_json).agent
 
 - name: Retire the lease
   primacy.primacy.controller:
@@ -37,7 +37,7 @@
 
 - name: Wait until the server accepts writes
   ansible.builtin.script:
-    cmd: look.sh {{ remove_port }}
+    cmd: inspect.sh {{ remove_port }}
   environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
   register: remove__after
   changed_when: false

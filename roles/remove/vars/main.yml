@@ -5,7 +5,7 @@ remove__removed: "{{ remove__store.result.removed }}"
 remove__holder: "{{ remove__store.result.holder }}"
 # {host: {agent, plain, server}}
 remove__seen: >-
-  {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars, ['remove__looked', 'stdout'])
+  {{ dict(ansible_play_hosts_all | zip(ansible_play_hosts_all | map('extract', hostvars, ['remove__inspection', 'stdout'])
   | map('from_json'))) }}
 remove__writers: "{{ remove__seen | dict2items | selectattr('value.server', 'equalto', 'primary') | map(attribute='key') | list }}"
 remove__primary: "{{ remove__removed or remove__holder }}"

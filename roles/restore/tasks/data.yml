@@ -55,7 +55,7 @@
 
 - name: Read the restore log
   ansible.builtin.command: journalctl -t primacy-restore -n 20 -o cat --no-pager
-  register: restore__said
+  register: restore__log
   changed_when: false
   when: restore__result.rc | default(1) != 0
 
@@ -65,5 +65,5 @@
     quiet: true
     fail_msg: |-
       RestoreFailed: {{ restore_cluster }} was not restored on {{ inventory_hostname }}. Its backups are untouched.
-      {{ restore__said.stdout | default('') }}
+      {{ restore__log.stdout | default('') }}
       HINT: run the playbook again when the cause is gone; it reuses the files that are there.

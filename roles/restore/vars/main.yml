@@ -19,7 +19,7 @@ restore__question:
     lsn: "{{ restore_to_lsn | string }}"
     backup: "{{ restore_snapshot | string }}"
     timeline: "{{ restore_timeline | string }}"
-restore__plan: "{{ hostvars['localhost'].restore__told.result.answer }}"
+restore__plan: "{{ hostvars['localhost'].restore__preview.result.answer }}"
 restore__request:
   bin_dir: "/usr/lib/postgresql/{{ restore_postgres_version }}/bin"
   data_dir: "{{ restore_data_dir }}"

@@ -72,9 +72,9 @@
     that: teardown_snapshot.rc | default(1) == 0
     quiet: true
     fail_msg: >-
-      NoLastSnapshot: {{ inventory_hostname }} could not take the final backup: {{ teardown_said.message |
+      NoLastSnapshot: {{ inventory_hostname }} could not take the final backup: {{ teardown_result.message |
       default(teardown_snapshot.stderr | default('', true) or teardown_snapshot.msg | default('', true)) }}
-      {{ teardown_shut_out.stderr | default(teardown_shut_out.msg | default('')) }} Nothing was deleted. HINT: {{ teardown_said.remedy |
+      {{ teardown_shut_out.stderr | default(teardown_shut_out.msg | default('')) }} Nothing was deleted. HINT: {{ teardown_result.remedy |
       default('check `failoverctl backup status` on that node.') }}
       To delete the cluster without a final backup: -e teardown_final_snapshot=false
   when: inventory_hostname in teardown_primaries and not ansible_check_mode
@@ -82,8 +82,8 @@
 - name: Report the name of the final backup
   ansible.builtin.debug:
     msg: >-
-      The named backup {{ teardown_said.name }} remains in the bucket. To restore the cluster, run playbooks/restore.yml with -e
-      restore_cluster={{ teardown_cluster }} -e restore_snapshot={{ teardown_said.name }}{{
+      The named backup {{ teardown_result.name }} remains in the bucket. To restore the cluster, run playbooks/restore.yml with -e
+      restore_cluster={{ teardown_cluster }} -e restore_snapshot={{ teardown_result.name }}{{
       ' -e restore_generation=' ~ teardown_generation if teardown_generation | int > 1 or primacy_other_hosts else '' }}
   vars:
     teardown_generation: "{{ ec2_tags['primacy:generation'] | default(1) }}"

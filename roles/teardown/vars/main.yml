@@ -12,7 +12,7 @@ teardown_primaries: >-
   {%- endif -%}
   {%- endfor -%}
   {{ found }}
-teardown_said: "{{ (teardown_snapshot.stdout | default('', true) or '{}') | from_json }}"
+teardown_result: "{{ (teardown_snapshot.stdout | default('', true) or '{}') | from_json }}"
 teardown_clients_script: "{{ lookup('ansible.builtin.file', 'clients.sh') }}"
 # From the role ownership.
 teardown_found: "{{ ownership_found.result.resources }}"

@@ -1,7 +1,7 @@
 ---
 # A standby starts with at least its primary's values and keeps them when it is promoted, so a switchover lowers nothing.
 - name: Find the settings that are still too high
-  ansible.builtin.import_tasks: look.yml
+  ansible.builtin.import_tasks: inspect.yml
 
 - name: Restart the primary in place
   ansible.builtin.include_tasks: in_place.yml

@@ -6,7 +6,7 @@
   when: postgresql__to_write | length > 0
 
 - name: Find the settings that wait for a restart
-  ansible.builtin.include_tasks: look.yml
+  ansible.builtin.include_tasks: inspect.yml
   when: postgresql__to_write | length > 0
 
 - name: Refuse an outage that was not accepted

@@ -7,7 +7,7 @@ upgrade__staged: "{{ upgrade__folder }}/files"
 upgrade__program: /opt/failover-agent/switch_version # .py, and its modules in .d
 upgrade__agent_program: [/opt/failover-agent/current/venv/bin/python, -m, failover_agent.upgrade]
 upgrade__plan: "{{ hostvars['localhost'].upgrade_plan }}"
-upgrade__node: "{{ upgrade__looked.result }}"
+upgrade__node: "{{ upgrade__inspection.result }}"
 # The nodes that run the inventory's version at the end of this run.
 upgrade__serving: "{{ ansible_play_hosts_all | difference([] if upgrade__plan.step in ['join', 'go_back'] else [upgrade__plan.held]) }}"
 upgrade__healthy: "{{ failover_agent__waited.stdout | from_json }}"

@@ -174,7 +174,7 @@ def test_the_tasks_of_update_remove_and_teardown(owned: Owned) -> None:
     collations = owned.isolated(sys.executable, "-c", step)
     roles = {
         "remove": [
-            task("remove/tasks/look.yml", "remove__looked"),
+            task("remove/tasks/inspect.yml", "remove__inspection"),
             task("remove/tasks/primary.yml", "remove__after"),
             {"ansible.builtin.debug": {"msg": "{{ remove__backup }}"}, "register": "backup"},
         ],
@@ -190,7 +190,7 @@ def test_the_tasks_of_update_remove_and_teardown(owned: Owned) -> None:
         owned.sql("SELECT pg_reload_conf()")
 
     assert (collations.returncode, found["teardown_shut_out"]["rc"]) == (0, 0), (collations.stderr, found)
-    for name in ("remove__looked", "remove__after"):
+    for name in ("remove__inspection", "remove__after"):
         assert json.loads(found[name]["stdout"])["server"] == "primary"
     script = plain_server.backup_program(**found["backup"]["msg"])
     script = script.replace("pgbackrest ", f"pgbackrest --config={owned.server.config} ")

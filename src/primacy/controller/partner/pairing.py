@@ -23,7 +23,7 @@ from primacy.controller.partner.description import Description
 from primacy.controller.partner.shared_secrets import RECORD, Files
 from primacy.node.backup.restore.preview import existing_systems
 
-Request = Mapping[str, Any]  # `partner__wish` in roles/partner/vars/main.yml
+Request = Mapping[str, Any]  # `partner__request` in roles/partner/vars/main.yml
 UNANSWERED = (*aws.ERRORS, OSError)
 CERTIFICATES_MARKER = "replication-by-certificate"
 

@@ -19,11 +19,11 @@
     program: plan_restore
     step: preview
     request: "{{ restore__question }}"
-  register: restore__told
+  register: restore__preview
   check_mode: false
 
 - name: Refuse a target that cannot be restored
   ansible.builtin.assert:
-    that: restore__told.result.refused == ''
+    that: restore__preview.result.refused == ''
     quiet: true
-    fail_msg: "RestoreRefused: {{ restore__told.result.refused }}"
+    fail_msg: "RestoreRefused: {{ restore__preview.result.refused }}"

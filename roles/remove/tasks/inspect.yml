@@ -1,9 +1,9 @@
 ---
 - name: Inspect the agent and PostgreSQL
   ansible.builtin.script:
-    cmd: look.sh {{ remove_port }}
+    cmd: inspect.sh {{ remove_port }}
   environment: {PGOPTIONS: "{{ {} | primacy.primacy.session_options }}"}
-  register: remove__looked
+  register: remove__inspection
   changed_when: false
   check_mode: false
 
@@ -26,9 +26,9 @@
 - name: Group the hosts by removal step
   ansible.builtin.group_by:
     key: >-
-      remove_{{ 'no_more' if not remove__asked else
+      remove_{{ 'no_more' if not remove__applies else
       'primary' if inventory_hostname == remove__primary else 'standby' }}
   changed_when: false
   vars:
-    remove__asked: >-
-      {{ (remove__looked.stdout | from_json).agent and (remove_hosts | length == 0 or inventory_hostname in remove_hosts) }}
+    remove__applies: >-
+      {{ (remove__inspection.stdout | from_json).agent and (remove_hosts | length == 0 or inventory_hostname in remove_hosts) }}

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Print the state of the agent and of PostgreSQL on this host as JSON. usage: look.sh PORT
+# Print the state of the agent and of PostgreSQL on this host as JSON. usage: inspect.sh PORT
 : "${PGOPTIONS:?}" # from the filter session_options
 agent=false; [ -e /etc/systemd/system/failover-agent.service ] && agent=true
 agent_runs=false; systemctl --quiet is-active failover-agent.service && agent_runs=true

@@ -9,9 +9,9 @@
   primacy.primacy.host_program:
     name: switch_version
     arguments: {step: inspect, wanted_dir: "{{ upgrade__data_dir }}"}
-  register: upgrade__looked
+  register: upgrade__inspection
   check_mode: false
-  until: upgrade__looked is failed or not upgrade__looked.result.busy
+  until: upgrade__inspection is failed or not upgrade__inspection.result.busy
   retries: 600
   delay: 3
 
@@ -22,7 +22,7 @@
   delegate_facts: true
   run_once: true
   vars:
-    upgrade__nodes: "{{ ansible_play_hosts | map('extract', hostvars, ['upgrade__looked', 'result']) }}"
+    upgrade__nodes: "{{ ansible_play_hosts | map('extract', hostvars, ['upgrade__inspection', 'result']) }}"
 
 - name: Refuse what cannot work
   ansible.builtin.assert:
